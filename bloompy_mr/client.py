@@ -6,11 +6,10 @@ To wait for a job, it polls the job's status. Task logs come directly from the T
 
 from __future__ import annotations
 
-import getpass
 import logging
 import os
 import sys
-import time
+import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
 from functools import partial
@@ -19,12 +18,15 @@ from typing import TYPE_CHECKING, Any, Self
 from weakref import WeakSet
 
 from bloompy.base.human_readable_text import counted
-from bloompy.errors import NodeStopped, WireError
+from bloompy.errors import WireError
+from bloompy.groups.addresses import members_of
+from bloompy.machine import machine_for, running_on
 from bloompy.runtime.clients.session import QUIET_S
 from bloompy.transports.addresses import join_address, own_address, split_address
 from bloompy_mr.credentials import cluster_secret_of, fs_secret_of, tls_in
 from bloompy_mr.data.default_sizes import SPLIT_BYTES
 from bloompy_mr.errors import FetchFailed, JobError, UnknownJob
+from bloompy_mr.io.file_systems import check_reachable
 from bloompy_mr.io.output_checks import absolute_output, check_output, clean_up_workplaces, prepare_output
 from bloompy_mr.io.splits import PlacedSplit, files_in, tasks_of
 from bloompy_mr.jobs import jobfile, sidefiles, user_values
@@ -32,7 +34,7 @@ from bloompy_mr.jobs.caller_state import LACKING_COUNTER
 from bloompy_mr.jobs.job import Job, job_of
 from bloompy_mr.jobs.rpc_client import AsyncJobTrackerRpc, JobTrackerRpc
 from bloompy_mr.jobs.status import OVER, JobStatus, ListedAttempt, ListedJob, ListedTracker, TaskLog
-from bloompy_mr.jobs.work_interface import Work
+from bloompy_mr.jobs.work_interface import RenamedSideFile, Work
 from bloompy_mr.tracker.tasklogs import LEFT_OUT_BYTES
 
 if TYPE_CHECKING:
@@ -52,10 +54,12 @@ MOST_POLL_S = 0.5
 """The longest pause between two polls."""
 RESTART_S = 600.0
 """How long a client waits by default for a JobTracker that may be restarting."""
+_CONNECTING = threading.Lock()
+"""Keeps two threads from each creating the first connection of a client."""
 
 
 class Client:
-    """A connection to a JobTracker. Use it in a `with` statement. Before and after that, its requests raise NodeStopped.
+    """A connection to a JobTracker. It connects when it is first used. After `close` or its `with` block, its requests raise NodeStopped.
 
     Args:
         jobtracker: the address of the JobTracker, "host:port". With standbys, it is that of their group: "h1:9001,h2:9001,h3:9001".
@@ -94,16 +98,20 @@ class Client:
         self.restart_s = restart_s
         self._reply_port = listen
         self.listen = listen or own_address([jobtracker])  # An executor listens on its host.
+        self._machine = machine_for(members_of(jobtracker))
         # The watchers that `wait` polls for partial results, by job number.
         self._watchers: dict[int, EarlyOutputWatcher] = {}
         # The executors of this client. They cannot continue after the client is closed.
         self._executors: WeakSet[ClusterExecutor] = WeakSet()
-        # The connection to the JobTracker, from the start of the `with` block on.
+        # The connection to the JobTracker, from its first use on.
         self._connection: JobTrackerRpc | None = None
+        self._is_closed = False
 
     def __enter__(self) -> Self:
-        async_rpc = AsyncJobTrackerRpc(self.jobtracker, self.secret, self._reply_port, self.timeout_s, self.quiet_s)
-        self._connection = JobTrackerRpc(async_rpc).__enter__()
+        if self._is_closed:
+            self._connection = None
+            self._is_closed = False
+        self._rpc.check_open()
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> None:
@@ -116,25 +124,30 @@ class Client:
         finally:
             for executor in executors:
                 executor.abandon()
-            if self._connection is not None:
-                self._connection.close()
+            self._is_closed = True
+            self._rpc.close()
+
+    def close(self) -> None:
+        """Close the connection, as the end of a `with` block does. Jobs go on."""
+        self.__exit__(None, None, None)
 
     @property
     def _rpc(self) -> JobTrackerRpc:
-        self.check_running()
-        assert self._connection is not None
+        if self._connection is None:
+            with running_on(self._machine):
+                async_rpc = AsyncJobTrackerRpc(self.jobtracker, self.secret, self._reply_port, self.timeout_s, self.quiet_s)
+            with _CONNECTING:
+                self._connection = self._connection or JobTrackerRpc(async_rpc)
         return self._connection
 
     def _ask(self, question: str, *values: Any) -> Any:
         """Send a request to the JobTracker on the channel `question`, and return the reply."""
+        self.check_running()
         return self._rpc.ask(question, *values)
 
     def check_running(self) -> None:
-        """Raise NodeStopped if the client cannot send requests: it was never started, it is closed, or its background thread is gone."""
-        if self._connection is None:
-            message = f"the client is not running: it was never started, so it cannot ask the JobTracker at {self.jobtracker}"
-            raise NodeStopped(message, hint="write `with Client(…) as client:`, and use the client and its executors inside that block")
-        self._connection.check_open()
+        """Raise NodeStopped if the client cannot send requests: it is closed, or its background thread is gone."""
+        self._rpc.check_open()
 
     def submit(
         self,
@@ -174,9 +187,11 @@ class Client:
         job = job_of(written, **changes)
         self.check_running()
         output = absolute_output(os.fspath(output))
-        old_workplaces = check_output(output, self.fs_secret)
         input_paths = [os.fspath(inputs)] if isinstance(inputs, str | os.PathLike) else [os.fspath(path) for path in inputs]
-        files = files_in(input_paths, self.fs_secret, job.input_format == "files", job.encoding)
+        check_reachable([*input_paths, output], self._machine)
+        with running_on(self._machine):
+            old_workplaces = check_output(output, self.fs_secret)
+            files = files_in(input_paths, self.fs_secret, job.input_format == "files", job.encoding)
         map_slots = sum(tracker.map_slots for tracker in self.trackers())
         placed = tasks_of(files, map_slots, split_bytes)
         watcher = None
@@ -217,23 +232,34 @@ class Client:
             CallTimeout: the JobTracker does not answer.
         """
         self.check_running()  # Otherwise the side files would stay behind.
+        self._check_can_run(job, placed, output)
         identity = self.identity(user)
         settings |= self.value_settings(values)
         send_side_files = partial(sidefiles.sent, job.side_files, secret=self.fs_secret)
         early_after_maps = watch.after if watch else ()
         splits = tuple(placed_split.split for placed_split in placed)
-        file = jobfile.make(job, splits, output, self.secret, send_side_files, early=early_after_maps, **identity, **settings)
-        try:
-            hosts = tuple(placed_split.hosts for placed_split in placed)
-            jobid = self.submit_file(job.name, file, hosts, job.reduce_tasks, priority, identity["user"])
-        except JobError:
-            # The job will never run, so remove the side files that are already in its working directory.
-            jobfile.output_of(file.settings, self.fs_secret).discard()
-            raise
+        with running_on(self._machine):
+            file = jobfile.make(job, splits, output, self.secret, send_side_files, early=early_after_maps, **identity, **settings)
+            try:
+                hosts = tuple(placed_split.hosts for placed_split in placed)
+                jobid = self.submit_file(job.name, file, hosts, job.reduce_tasks, priority, identity["user"])
+            except JobError:
+                # The job will never run, so remove the side files that are already in its working directory.
+                jobfile.output_of(file.settings, self.fs_secret).discard()
+                raise
         if watch:
             watch.output = jobfile.output_of(file.settings, self.fs_secret)
             self._watchers[jobid] = watch
         return jobid
+
+    def _check_can_run(self, job: Job | Work, placed: Sequence[PlacedSplit], output: str) -> None:
+        """Raise UsageError if a job mixes real and simulated things."""
+        if isinstance(job, Work) and job.needs_real_process:
+            hint = "write its steps as the functions of a Job, or run it on a LocalCluster without sim="
+            self._machine.require_real(f"the job {job.name!r}, which runs shell commands or steps of mrjob,", hint)
+        inputs = [piece.path for placed_split in placed for piece in placed_split.split.pieces]
+        side_files = [file.path if isinstance(file, RenamedSideFile) else file for file in job.side_files]
+        check_reachable([*inputs, *side_files, output], self._machine)
 
     def identity(self, user: str | None = None) -> dict[str, Any]:
         """Return the owner of a job, as the fields `user` and `groups` of `jobfile.JobSettings`.
@@ -248,7 +274,7 @@ class Client:
             raise JobError(f"user={user!r:.200} is not a name", hint='write user="ann"')
         tls = tls_in(self.secret)
         if tls is None or tls.user is None:
-            return {"user": user or getpass.getuser(), "groups": None}
+            return {"user": user or self._machine.user_name(), "groups": None}
         if user and user != tls.user.name:
             raise JobError(f"{tls.user} cannot submit a job as {user!r}", hint="name no user: the certificate says who you are")
         return {"user": tls.user.name, "groups": tls.user.groups}
@@ -314,8 +340,7 @@ class Client:
         - `shutdown()`, the end of the `with` block, and the end of your program wait for all calls and their callbacks. Callbacks run one
           at a time.
         - After `shutdown(wait=False)`, the client waits for the calls when it closes, unless an exception is being raised or handled.
-        - If you close the client without a shutdown, it logs a warning and cancels waiting calls. Running ones raise `CallFailed`. `submit`
-          raises `NodeStopped` before the client's `with` block.
+        - If you close the client without a shutdown, it logs a warning and cancels waiting calls. Running ones raise `CallFailed`.
 
         These things differ from `ProcessPoolExecutor`:
 
@@ -336,13 +361,14 @@ class Client:
         Raises:
             ClusterError: the executor cannot listen at this address.
             ParameterError: an argument asks for a feature that only `ProcessPoolExecutor` has.
+            UsageError: the cluster is simulated.
         """
         from bloompy_mr.executor.executor import ClusterExecutor
         from bloompy_mr.executor.process_pool_options import reject_process_pool_options
 
         reject_process_pool_options(unsupported)
-        if self._connection is not None:  # You may create an executor before the `with` block, but not after it.
-            self.check_running()
+        self._machine.require_real("an executor, whose futures block real threads,", "submit a Job, or use a LocalCluster without sim=")
+        self.check_running()
         executor = ClusterExecutor(self, listen or join_address(split_address(self.listen)[0], 0), name, priority)
         self._executors.add(executor)
         return executor
@@ -390,11 +416,12 @@ class Client:
         Args:
             timeout_s: after this many seconds in the `with` block, requests have their usual timeout again.
         """
+        self.check_running()
         return self._rpc.patiently(self.restart_s, timeout_s)
 
     def _wait(self, jobid: int, progress: Callable[[JobStatus], object] | None, timeout_s: float | None) -> JobStatus:
         """Poll the status of a job until it ends. See `wait` for the result and the errors."""
-        start_time = time.monotonic()
+        start_time = self._machine.monotonic()
         deadline = None if timeout_s is None else start_time + timeout_s
         next_obstacle_check = start_time + QUIET_S
         obstacle = ""
@@ -402,7 +429,8 @@ class Client:
         while True:
             status = self.status(jobid)
             if watcher:
-                watcher.poll()
+                with running_on(self._machine):
+                    watcher.poll()
             if progress is not None:
                 progress(status)
             if status.over:
@@ -414,22 +442,24 @@ class Client:
                 return status
             if status.over:
                 raise status.failure()
-            if time.monotonic() > next_obstacle_check:
+            if self._machine.monotonic() > next_obstacle_check:
                 previous_obstacle = obstacle
                 obstacle = self.obstacle(status)
-                next_obstacle_check = time.monotonic() + QUIET_S
+                next_obstacle_check = self._machine.monotonic() + QUIET_S
                 if obstacle and obstacle != previous_obstacle:
                     _log.warning("job %d is waiting: %s", jobid, obstacle)
-            if deadline is not None and time.monotonic() > deadline:
+            if deadline is not None and self._machine.monotonic() > deadline:
                 reason = f": {obstacle}" if obstacle else ""
                 raise TimeoutError(f"job {jobid} has not finished after {timeout_s:g} s{reason}")
+            if deadline is None:
+                self._machine.check_wait(start_time, f"job {jobid} ({obstacle})" if obstacle else f"job {jobid}")
             # The pause grows with the time waited so far. So a short job returns promptly, and a long one causes few requests.
-            waited_s = time.monotonic() - start_time
+            waited_s = self._machine.monotonic() - start_time
             self._wait_before_next_poll(jobid, min(MOST_POLL_S, POLL_S + waited_s / 10))
 
     def _wait_before_next_poll(self, jobid: int, pause_s: float) -> None:
         """Sleep between two polls of a job. A client in the JobTracker's process overrides this, to wake up when the job ends."""
-        time.sleep(pause_s)
+        self._machine.sleep(pause_s)
 
     def obstacle(self, status: JobStatus) -> str:
         """Return why a job cannot run on the current TaskTrackers, or "" if it can.
@@ -536,7 +566,9 @@ class Client:
         # Import here, so that callers who never read logs do not have to load this module.
         from bloompy_mr.data.shuffle_transfer import ShuffleFetcher
 
-        fetcher = ShuffleFetcher(self.secret)
+        with running_on(self._machine):
+            fetcher = ShuffleFetcher(self.secret)
+        start_time = self._machine.monotonic()
         # For each attempt, by (taskid, n), how many bytes of its log have been yielded.
         offsets = dict[tuple[int, int], int]()
         # The attempts that have ended, and whose logs have been yielded in full.
@@ -564,7 +596,8 @@ class Client:
                         finished_attempts.add((taskid, n))
                 if is_over or not follow:
                     return
-                time.sleep(MOST_POLL_S)
+                self._machine.check_wait(start_time, f"the end of the logs of job {jobid}")
+                self._machine.sleep(MOST_POLL_S)
         finally:
             fetcher.close()
 

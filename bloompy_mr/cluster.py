@@ -1,23 +1,23 @@
-"""`LocalCluster`, a whole MapReduce cluster on this machine, for the command line, notebooks and tests.
+"""`LocalCluster`, a whole MapReduce cluster on this machine or in a simulation, for the command line, notebooks and tests.
 
 Its base class `InProcessCluster` runs the JobTracker and a client in this process. The clusters on Ray and Dask build on that class, too.
 """
 
 from __future__ import annotations
 
-import secrets
-import threading
-import time
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import AbstractContextManager, ExitStack, suppress
+from functools import partial
 from math import inf
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import bloompy.engine.incremental.evaluator  # noqa: F401 - the JobTracker needs this module; loading it now shortens the start of a cluster
 from bloompy.base.os_compat import cores
-from bloompy.errors import BloomError, CallTimeout
+from bloompy.errors import BloomError, CallTimeout, UsageError
 from bloompy.runtime.deferred_signals import let_interrupts_through
+from bloompy.runtime.node import Node
 from bloompy.runtime.not_running import ended_by, set_at_start
+from bloompy.tools.serving.launchers import Server
 from bloompy.tools.serving.local_cluster import LocalServers
 from bloompy.transports.credentials import Credentials, GivenTLS, Secret, credentials_of
 from bloompy_mr.client import Client
@@ -31,6 +31,31 @@ from bloompy_mr.policies import make_jobtracker
 from bloompy_mr.tracker.fork_server_launcher import ForkServerProcess, start_fork_servers
 from bloompy_mr.tracker.tasktracker import TaskTracker
 from bloompy_mr.tracker.worker_pool import Limits
+
+if TYPE_CHECKING:
+    from bloompy.sim import Simulation
+
+_ANY_PORT = "127.0.0.1:0"
+_SIMULATED_SLOTS = 2
+"""The default number of slots of each kind in a simulation, whose runs must not depend on the cores of the real machine."""
+_SIMULATED_TIMEOUT_S = 120.0
+"""How long a simulated cluster waits for its servers. Unlike those of a real one, they can crash or be cut off."""
+
+
+class _EnteredServer:
+    """The `Server` for a TaskTracker in this process, which starts its own threads."""
+
+    def __init__(self, server: AbstractContextManager[Any]) -> None:
+        self._stack = ExitStack()
+        self.served = self._stack.enter_context(server)
+
+    def wait_until_listening(self) -> str:
+        return str(self.served.address)
+
+    def stop(self) -> None:
+        self._stack.close()
+
+    kill = stop
 
 
 class _InProcessClient(Client):
@@ -83,7 +108,7 @@ class InProcessCluster(LocalServers):
         fs_secret: the credentials for file systems.
         parameters: the arguments for `make_jobtracker`.
         address: the address of the JobTracker, once it has started.
-        jobtracker: the JobTracker's program, once it has started.
+        jobtracker: the JobTracker's program, once it has started. In a simulation, each restart brings a new one.
         client: the connected client, once it has started.
     """
 
@@ -95,15 +120,17 @@ class InProcessCluster(LocalServers):
     jobtracker: FcfsJobTracker = set_at_start()
     client: Client = set_at_start()
 
-    def __init__(self, secret: Secret, fs_secret: Secret, tls: GivenTLS, parameters: dict[str, Any]) -> None:
-        super().__init__()
+    def __init__(self, secret: Secret, fs_secret: Secret, tls: GivenTLS, parameters: dict[str, Any], sim: Simulation | None = None) -> None:
+        super().__init__(sim=sim)
+        if tls is not None:
+            self.machine.require_real("TLS", "leave out tls=; the cluster then uses a secret")
         callers_secret = cluster_secret_of(secret or None, tls)
-        self.secret = callers_secret or secrets.token_bytes(32)
+        self.secret = callers_secret or self.machine.token_bytes(32)
         # A random secret would be unknown to the file systems, so `fs_secret` can default only to a secret that the caller gave.
         self.fs_secret = fs_secret_of(fs_secret, callers_secret)
         self.parameters = parameters
         # Notified when a TaskTracker registers or a job ends.
-        self._jobtracker_changed = threading.Condition()
+        self._jobtracker_changed = self.machine.condition()
 
     @property
     def fs_credentials(self) -> Credentials:
@@ -115,14 +142,18 @@ class InProcessCluster(LocalServers):
 
     def _start_jobtracker(self, listen: str) -> None:
         """Start the JobTracker at the address `listen`, and set `jobtracker` and `address`."""
-        self.jobtracker = make_jobtracker(secret=self.secret, **self.parameters)
+        node = self._new_jobtracker_node(listen)
         # The exit stack unwinds in reverse, so `_discard_output` runs after the JobTracker and everything started later have stopped.
         self._stack.callback(self._discard_output)
+        self.address = str(self._stack.enter_context(node).address)
+
+    def _new_jobtracker_node(self, listen: str, **options: Any) -> Node[FcfsJobTracker]:
+        """Create `jobtracker`, and return its node, which has not started."""
+        self.jobtracker = make_jobtracker(secret=self.secret, **self.parameters)
+        self._jobtracker_node = jobtracker_node(self.jobtracker, listen, secret=self.secret, **options)
         for table in (self.jobtracker.tracker, self.jobtracker.over):
             table.on_insert(self._wake_waiters)
-        node: Any = self._stack.enter_context(jobtracker_node(self.jobtracker, listen, secret=self.secret))
-        self._jobtracker_node = node
-        self.address = str(node.address)
+        return self._jobtracker_node
 
     def _start_client(self) -> None:
         self.client = self._stack.enter_context(_InProcessClient(self))
@@ -153,13 +184,14 @@ class InProcessCluster(LocalServers):
 
 
 class LocalCluster(InProcessCluster):
-    """A cluster on this machine, for tests and notebooks. Use it in a `with` statement.
+    """A cluster on this machine, for tests and notebooks. Use it in a `with` statement, or call `start()` and `stop()`.
 
     The JobTracker and the TaskTrackers are threads of this process. Tasks run in their own processes.
 
     Args:
         trackers: the number of TaskTrackers.
         map_slots, reduce_slots: how many tasks each TaskTracker runs at once. By default, the cluster uses all cores.
+            In a simulation, the default is 2.
         heartbeat_s: seconds between heartbeats.
         secret: the secret of the cluster. Without TLS, the default is a new random secret.
         fs_secret: the secret of the file systems. The default is `secret`.
@@ -167,12 +199,16 @@ class LocalCluster(InProcessCluster):
         task_timeout_s: a task fails after this time without progress.
         tls: a directory with a server's certificate for 127.0.0.1. All ports then use TLS. With a user's certificate, only the connections
             to file systems use TLS. The cluster's own ports, which other machines cannot reach, then use a new secret.
+        sim: a simulation, in which the servers, the tasks and the client then run. A blocking call runs it until the answer comes.
+            Its nodes are "jobtracker", which has a store there, "tasktracker1", "tasktracker2" and so on. In a task, `time.sleep` takes
+            virtual time. `tls`, `memory_mb`, executors, shell commands and mrjob cannot be simulated, and raise UsageError.
         parameters: params of the JobTracker, and how it schedules: `policy`, `shares`, `queues`, `locality_wait_s` and `speculation`
             (see `bloompy_mr.policies.make_jobtracker`). `program` is your own subclass of `ExtensibleJobTracker` or `JobTracker`.
 
     Attributes:
         client: a connected `Client`.
-        trackers: the TaskTrackers.
+        tasktrackers: the servers of the running TaskTrackers, by name: "tasktracker1" and so on.
+        trackers: the `TaskTracker` objects, each from its latest start.
         launched: fork servers (the processes that start workers) that are already running, at most one for each TaskTracker.
             The cluster starts the missing ones.
     """
@@ -191,50 +227,129 @@ class LocalCluster(InProcessCluster):
         memory_mb: int = 0,
         task_timeout_s: float = 600.0,
         tls: GivenTLS = None,
+        sim: Simulation | None = None,
         **parameters: Any,
     ) -> None:
-        super().__init__(secret, fs_secret, tls, parameters)
+        super().__init__(secret, fs_secret, tls, parameters, sim)
+        if memory_mb:
+            self.machine.require_real("a limit on the memory of tasks", "leave out memory_mb=")
         cluster_tls = tls_in(self.secret)
         if cluster_tls and cluster_tls.user:
             # Servers cannot use a user's certificate, so the cluster's own ports get a random secret instead.
-            self.secret = secrets.token_bytes(32)
+            self.secret = self.machine.token_bytes(32)
         self.count = trackers
         self.heartbeat_s = heartbeat_s
-        self.map_slots = map_slots if map_slots is not None else max(1, cores() // max(trackers, 1))
-        self.reduce_slots = reduce_slots if reduce_slots is not None else max(1, cores() // max(trackers, 1))
+        default_slots = max(1, cores() // max(trackers, 1)) if sim is None else _SIMULATED_SLOTS
+        self.map_slots = map_slots if map_slots is not None else default_slots
+        self.reduce_slots = reduce_slots if reduce_slots is not None else default_slots
         self.limits = Limits(memory_mb << 20, task_timeout_s, self.map_slots + self.reduce_slots)
         self.launched = list[ForkServerProcess]()
+        self.tasktrackers: dict[str, Server] = {}
+        self._latest: dict[str, TaskTracker] = {}  # the items of `trackers`, by name
+        self._addresses: dict[str, str] = {}  # where each TaskTracker listened last, by name
 
     def _start(self) -> None:
         """Start the fork servers, the JobTracker, the TaskTrackers and the client. Return when all TaskTrackers have registered."""
-        stack = self._stack
+        if self._simulated is not None:
+            self._start_in_simulation()
+            return
         self.launched += start_fork_servers(self.count - len(self.launched))
         # Each TaskTracker takes its fork server out of the list. If the start fails, this callback stops the remaining fork servers.
-        stack.callback(lambda: [fork_server.end() for fork_server in self.launched])
-        self._start_jobtracker("127.0.0.1:0")
-        self.trackers = []
-        for _ in range(self.count):
-            let_interrupts_through()
-            tracker = TaskTracker(
-                self.address,
-                secret=self.secret,
-                map_slots=self.map_slots,
-                reduce_slots=self.reduce_slots,
-                heartbeat_s=self.heartbeat_s,
-                limits=self.limits,
-                fs_secret=self.fs_credentials,
-                launched=self.launched.pop() if self.launched else None,
-            )
-            self.trackers.append(stack.enter_context(tracker))
+        self._stack.callback(lambda: [fork_server.end() for fork_server in self.launched])
+        self._start_jobtracker(_ANY_PORT)
+        self._start_tasktrackers()
         self._start_client()
         self._await_trackers()
 
+    def _start_in_simulation(self) -> None:
+        """Start a cluster whose JobTracker can crash. So it gets a store, and the client is an ordinary one, which waits for a restart."""
+        self._make_directory()
+        server = self._launch(partial(self._new_jobtracker_node, _ANY_PORT, store=self.directory / "jobtracker.db"), [], "jobtracker")
+        self.address = server.wait_until_listening()
+        self._stack.callback(server.stop)
+        # A crashed JobTracker has no tables. If the test is failing, it has halted, and no more time may pass.
+        self._stack.callback(lambda: self._discard_output() if self._jobtracker_node.state == "running" else None)
+        self._start_tasktrackers()
+        client = Client(self.address, secret=self.secret, fs_secret=self.fs_credentials, timeout_s=_SIMULATED_TIMEOUT_S)
+        self.client = self._stack.enter_context(client)
+        self._await_trackers(_SIMULATED_TIMEOUT_S)
+
+    # -- TaskTrackers
+
+    def start_tasktracker(self, name: str, *, host: str | None = None) -> None:
+        """Start a TaskTracker, for the first time or again. It begins without map output, and registers with its first heartbeat.
+
+        Args:
+            name: a new name, or that of a TaskTracker that you have stopped or killed, such as "tasktracker1".
+            host: the name of its machine. Map tasks prefer the host of a DataNode that has their input. Later starts keep it.
+
+        Raises:
+            UsageError: this TaskTracker is running, or the name is not a word.
+        """
+        self._check_running()
+        if not isinstance(name, str) or not name.replace("-", "_").isidentifier() or name == "jobtracker":
+            raise UsageError(f"a TaskTracker cannot have the name {name!r:.80}", hint='give a word such as "tasktracker1"')
+        if name in self.tasktrackers:
+            raise UsageError(f"{name} is already running", hint="stop or kill it first, or give a new name")
+        if host is None and name in self._latest:
+            host = self._latest[name].host
+        # At its old address, the JobTracker notices the restart at once. Otherwise it waits for `expiry_s`.
+        address = self._addresses.get(name)
+        if self._simulated is None:
+            listen = address if address and self._are_free([address]) else _ANY_PORT
+            server: Server = _EnteredServer(self._new_tasktracker(name, listen=listen, host=host))
+        else:
+            listen = address or self._free_addresses(1)[0]
+            make = partial(self._new_tasktracker, name, listen=listen, host=host, directory=self.directory / name)
+            server = self._launch(make, [], name, address=listen)
+        self.tasktrackers[name] = server
+        self._addresses[name] = server.wait_until_listening()
+
+    def stop_tasktracker(self, name: str) -> None:
+        """Shut a TaskTracker down. Its tasks run again when the JobTracker misses it. Raise KeyError if it is not running."""
+        self._take_server(self.tasktrackers, name).stop()
+
+    def kill_tasktracker(self, name: str) -> None:
+        """Kill a TaskTracker and its tasks. A real one is a thread, and still removes its files. Raise KeyError if it is not running."""
+        self._take_server(self.tasktrackers, name).kill()
+
+    def _new_tasktracker(self, name: str, **place: Any) -> TaskTracker:
+        self._latest[name] = TaskTracker(
+            self.address,
+            secret=self.secret,
+            map_slots=self.map_slots,
+            reduce_slots=self.reduce_slots,
+            heartbeat_s=self.heartbeat_s,
+            limits=self.limits,
+            fs_secret=self.fs_credentials,
+            launched=self.launched.pop() if self.launched else None,
+            **place,
+        )
+        self.trackers = list(self._latest.values())
+        return self._latest[name]
+
+    def _start_tasktrackers(self) -> None:
+        self.trackers = []
+        self._latest.clear()
+        self._addresses.clear()
+        self._stack.callback(self._stop_tasktrackers)
+        for number in range(1, self.count + 1):
+            let_interrupts_through()
+            self.start_tasktracker(f"tasktracker{number}")
+
+    def _stop_tasktrackers(self) -> None:
+        """Stop all TaskTrackers, even if one raises the error that has ended it."""
+        with ExitStack() as stack:
+            for name in list(self.tasktrackers):
+                stack.callback(self.tasktrackers.pop(name).stop)
+
     def _check_can_run_jobs(self) -> None:
         """Raise ClusterError if an error has ended a TaskTracker, and no other one is left to take over its tasks."""
-        failed = [tracker for tracker in self.trackers if tracker.node.error is not None]
-        if not failed or any(tracker.node.state == "running" for tracker in self.trackers):
+        started = [self._latest[name] for name in list(self.tasktrackers)]
+        failed = [tracker for tracker in started if tracker.node.error is not None]
+        if not failed or any(tracker.node.state == "running" for tracker in started):
             return
-        own_addresses = {tracker.address for tracker in self.trackers}
+        own_addresses = set(self._addresses.values())
         if all(tracker.name in own_addresses for tracker in self.client.trackers()):  # Other TaskTrackers may have joined.
             error = failed[0].node.error
             assert error is not None
@@ -243,9 +358,9 @@ class LocalCluster(InProcessCluster):
 
     def _await_trackers(self, timeout_s: float = 10.0) -> None:
         """Wait until all TaskTrackers have registered with the JobTracker. Raise ClusterError after `timeout_s`."""
-        deadline = time.monotonic() + timeout_s
+        deadline = self.machine.monotonic() + timeout_s
         # Wait in short steps, so that Ctrl-C can interrupt the start.
         while not self.until(lambda: len(self.jobtracker.tracker) >= self.count, 0.05):
-            if time.monotonic() > deadline:
+            if self.machine.monotonic() > deadline:
                 raise ClusterError(f"only {len(self.jobtracker.tracker)} of {self.count} TaskTrackers have started within {timeout_s:g} s")
             let_interrupts_through()

@@ -6,6 +6,7 @@ from typing import Any, TypeVar
 
 from bloompy.errors import IncompatibleVersion
 from bloompy.groups.addresses import layout_of
+from bloompy.machine import current_machine
 from bloompy.runtime.node import Node
 from bloompy.transports.credentials import GivenTLS, Secret
 from bloompy.transports.frame_codec import FrameCodec
@@ -43,7 +44,7 @@ def jobtracker_node(program: P, listen: str, *, secret: Secret = None, tls: Give
     transport = _JobTrackerTransport(program, listen, own_address, secret, tls, options.get("limits"))
     if transport.tls is not None:
         transport.tls.check_serves()
-    return Node(program, transport=transport, users=user_may_send, **options)
+    return current_machine().node(Node, program, transport=transport, users=user_may_send, **options)
 
 
 class _JobTrackerTransport(TcpTransport):

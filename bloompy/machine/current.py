@@ -41,6 +41,13 @@ def machine_for(servers: Iterable[str]) -> Machine:
     return machine
 
 
+def shares_network(machine: Machine, server: str) -> bool:
+    """Return whether a machine and a server are both real, or in the same simulation. Inside a simulated process, always return True."""
+    if machine is REAL_MACHINE:
+        return not any(server in addresses for addresses in list(SIMULATED_SERVERS.values()))
+    return machine not in SIMULATED_SERVERS or server in SIMULATED_SERVERS[machine]
+
+
 @contextmanager
 def running_on(machine: Machine) -> Iterator[None]:
     """Make a machine the current one for a `with` block. Inside a simulated process, this has no effect."""

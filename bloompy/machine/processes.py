@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
     import socket
+    from pathlib import Path
 
 
 class ChildProcess(Protocol):
@@ -26,5 +27,11 @@ class ChildProcess(Protocol):
         """End the process at once, unless it has ended."""
 
 
-StartChild: TypeAlias = "Callable[[Callable[[socket.socket], object]], ChildProcess]"
-"""Starts a process whose main thread calls a function with the child's end of the pipe. The process exits when the function ends."""
+class StartChild(Protocol):
+    """A function that starts child processes."""
+
+    def __call__(self, main: Callable[[socket.socket], object], output: Path | None = None) -> ChildProcess:
+        """Start a process whose main thread calls `main` with the child's end of the pipe. The process exits when that function ends.
+
+        With `output`, the process prints and logs to that file, and has a working directory of its own.
+        """

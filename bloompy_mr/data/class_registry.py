@@ -16,6 +16,7 @@ from functools import reduce
 from importlib import import_module
 from types import ModuleType
 
+from bloompy.machine import current_machine
 from bloompy_mr.errors import DataError
 
 STANDARD = frozenset({"builtins", "collections", "datetime", "decimal", "fractions", "ipaddress", "pathlib", "types", "uuid"})
@@ -153,4 +154,7 @@ def using(registry: JobClassRegistry) -> Iterator[None]:
 def use_job_classes(own: Sequence[type]) -> None:
     """Replace the registry of this process with one for a new job. `own` holds the classes that were sent with the job."""
     global _of_process
-    _of_process = JobClassRegistry(own)
+    if current_machine().owns_interpreter:
+        _of_process = JobClassRegistry(own)
+    else:
+        _IN_USE.set(JobClassRegistry(own))  # The thread that loads a job also runs its tasks.

@@ -20,16 +20,15 @@ from __future__ import annotations
 import hashlib
 import hmac
 import io
-import secrets
 import socket
 import struct
-import threading
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, BinaryIO, NamedTuple, TypeAlias
 
 from bloompy.errors import CertificateError
+from bloompy.machine import current_machine
 from bloompy_mr.credentials import ClusterSecret, secrets_in, tls_in
 from bloompy_mr.data.map_output_files import map_output_path, open_run
 from bloompy_mr.data.private_files import create_private, make_private
@@ -91,11 +90,12 @@ class ShuffleServer:
         from bloompy_mr.data.threaded_tcp_server import ThreadedTcpServer
 
         self.directory = directory
+        self._machine = current_machine()
         self._secrets = secrets_in(secret) or (b"",)
         self._tls = tls_in(secret)
         self.logs: Callable[[tuple[int, int, int]], bytes] = lambda attempt: b""
         self.owners: dict[int, str] = {}
-        self.slots = threading.BoundedSemaphore(MAX_ANSWERS)
+        self.slots = self._machine.semaphore(MAX_ANSWERS)
         self._port = ThreadedTcpServer(host, port, self._serve, "shuffle")
         self.host = host
         self.port = self._port.port
@@ -131,7 +131,7 @@ class ShuffleServer:
 
         `user` is None unless the client has presented a user's certificate. `set_timeout` sets that of the underlying socket.
         """
-        nonce = secrets.token_bytes(NONCE_BYTES)
+        nonce = self._machine.token_bytes(NONCE_BYTES)
         connection.sendall(nonce)
         while received := connection.recv(ASKED_AT_ONCE * _SEALED_BYTES):
             # If the data ends in the middle of a request, wait for the rest of that request.
@@ -199,6 +199,7 @@ class ShuffleFetcher:
     """
 
     def __init__(self, secret: ClusterSecret, timeout_s: float = 20.0) -> None:
+        self._machine = current_machine()
         self._secrets = secrets_in(secret) or (b"",)
         self._tls = tls_in(secret)
         self.timeout_s = timeout_s
@@ -304,7 +305,7 @@ class ShuffleFetcher:
         """Connect to a TaskTracker, read its nonce, and remember the connection."""
         host, _, port = address.rpartition(":")
         host = host.strip("[]")
-        connection = socket.create_connection((host, int(port)), self.timeout_s)
+        connection = self._machine.connect(host, int(port), self.timeout_s)
         try:
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # A small request must not wait for a delayed ACK.
             stream = self._secured(connection, host, address)

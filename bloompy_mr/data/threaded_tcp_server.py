@@ -5,13 +5,13 @@ from __future__ import annotations
 import errno
 import os
 import socket
-import threading
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 
 from bloompy.base.limits import Limits
 from bloompy.errors import BloomError
+from bloompy.machine import current_machine
 from bloompy.transports.connection_admission import AdmissionControl, ConnectionSlot
 
 LOOK_S = 0.5
@@ -38,18 +38,19 @@ class ThreadedTcpServer:
     """
 
     def __init__(self, host: str, port: int, serve: Callable[[socket.socket, ConnectionSlot], object], name: str) -> None:
+        self._machine = machine = current_machine()
         self._serve = serve
         self._name = name
         self._admission = AdmissionControl(Limits().connections)
         self._connections = set[socket.socket]()
-        self._closed = threading.Event()
-        family = socket.AF_INET6 if ":" in host else socket.AF_INET
-        self._server = socket.create_server((host, port), family=family, backlog=socket.SOMAXCONN)
+        self._closed = machine.event()
+        # A name such as "localhost" may also have an IPv6 address, but stands for its IPv4 address here.
+        self._server = machine.listen(host if ":" in host else socket.gethostbyname(host), port, socket.SOMAXCONN)
         self._server.settimeout(LOOK_S)
         self.host: str = self._server.getsockname()[0]
         self.port: int = self._server.getsockname()[1]
         self._spare = _spare_descriptor()
-        self._thread = threading.Thread(target=self._listen, name=name, daemon=True)
+        self._thread = machine.thread(self._listen, name=name)
         self._thread.start()
 
     def close(self) -> None:
@@ -61,7 +62,7 @@ class ThreadedTcpServer:
             # On other systems, we wake the thread by connecting to the server. That can fail if the address is gone or no descriptors are
             # left; the thread then stops by itself within `LOOK_S`.
             with suppress(OSError):
-                socket.create_connection((self.host, self.port), LOOK_S).close()
+                self._machine.connect(self.host, self.port, LOOK_S).close()
         self._thread.join()
         for connection in self._connections.copy():
             _hang_up(connection)
@@ -77,7 +78,7 @@ class ThreadedTcpServer:
                 except (OSError, MemoryError):
                     self._closed.wait(PAUSE_S)
         if self._spare is not None:
-            os.close(self._spare)
+            self._machine.files.close(self._spare)
 
     def _accept(self) -> None:
         """Accept one connection and start serving it, or reject it if the process has no file descriptors left."""
@@ -88,7 +89,7 @@ class ThreadedTcpServer:
                 raise
             # Free the spare descriptor, so that we can accept the client and disconnect it. Otherwise the client would wait for its
             # timeout.
-            os.close(self._spare)
+            self._machine.files.close(self._spare)
             self._spare = None
             self._server.accept()[0].close()
         else:
@@ -102,7 +103,7 @@ class ThreadedTcpServer:
         self._connections.add(connection)
         slot = self._admission.enter(partial(_hang_up, connection))
         try:
-            threading.Thread(target=self._run, args=(connection, slot), name=self._name, daemon=True).start()
+            self._machine.thread(self._run, connection, slot, name=self._name).start()
         except (RuntimeError, MemoryError):  # The RuntimeError is "can't start new thread".
             self._dismiss(connection, slot)
 
@@ -122,7 +123,7 @@ class ThreadedTcpServer:
 def _spare_descriptor() -> int | None:
     """Open a spare file descriptor, to be freed when the process runs out of descriptors. Return None if none is available."""
     try:
-        return os.open(os.devnull, os.O_RDONLY)
+        return current_machine().files.open(os.devnull, os.O_RDONLY)
     except OSError:
         return None
 

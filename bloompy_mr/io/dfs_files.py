@@ -11,16 +11,19 @@ import fnmatch
 from contextlib import suppress
 from typing import Any, BinaryIO
 
+from bloompy.machine import REAL_MACHINE
 from bloompy_fs import Client, FsError
 from bloompy_fs.errors import FsExists, FsNotADirectory, FsNotFound
 from bloompy_fs.files import Status
 from bloompy_mr.credentials import AsUser, FsSecret
 from bloompy_mr.errors import JobError
 from bloompy_mr.io import input_listing
-from bloompy_mr.io.file_systems import FS_SCHEME, BlockLocation
+from bloompy_mr.io.file_systems import FS_SCHEME, BlockLocation, machine_for_path
 from bloompy_mr.io.input_listing import DIRECTORY, FILE, ListedPath
 
-_clients: dict[tuple[str, FsSecret], Client] = {}
+
+class _Clients(dict[tuple[str, FsSecret], Client]):
+    """The clients of one process, by the address of the NameNode and the secret."""
 
 
 class FsFiles:
@@ -134,9 +137,10 @@ class FsFiles:
                 f"{path!r} is not a path in a bloompy file system", hint="write fs://host:port/path, with the address of its NameNode"
             )
         key = (address, self.secret)
-        if key not in _clients:
-            _clients[key] = _client(address, self.secret)
-        return _clients[key], FS_SCHEME + address, "/" + rest.strip("/")
+        clients = machine_for_path(path).state(_Clients)
+        if key not in clients:
+            clients[key] = _client(address, self.secret)
+        return clients[key], FS_SCHEME + address, "/" + rest.strip("/")
 
 
 def _client(address: str, secret: FsSecret) -> Client:
@@ -171,6 +175,7 @@ def _entry(status: Status) -> ListedPath:
 
 @atexit.register
 def _close() -> None:
-    for client in _clients.values():
+    clients = REAL_MACHINE.state(_Clients)
+    for client in clients.values():
         client.close()
-    _clients.clear()
+    clients.clear()

@@ -18,7 +18,9 @@ from typing import Any, BinaryIO, Protocol
 
 from attrs import frozen
 
-from bloompy.base.os_compat import fsync
+from bloompy.errors import UsageError
+from bloompy.machine import REAL_MACHINE, Machine, current_machine, machine_for
+from bloompy.machine.current import shares_network
 from bloompy_mr.credentials import FsSecret
 from bloompy_mr.errors import JobError
 from bloompy_mr.io import input_listing
@@ -119,6 +121,29 @@ def files_of(path: str, secret: FsSecret = b"") -> TaskFileSystem:
 
         return FsFiles(secret)
     return LocalFiles()
+
+
+def machine_for_path(path: str) -> Machine:
+    """Return the machine from which the caller uses a path. For a path in a simulated file system, that is a simulated one."""
+    return machine_for(_namenodes_of(path))
+
+
+def check_reachable(paths: Iterable[str], machine: Machine) -> None:
+    """Raise UsageError if a job of a real cluster names a simulated file system, or the reverse. `machine` is that of its client."""
+    for path in dict.fromkeys(paths):
+        namenodes = _namenodes_of(path)
+        if namenodes and not any(shares_network(machine, namenode) for namenode in namenodes):
+            hint = "give both clusters the same sim=, or neither, and keep the file system running"
+            if machine is REAL_MACHINE:
+                raise UsageError(f"a real cluster cannot use {path}, which is in a simulated file system", hint=hint)
+            raise UsageError(f"a simulated cluster cannot use {path}, because its simulation has no such file system", hint=hint)
+
+
+def _namenodes_of(path: str) -> list[str]:
+    if not path.startswith(FS_SCHEME):
+        return []
+    addresses, _, _ = path.removeprefix(FS_SCHEME).partition("/")
+    return addresses.replace(";", ",").split(",")
 
 
 def join(directory: str, *names: str) -> str:
@@ -245,7 +270,7 @@ def _access_for_writers(mode: int) -> int:
 def _fsync_if_supported(path: str) -> None:
     """Fsync a file or directory. Without this, a name could survive a power failure while the data behind it is lost."""
     try:
-        fsync(path)
+        current_machine().files.fsync(path)
     except OSError as error:
         if error.errno != errno.EINVAL:  # Some file systems cannot fsync a directory.
             raise

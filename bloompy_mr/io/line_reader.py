@@ -6,7 +6,6 @@ Splits are cut at arbitrary bytes. A line belongs to the split in which it begin
 from __future__ import annotations
 
 import codecs
-import socket
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from itertools import accumulate, count
@@ -15,6 +14,7 @@ from typing import Any, BinaryIO
 
 from attrs import frozen
 
+from bloompy.machine import current_machine
 from bloompy_mr.errors import InputError
 from bloompy_mr.io.file_systems import LocalFiles, TaskFileSystem
 from bloompy_mr.io.splits import Split, splits_of
@@ -150,7 +150,7 @@ def opened(files: TaskFileSystem, path: str) -> BinaryIO:
         return files.open(path)
     except OSError as error:
         hint = "all TaskTrackers must find local files at the same path: mount a shared directory, or use fs://host:port/path"
-        raise InputError(f"{path} cannot be read on {socket.gethostname()}: {error.strerror or error}", hint=hint) from error
+        raise InputError(f"{path} cannot be read on {current_machine().host_name()}: {error.strerror or error}", hint=hint) from error
 
 
 def chunks_of(source: BinaryIO, start: int, length: int, chunk_bytes: int = CHUNK_BYTES, form: TextFormat = PLAIN) -> Iterator[LineChunk]:

@@ -19,6 +19,7 @@ from __future__ import annotations
 
 import os
 import re
+from collections.abc import Callable
 from contextlib import ExitStack
 from functools import lru_cache
 from pathlib import Path
@@ -27,6 +28,7 @@ from typing import IO, Any, BinaryIO, Self
 
 from attrs import field, frozen
 
+from bloompy.machine import current_machine
 from bloompy_mr.credentials import FsSecret
 from bloompy_mr.errors import DataError, JobError
 from bloompy_mr.io.file_systems import FS_SCHEME, TaskFileSystem, files_of, join
@@ -249,8 +251,13 @@ def _make_private(output: JobOutput) -> None:
         output.files.make_private(directory)
 
 
-_make_private_once = lru_cache(maxsize=1)(_make_private)
-"""A cached version of `_make_private`. A worker runs many attempts of the same job, and only the first needs to create the directories."""
+def _make_private_once(output: JobOutput) -> None:
+    """Call `_make_private`, unless this process has just done so. A worker runs many attempts of the same job."""
+    current_machine().state(_cached_make_private)(output)
+
+
+def _cached_make_private() -> Callable[[JobOutput], None]:
+    return lru_cache(maxsize=1)(_make_private)
 
 
 def complete(files: TaskFileSystem, directory: str) -> None:

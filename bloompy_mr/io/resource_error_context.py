@@ -8,13 +8,13 @@ from __future__ import annotations
 import errno
 import os
 import shutil
-import socket
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from types import TracebackType
 from typing import BinaryIO, cast
 
+from bloompy.machine import current_machine
 from bloompy_mr.errors import OutputFailed
 from bloompy_mr.io.file_systems import FS_SCHEME
 
@@ -61,7 +61,7 @@ def reporting_write_errors(path: str) -> Iterator[None]:
         hint = "free some space there, or choose another directory" if error.errno in _FULL else None
         if error.errno == errno.EACCES and not path.startswith(FS_SCHEME):
             hint = "if the TaskTrackers run as another user than you, write below a directory of a common group, with `chmod g+ws`"
-        raise OutputFailed(f"cannot write output to {path} from {socket.gethostname()}: {why}", hint=hint) from error
+        raise OutputFailed(f"cannot write output to {path} from {current_machine().host_name()}: {why}", hint=hint) from error
 
 
 def note_full_memory(error: BaseException, limit_bytes: int) -> None:
@@ -85,4 +85,4 @@ def note_full_disk(error: BaseException, work: Path) -> None:
     """
     if isinstance(error, OSError) and not isinstance(error, OutputFailed) and error.errno in _FULL:
         free = shutil.disk_usage(work if os.path.exists(work) else "/").free
-        error.add_note(f"the TaskTracker's work directory, {work} on {socket.gethostname()}, has {free >> 20:,} MiB left")
+        error.add_note(f"the TaskTracker's work directory, {work} on {current_machine().host_name()}, has {free >> 20:,} MiB left")

@@ -6,9 +6,7 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import partial
 from logging import WARNING
@@ -18,10 +16,11 @@ import msgspec
 from attrs import define, field, frozen
 from msgspec.structs import replace
 
+from bloompy.machine import Machine
 from bloompy_mr.credentials import FsSecret
 from bloompy_mr.data.default_sizes import SPLIT_BYTES
 from bloompy_mr.errors import InputError, JobError
-from bloompy_mr.io.file_systems import FS_SCHEME, BlockLocation, TaskFileSystem, files_of
+from bloompy_mr.io.file_systems import FS_SCHEME, BlockLocation, TaskFileSystem, files_of, machine_for_path
 from bloompy_mr.text.encodings import Encoding, parse_encoding
 from bloompy_mr.text.file_format_detection import TextFormat, form_of
 from bloompy_mr.text.input_warnings import InputWarnings
@@ -236,7 +235,7 @@ def files_in(
         paths = [path for path in expanded if first_input_by_path.setdefault(path, pattern) == pattern]
         for path in set(expanded).difference(paths):
             warnings.add(path, "read only once, although several inputs contain it", WARNING)
-        forms = _examine_all(partial(_examine_file, examine, files, requested_encoding, warnings), paths)
+        forms = _examine_all(partial(_examine_file, examine, files, requested_encoding, warnings), paths, machine_for_path(pattern))
         for path, form in zip(paths, forms, strict=True):
             blocks = files.blocks(path)
             whole = whole_files or bool(form.packing)
@@ -247,17 +246,16 @@ def files_in(
     return input_files
 
 
-def _examine_all(examine: Callable[[str], TextFormat], paths: Sequence[str]) -> list[TextFormat]:
+def _examine_all(examine: Callable[[str], TextFormat], paths: Sequence[str], machine: Machine) -> list[TextFormat]:
     """Return the format of each file. Examine the files one by one while that is fast, and the rest in a thread pool."""
     forms = list[TextFormat]()
-    began = time.monotonic()
+    began = machine.monotonic()
     for path in paths:
-        if time.monotonic() - began > READ_ALONE_S * (len(forms) + READERS):
+        if machine.monotonic() - began > READ_ALONE_S * (len(forms) + READERS):
             break
         forms.append(examine(path))
     if len(forms) < len(paths):
-        with ThreadPoolExecutor(READERS) as readers:
-            forms += readers.map(examine, paths[len(forms) :])
+        forms += machine.map_in_threads(examine, paths[len(forms) :], READERS)
     return forms
 
 

@@ -8,12 +8,12 @@ So any process that finds the file unlocked may remove the directory.
 from __future__ import annotations
 
 import os
-import secrets
 import shutil
 from contextlib import suppress
 from pathlib import Path
 from typing import IO, Any
 
+from bloompy.machine import current_machine
 from bloompy_mr.data.private_files import create_private
 
 OWNERS = "owners"
@@ -28,15 +28,17 @@ def own(directory: Path) -> IO[Any]:
     Raises:
         OSError: the directory cannot be created or locked.
     """
-    import fcntl  # This import is late because clients also run on Windows, which lacks the module.
-
+    machine = current_machine()
     directory.mkdir(parents=True, exist_ok=True)
     path = directory / OWNERS
-    temporary = directory / f"{OWNERS}.{secrets.token_hex(8)}"
-    file = create_private(path if path.exists() else temporary)
+    temporary = directory / f"{OWNERS}.{machine.token_hex(8)}"
+    is_first = not path.exists()
+    if is_first:
+        create_private(temporary).close()  # Several machines may share the directory, so only the lock belongs to this one.
+    file = machine.files.open_file(temporary if is_first else path, "r+b")
     try:
-        fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
-        if not path.exists():
+        machine.files.lock(file.fileno(), shared=True)
+        if is_first:
             # The file gets its name only after it is locked. Otherwise the directory would briefly look like an orphan.
             os.link(temporary, path)
     except FileExistsError:

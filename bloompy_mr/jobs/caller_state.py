@@ -19,6 +19,8 @@ from typing import Any, Self, TypeVar
 
 import msgspec
 
+from bloompy.machine import current_machine
+
 T = TypeVar("T")
 
 LACKING_COUNTER = "tasks without your "
@@ -132,12 +134,14 @@ class CallerState(msgspec.Struct, frozen=True):
         Closing `undo` also undoes the changes that other code has made to these settings meanwhile.
         """
         undo.enter_context(decimal.localcontext(self.decimals.context()))
-        self._set_limits(undo)
-        undo.callback(_set_numpy_errors, _changed_numpy_errors())
-        _set_numpy_errors(self.numpy_errors)
         if self.directory:
             with suppress(OSError):  # Another machine may lack it. A function that opens a relative path then fails.
                 undo.enter_context(chdir(self.directory))
+        if not current_machine().owns_interpreter:  # The process shares the other settings with the caller.
+            return []
+        self._set_limits(undo)
+        undo.callback(_set_numpy_errors, _changed_numpy_errors())
+        _set_numpy_errors(self.numpy_errors)
         lacking = [*self._set_zone(undo), *self._set_locales(undo)]
         for setting in lacking:
             _log.warning("%s lacks the caller's %s, and uses its own", socket.gethostname(), setting)

@@ -40,6 +40,17 @@ def as_whole_class(cls: type, reduced: tuple[Any, ...], *, resolves_annotations:
     return _with_whole_members(cls, reduced) if issubclass(cls, Enum) else reduced
 
 
+def as_separate_class(reduced: tuple[Any, ...]) -> tuple[Any, ...]:
+    """Change cloudpickle's answer for a class, so that loading it creates a new class even in this interpreter.
+
+    cloudpickle gives each class a random id. Where it knows the id, it overwrites the methods and attributes of the original class.
+    """
+    if len(reduced) == 2:  # one of Python's own types
+        return reduced
+    create, (*definition, _class_id, extra), *state = reduced
+    return create, (*definition, None, extra), *state
+
+
 def _with_fields(struct: Any, reduced: tuple[Any, ...]) -> tuple[Any, ...]:
     """Return how to pickle a Struct. cloudpickle begins with an empty class, but a Struct must have its fields from the start."""
     own_names = inspect.get_annotations(struct)

@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import dataclasses
 import os
-import secrets
 import socket
 import sys
 import threading
@@ -28,6 +27,7 @@ import cloudpickle  # type: ignore[import-untyped]
 import msgspec
 
 from bloompy.base.version import version
+from bloompy.machine import current_machine
 from bloompy.user_code.ownership import Owner, is_users_file, owner_of_module
 from bloompy.values.frozen_mappings import is_frozen_mapping
 from bloompy_mr.credentials import AsUser, ClusterSecret, FsSecret, tls_in
@@ -39,7 +39,7 @@ from bloompy_mr.io.file_systems import FS_SCHEME
 from bloompy_mr.io.output_commit import JobOutput, workplace_of
 from bloompy_mr.io.splits import Split
 from bloompy_mr.jobs.caller_state import CallerState
-from bloompy_mr.jobs.class_pickling import as_whole_class
+from bloompy_mr.jobs.class_pickling import as_separate_class, as_whole_class
 from bloompy_mr.jobs.job import Job
 from bloompy_mr.jobs.job_signing import PYTHON, is_signed, python_mismatch, sign
 from bloompy_mr.jobs.work_interface import Work
@@ -161,7 +161,7 @@ def make(
     Raises:
         JobError: the job's functions refer to something that cannot be pickled.
     """
-    nonce = secrets.token_hex(8)
+    nonce = current_machine().token_hex(8)
     workplace = workplace_of(output, nonce)
     try:
         code = pickled(job)
@@ -178,7 +178,7 @@ def make(
 def without_output(work: Work, splits: tuple[Split, ...], session: str, secret: ClusterSecret, **more: Any) -> JobFile:
     """Pickle and sign a job whose map tasks deliver their results themselves. Workers must be able to import the class of `work`."""
     code = cloudpickle.dumps((work, []))
-    return _signed(code, JobSettings(splits, "", 0, secrets.token_hex(8), python=PYTHON, session=session, **more), secret)
+    return _signed(code, JobSettings(splits, "", 0, current_machine().token_hex(8), python=PYTHON, session=session, **more), secret)
 
 
 def _signed(code: bytes, settings: JobSettings, secret: ClusterSecret) -> JobFile:
@@ -350,6 +350,8 @@ class JobPickler(cloudpickle.Pickler):  # type: ignore[misc]
         reduced = super().reducer_override(obj)
         if reduced is not NotImplemented and isinstance(obj, type) and obj.__module__ != "builtins":
             self.classes.append(obj)
+            if not current_machine().owns_interpreter:
+                reduced = as_separate_class(reduced)
             return as_whole_class(obj, reduced, resolves_annotations=obj in self.column_classes)
         return reduced
 

@@ -3,9 +3,6 @@
 from __future__ import annotations
 
 import math
-import random
-import threading
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any, Self
@@ -51,7 +48,7 @@ class AsyncJobTrackerRpc(ClientSession):
         self._transport.greeting = Greeting(oldest=OLDEST_SERVER, is_client=True)
         self.quiet_s = quiet_s
         # Request numbers start at a random value, so that a later client at the same address does not reuse them.
-        self._next = random.getrandbits(40) << 20
+        self._next = self.machine.random.getrandbits(40) << 20
 
     async def __aenter__(self) -> Self:
         await super().__aenter__()
@@ -117,11 +114,11 @@ class AsyncJobTrackerRpc(ClientSession):
 
 
 class JobTrackerRpc(BlockingClient[AsyncJobTrackerRpc]):
-    """A blocking wrapper of `AsyncJobTrackerRpc`, for programs without an event loop. Use it in a `with` statement."""
+    """A blocking wrapper of `AsyncJobTrackerRpc`, for programs without an event loop. It connects when it is first used."""
 
     def __init__(self, client: AsyncJobTrackerRpc) -> None:
-        super().__init__(client)
-        self._thread_state = threading.local()
+        super().__init__(client, client.machine)
+        self._thread_state = client.machine.thread_local()
 
     def check_open(self) -> None:
         """Raise ClientClosed if no request can be sent any more."""
@@ -138,7 +135,7 @@ class JobTrackerRpc(BlockingClient[AsyncJobTrackerRpc]):
         Each request waits up to `restart_s` seconds. After `limit_s` seconds from now, requests go back to the normal timeout.
         """
         before = getattr(self._thread_state, "patience", None)
-        deadline = math.inf if limit_s is None else time.monotonic() + limit_s
+        deadline = math.inf if limit_s is None else self._machine.monotonic() + limit_s
         self._thread_state.patience = restart_s, deadline
         try:
             yield
@@ -146,7 +143,9 @@ class JobTrackerRpc(BlockingClient[AsyncJobTrackerRpc]):
             self._thread_state.patience = before
 
     def _closed_error(self) -> BloomError:
-        hint = "use the client, its executors and its jobs' logs only inside the `with` block of the client or its cluster"
+        hint = (
+            "use the client, its executors and its jobs' logs only inside the `with` block of the client or its cluster, and before close()"
+        )
         return ClientClosed(f"the client is closed, so it cannot ask {self._client.named()}", hint=hint)
 
     def _timeout_s(self) -> float | None:
@@ -156,4 +155,4 @@ class JobTrackerRpc(BlockingClient[AsyncJobTrackerRpc]):
         if patience is None or not self._client.has_answered:
             return None
         restart_s, deadline = patience
-        return float(max(self._client.timeout_s, min(restart_s, deadline - time.monotonic())))
+        return float(max(self._client.timeout_s, min(restart_s, deadline - self._machine.monotonic())))

@@ -13,7 +13,6 @@ from __future__ import annotations
 
 import hashlib
 import os
-import secrets
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
@@ -22,6 +21,7 @@ from itertools import chain
 from pathlib import Path, PurePath
 from typing import BinaryIO
 
+from bloompy.machine import current_machine
 from bloompy_mr.credentials import FsSecret
 from bloompy_mr.data.private_files import create_private, make_private
 from bloompy_mr.errors import InputError, JobError, OutputFailed
@@ -86,7 +86,7 @@ def _with_parents(names: Sequence[str]) -> set[str]:
 def _upload(path: str, names: tuple[str, ...], workplace: str, secret: FsSecret) -> SideFile:
     """Hash one side file, and copy it into the workplace unless it is already in a bloompy_fs."""
     is_in_dfs = path.startswith(FS_SCHEME)
-    target = path if is_in_dfs else join(workplace, "files", secrets.token_hex(8))
+    target = path if is_in_dfs else join(workplace, "files", current_machine().token_hex(8))
     try:
         with files_of(path, secret).open(path) as source:
             if is_in_dfs:
@@ -183,14 +183,13 @@ class SideFileCache:
     @contextmanager
     def _locked(self, digest: str) -> Iterator[None]:
         """Hold the exclusive lock for one cached file. Poll for the lock, so that the `waiting` callback keeps running."""
-        import fcntl
-
-        with create_private(self._directory / f"{digest}.lock") as lock:
+        machine = current_machine()
+        with machine.files.open_file(self._directory / f"{digest}.lock", "wb") as lock:
             while True:
                 try:
-                    fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                    machine.files.lock(lock.fileno())
                     break
                 except BlockingIOError:
                     self._waiting()
-                    time.sleep(0.05)
+                    machine.sleep(0.05)
             yield

@@ -1,14 +1,16 @@
 """The functions that a job's code can call while it runs: `input_file`, `alive` and `count`. The other functions here are for the worker.
 
-The state is in module globals, because each running task has its own process.
+The state belongs to the process, because each running task has its own one.
 """
 
 from __future__ import annotations
 
 import operator
 from collections import defaultdict
+from contextvars import ContextVar
 from typing import Any
 
+from bloompy.machine import REAL_MACHINE, Machine
 from bloompy_mr.errors import DataError
 
 # These limits keep the counters of a job small enough for one message.
@@ -17,9 +19,25 @@ MOST_CHARACTERS = 200
 MOST = 2**63 - 1
 """The largest absolute value of a counter in one task. The sum over all tasks may be larger."""
 
-_file = ""
-_signs = 0
-_counts: defaultdict[Any, Any] = defaultdict(int)
+
+class TaskState:
+    """The input file, the number of signs of life, and the counters of the task that a process runs."""
+
+    def __init__(self) -> None:
+        self.file = ""
+        self.signs = 0
+        self.counts: defaultdict[Any, Any] = defaultdict(int)
+
+
+_OF_REAL_PROCESS = REAL_MACHINE.state(TaskState)
+_STATE = ContextVar("bloompy task", default=_OF_REAL_PROCESS)
+"""A job may call `count` for each record. Reading this variable is much faster than asking the current machine each time."""
+
+
+def use_state_of(machine: Machine) -> TaskState:
+    """Let the calling thread use the state of its process, and return that state."""
+    _STATE.set(machine.state(TaskState))
+    return _STATE.get()
 
 
 def input_file() -> str:
@@ -27,7 +45,7 @@ def input_file() -> str:
 
     When `map` gets a line, its key is the line's byte offset in that file.
     """
-    return _file
+    return _STATE.get().file
 
 
 def alive() -> None:
@@ -35,19 +53,17 @@ def alive() -> None:
 
     bloompy stops a task after ten minutes without progress (`--task-timeout-s`). Each new record or key counts as progress, too.
     """
-    global _signs
-    _signs += 1
+    _STATE.get().signs += 1
 
 
 def reads(path: str) -> None:
     """Set the path that `input_file` returns. The worker calls this when a task starts to read a file, and passes "" for no file."""
-    global _file
-    _file = path
+    _STATE.get().file = path
 
 
 def signs() -> int:
     """Return how many times `alive` has been called in this process."""
-    return _signs
+    return _STATE.get().signs
 
 
 # -- counters: named sums over all tasks. For each task, only the attempt that commits is counted (OSDI'04 §4.8).
@@ -60,26 +76,26 @@ def count(name: str, amount: int = 1) -> None:
         name: a string of at most 200 characters. A job can have at most 10,000 counters.
         amount: the whole number to add.
     """
-    _counts[name] += amount
+    _STATE.get().counts[name] += amount
 
 
 def counted() -> dict[Any, int]:
     """Return a copy of the current counts."""
-    return dict(_counts)
+    return dict(_STATE.get().counts)
 
 
 def uncounted(before: dict[Any, int]) -> bool:
     """Restore the counts to `before`, an earlier result of `counted`. Return whether they had changed."""
-    if _counts == before:
+    if _STATE.get().counts == before:
         return False
-    _counts.clear()
-    _counts.update(before)
+    _STATE.get().counts.clear()
+    _STATE.get().counts.update(before)
     return True
 
 
 def forget() -> None:
     """Reset all counters."""
-    _counts.clear()
+    _STATE.get().counts.clear()
 
 
 def taken() -> dict[str, int]:
@@ -88,8 +104,8 @@ def taken() -> dict[str, int]:
     Raises:
         DataError: there are too many counters, or a name or amount is invalid.
     """
-    counts = dict(_counts)
-    _counts.clear()
+    counts = dict(_STATE.get().counts)
+    _STATE.get().counts.clear()
     if len(counts) > MOST_NAMES:
         raise DataError(f"a task has {len(counts):,} counters", hint=f"use at most {MOST_NAMES:,} different names")
     return {_name(name): _amount(name, amount) for name, amount in counts.items()}

@@ -67,11 +67,13 @@ class Work(ABC):
     Attributes:
         name: the name of the job in listings.
         pure: whether the same input always gives the same result or error. If so, a task that raises an error is not retried.
+        needs_real_process: whether tasks start programs or change environment variables. A simulated cluster rejects such a job.
         keeps_state: whether a task may change this object. If so, each task starts with a new copy.
         side_files: the files that tasks find in their working directory.
     """
 
     pure: ClassVar[bool] = False
+    needs_real_process: ClassVar[bool] = False
 
     name: str = ""
     keeps_state: bool = False

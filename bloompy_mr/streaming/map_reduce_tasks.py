@@ -12,7 +12,7 @@ from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Se
 from contextlib import AbstractContextManager, ExitStack, closing
 from itertools import chain, islice, repeat
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, BinaryIO, Literal, TypeAlias
+from typing import TYPE_CHECKING, Any, BinaryIO, ClassVar, Literal, TypeAlias
 
 from attrs import evolve, field, frozen
 
@@ -59,6 +59,8 @@ class StreamingWork(Work):
             A reducer gets a separator after every key, and its output is dropped if it has no input. Each task has its own TMPDIR.
         classes: the user's classes that the stages need. Their modules are sent with the job.
     """
+
+    needs_real_process: ClassVar[bool] = True
 
     name: str
     mapper: Sequence[Stage] = ()

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-import threading
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 
 from bloompy.base.traceback_logger import traceback_logger
+from bloompy.machine import current_machine
 
 _log = traceback_logger("bloompy_mr.tracker.worker_pool")  # To an operator, this thread is part of the pool.
 _ALIVE_CHECK_S = 0.1
@@ -19,11 +19,12 @@ class PoolThread:
     """Runs `loop` in a thread. If an error interrupts the loop, `on_error` gets the error, and the loop runs again."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop, on_error: Callable[[BaseException], None]) -> None:
+        self._machine = current_machine()
         self._loop = loop
         self._on_error = on_error
         self._queued_calls: deque[tuple[Callable[..., object], tuple[object, ...]]] = deque()  # Calls queued by other threads.
         self._wakeup_scheduled = False  # Whether the event loop is already scheduled to run the queued calls.
-        self._thread = threading.Thread(target=self._run_loop, name="pool", daemon=True)
+        self._thread = self._machine.thread(self._run_loop, name="pool")
 
     def start(self) -> None:
         """Start the thread."""
@@ -44,7 +45,7 @@ class PoolThread:
 
     def call_and_wait(self, function: Callable[..., object], *arguments: object) -> None:
         """Run a call in the pool's thread, and block until the call has finished or the thread has stopped."""
-        done = threading.Event()
+        done = self._machine.event()
         self.call_soon(function, *arguments)
         self.call_soon(done.set)
         while self._thread.is_alive() and not done.wait(_ALIVE_CHECK_S):
@@ -54,6 +55,8 @@ class PoolThread:
         """Run the event loop until `stop` is called. This is the main function of the pool's thread."""
         try:
             self._loop.run_forever()
+        except GeneratorExit:  # A simulation is over.
+            raise
         except BaseException as error:
             self._on_error(error)
             # `WorkerPool.close` still needs the loop to kill the workers. The error may have left queued calls behind.

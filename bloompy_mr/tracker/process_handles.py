@@ -11,10 +11,12 @@ import asyncio
 import os
 import signal
 import socket
+from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from pathlib import Path
+from typing import Any, Protocol
 
 import msgspec
 
@@ -29,8 +31,8 @@ CLOSED_S = 2.0
 """A worker that has closed its pipe is killed unless it exits within this time."""
 
 
-class TaskWorkerProcess:
-    """Starts one worker process, exchanges messages with it, and detects its end.
+class TaskWorkerProcess(ABC):
+    """Exchanges messages with one worker process, and detects its end. A subclass starts the process, and provides the pipes.
 
     A worker may exit while one of its children holds the pipe open. A worker may also close the pipe and keep running.
     So this class watches both the exit status and the pipe. The owner must call `check` periodically.
@@ -44,15 +46,15 @@ class TaskWorkerProcess:
     Attributes:
         pid: the process id, or 0 until the fork server reports it.
         status: the exit status, like `subprocess.Popen.returncode`. It is None while the worker runs.
-
-    Raises:
-        OSError: the worker cannot be started.
     """
+
+    # The two pipes, in the form that the event loop watches.
+    _to_worker: Any
+    _from_worker: Any
 
     def __init__(
         self,
         loop: asyncio.AbstractEventLoop,
-        fork_server: ForkServerClient,
         log: Path,
         heard: Callable[[tracker_protocol.WorkerEnvelope], None],
         ended: Callable[[str], None],
@@ -69,42 +71,18 @@ class TaskWorkerProcess:
         self._pipe_is_full = False  # Whether the event loop waits for room in the pipe to the worker.
         self.status: int | None = None
         self._pipe_closed_at: float | None = None  # The time at which the worker closed its pipe.
-        # Always close the worker's ends of the pipes when this block ends, because the fork server gets its own copies.
-        # Close our ends only if something fails.
-        with ExitStack() as our_ends, ExitStack() as worker_ends:
-            worker_stdin, self._to_worker = os.pipe()
-            worker_ends.callback(os.close, worker_stdin)
-            our_ends.callback(os.close, self._to_worker)
-            self._from_worker, worker_stdout = os.pipe()
-            worker_ends.callback(os.close, worker_stdout)
-            our_ends.callback(os.close, self._from_worker)
-            log.touch(0o600)
-            worker_stderr = worker_ends.enter_context(log.open("ab")).fileno()
-            fork_server.begin(self, worker_stdin, worker_stdout, worker_stderr)
-            our_ends.pop_all()
-        for pipe in (self._to_worker, self._from_worker):
-            os.set_blocking(pipe, False)
-        loop.add_reader(self._from_worker, self.read)
 
-    def begun(self, pid: int) -> None:
-        """Record the pid that the fork server reported. Kill the process if `kill` was called before the pid was known."""
-        self.pid = pid
-        if not self._open:
-            self._kill_process_group()
+    @abstractmethod
+    def _read_bytes(self) -> bytes:
+        """Read up to `READ_BYTES` from the worker. Raise BlockingIOError if there are none yet."""
 
-    def lost(self, why: str) -> None:
-        """Give up on a worker that could not be forked, or whose fork server has exited."""
-        if self.status is None:
-            self._kill_process_group()
-            self.status = -signal.SIGKILL
-            self._lost_reason = why
+    @abstractmethod
+    def _write_bytes(self, data: bytearray) -> int:
+        """Write to the worker, and return how many bytes fitted. Raise BlockingIOError if the pipe is full."""
 
-    def _kill_process_group(self) -> None:
-        """Send SIGKILL to the worker's process group, even if the worker has exited, because its children may still run."""
-        # If the pid is not known yet, `begun` kills the process later.
-        if self.pid:
-            with suppress(ProcessLookupError, PermissionError):
-                os.killpg(self.pid, signal.SIGKILL)
+    @abstractmethod
+    def _end_process(self) -> None:
+        """Kill the worker and its children, and close the pipes."""
 
     def send(self, message: tracker_protocol.ToWorker) -> None:
         """Send a message without blocking. Bytes that do not fit into the pipe are buffered."""
@@ -153,9 +131,7 @@ class TaskWorkerProcess:
         self._open = False
         self._loop.remove_reader(self._from_worker)
         self._loop.remove_writer(self._to_worker)
-        self._kill_process_group()
-        for pipe in (self._to_worker, self._from_worker):
-            os.close(pipe)
+        self._end_process()
 
     # -- pipes
 
@@ -163,7 +139,7 @@ class TaskWorkerProcess:
         """Write buffered bytes to the worker. If the pipe is full, let the event loop call this again when there is room."""
         try:
             while self._outgoing:
-                bytes_written = os.write(self._to_worker, self._outgoing[:READ_BYTES])
+                bytes_written = self._write_bytes(self._outgoing[:READ_BYTES])
                 del self._outgoing[:bytes_written]
         except BlockingIOError:
             self._loop.add_writer(self._to_worker, self._write)
@@ -180,7 +156,7 @@ class TaskWorkerProcess:
         """Read all available messages from the worker, and pass them to the `heard` callback."""
         while self._open and self._pipe_closed_at is None:
             try:
-                data = os.read(self._from_worker, READ_BYTES)
+                data = self._read_bytes()
             except BlockingIOError:
                 return
             except OSError:
@@ -222,6 +198,78 @@ def _describe_exit(status: int) -> str:
         return f"signal {-status}"
 
 
+class WorkerLauncher(Protocol):
+    """Starts the workers of one pool. Its methods raise OSError if that is impossible."""
+
+    def start(self) -> object:
+        """Get ready for the first worker."""
+
+    def learn(self, module_group: bytes) -> None:
+        """Preload a group of modules for future workers."""
+
+    def launch(
+        self, log: Path, heard: Callable[[tracker_protocol.WorkerEnvelope], None], ended: Callable[[str], None]
+    ) -> TaskWorkerProcess:
+        """Start a worker. The arguments are those of `TaskWorkerProcess`."""
+
+    def close(self) -> None:
+        """Release all resources. A later `launch` takes new ones."""
+
+
+class ForkedWorker(TaskWorkerProcess):
+    """A worker that the fork server creates."""
+
+    def start(self, fork_server: ForkServerClient) -> None:
+        """Create the pipes, and ask for the process. Raise OSError if that fails."""
+        # Always close the worker's ends of the pipes when this block ends, because the fork server gets its own copies.
+        # Close our ends only if something fails.
+        with ExitStack() as our_ends, ExitStack() as worker_ends:
+            worker_stdin, self._to_worker = os.pipe()
+            worker_ends.callback(os.close, worker_stdin)
+            our_ends.callback(os.close, self._to_worker)
+            self._from_worker, worker_stdout = os.pipe()
+            worker_ends.callback(os.close, worker_stdout)
+            our_ends.callback(os.close, self._from_worker)
+            self._log.touch(0o600)
+            worker_stderr = worker_ends.enter_context(self._log.open("ab")).fileno()
+            fork_server.begin(self, worker_stdin, worker_stdout, worker_stderr)
+            our_ends.pop_all()
+        for pipe in (self._to_worker, self._from_worker):
+            os.set_blocking(pipe, False)
+        self._loop.add_reader(self._from_worker, self.read)
+
+    def begun(self, pid: int) -> None:
+        """Record the pid that the fork server reported. Kill the process if `kill` was called before the pid was known."""
+        self.pid = pid
+        if not self._open:
+            self._kill_process_group()
+
+    def lost(self, why: str) -> None:
+        """Give up on a worker that could not be forked, or whose fork server has exited."""
+        if self.status is None:
+            self._kill_process_group()
+            self.status = -signal.SIGKILL
+            self._lost_reason = why
+
+    def _kill_process_group(self) -> None:
+        """Send SIGKILL to the worker's process group, even if the worker has exited, because its children may still run."""
+        # If the pid is not known yet, `begun` kills the process later.
+        if self.pid:
+            with suppress(ProcessLookupError, PermissionError):
+                os.killpg(self.pid, signal.SIGKILL)
+
+    def _read_bytes(self) -> bytes:
+        return os.read(self._from_worker, READ_BYTES)
+
+    def _write_bytes(self, data: bytearray) -> int:
+        return os.write(self._to_worker, data)
+
+    def _end_process(self) -> None:
+        self._kill_process_group()
+        for pipe in (self._to_worker, self._from_worker):
+            os.close(pipe)
+
+
 class ForkServerClient:
     """Requests worker processes from the fork server. If the server has exited, the next request starts a new one.
 
@@ -234,8 +282,8 @@ class ForkServerClient:
         self._loop = loop
         self._prestarted_server = launched  # A running server that `start` has not adopted yet.
         self._process: ForkServerProcess | None = None
-        self._awaiting_fork: deque[TaskWorkerProcess] = deque()  # The workers whose fork is not yet confirmed, oldest first.
-        self._workers_by_pid: dict[int, TaskWorkerProcess] = {}  # The running workers, by pid.
+        self._awaiting_fork: deque[ForkedWorker] = deque()  # The workers whose fork is not yet confirmed, oldest first.
+        self._workers_by_pid: dict[int, ForkedWorker] = {}  # The running workers, by pid.
         self._incoming = b""  # The bytes of an incomplete report from the server.
         self._preloaded_groups = set[bytes]()  # The groups of modules that the server was asked to preload.
 
@@ -255,7 +303,15 @@ class ForkServerClient:
             process.socket.sendall(module_group)
             self._preloaded_groups.add(module_group)
 
-    def begin(self, process: TaskWorkerProcess, *descriptors: int) -> None:
+    def launch(
+        self, log: Path, heard: Callable[[tracker_protocol.WorkerEnvelope], None], ended: Callable[[str], None]
+    ) -> TaskWorkerProcess:
+        """Start a worker. Raise OSError if that fails."""
+        worker = ForkedWorker(self._loop, log, heard, ended)
+        worker.start(self)
+        return worker
+
+    def begin(self, process: ForkedWorker, *descriptors: int) -> None:
         """Ask the server to fork a worker.
 
         Args:

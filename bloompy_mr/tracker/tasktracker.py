@@ -10,7 +10,6 @@ from __future__ import annotations
 import itertools
 import logging
 import shutil
-import socket
 import tempfile
 import threading
 from collections.abc import Iterator
@@ -21,6 +20,7 @@ from typing import IO, Any, Self
 
 from bloompy.errors import BloomError
 from bloompy.groups.addresses import members_of
+from bloompy.machine import current_machine, machine_for
 from bloompy.runtime.node import Node
 from bloompy.runtime.not_running import set_at_start
 from bloompy.runtime.observing.disk_watch import DiskWatch
@@ -112,11 +112,14 @@ class TaskTracker:
         self.jobtracker = jobtracker
         self.secret = cluster_secret_of(secret, tls)
         self.listen = listen or own_address([jobtracker])
+        self._machine = machine_for(members_of(jobtracker))
+        if self._machine is not current_machine():
+            self._machine.require_real("a TaskTracker that no LocalCluster has started", "call cluster.start_tasktracker(name)")
         self.fs_secret = fs_secret_of(fs_secret, self.secret)
         self._address = address
         self._data_port = SidePort.planned(data_listen, data_address, "--data-address", self.listen, address)
         check_tracker_credentials(self.secret, self.fs_secret, self._data_port.told_host)
-        self.host = host or socket.gethostname()
+        self.host = host or self._machine.host_name()
         self.directory = Path(directory).resolve() if directory is not None else None
         self.map_slots = map_slots
         self.reduce_slots = reduce_slots
@@ -147,6 +150,7 @@ class TaskTracker:
             stack.callback(shuffle.close)
             self.program = Slots(
                 jobtracker=self.jobtracker,
+                incarnation=self._machine.token_hex(8),
                 host=self.host,
                 data_address=data_address,
                 map_slots=self.map_slots,
@@ -162,7 +166,7 @@ class TaskTracker:
             self._connect_rules_and_pool()
             transport = TcpTransport(self.listen, secret=self.secret, address=self._address)
             transport.greeting = Greeting(oldest=OLDEST_SERVER)
-            node = Node(self.program, transport=transport)
+            node = self._machine.node(Node, self.program, transport=transport)
             node.about = self._server_info
             node.about.checks.append(self.health)
             self.node = node  # The health check needs it from the first tick on.
@@ -211,7 +215,8 @@ class TaskTracker:
         parent = self.directory or Path(tempfile.gettempdir())
         private_directory(parent)
         remove_orphans(parent, f"{_WORK_DIRECTORY_PREFIX}*")
-        work_directory = Path(tempfile.mkdtemp(prefix=_WORK_DIRECTORY_PREFIX, dir=parent))
+        # No later start reads this directory. So it does not matter what a crash does to the files in it, and plain Python writes them.
+        work_directory = self._machine.files.temporary_directory(parent, _WORK_DIRECTORY_PREFIX)
         stack.callback(shutil.rmtree, work_directory, ignore_errors=True)
         stack.enter_context(own(work_directory))
         return work_directory
@@ -293,7 +298,7 @@ class TaskTracker:
             lock_file.close()
         if output := self._outputs.pop(row.jobid, None):
             self._cleanup_threads = [thread for thread in self._cleanup_threads if thread.is_alive()]
-            cleanup_thread = threading.Thread(target=_discard_output, args=(output,), name=f"output of job {row.jobid}", daemon=True)
+            cleanup_thread = self._machine.thread(_discard_output, output, name=f"output of job {row.jobid}")
             try:
                 cleanup_thread.start()
             except RuntimeError as error:  # The system cannot start another thread.
@@ -306,7 +311,7 @@ class TaskTracker:
     @contextmanager
     def _forwarding_events(self) -> Iterator[None]:
         """Let a thread insert the pool's events into the rules, for the duration of a `with` block."""
-        thread = threading.Thread(target=self._forward_events, name="attempts", daemon=True)
+        thread = self._machine.thread(self._forward_events, name="attempts")
         thread.start()
         try:
             yield
@@ -320,6 +325,8 @@ class TaskTracker:
         try:
             for events in self.pool.events():
                 self._insert_events(events)
+        except (GeneratorExit, KeyboardInterrupt):  # Only a simulated thread gets these, and they are meant for the simulation.
+            raise
         except BaseException as error:
             # Otherwise the heartbeats would go on, and the JobTracker would wait for ever for the attempts of this tracker.
             self.node.abort(error)

@@ -18,10 +18,8 @@ previous job.
 
 from __future__ import annotations
 
-import asyncio
 import itertools
 import queue
-import time
 from collections import OrderedDict
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
@@ -34,15 +32,17 @@ from msgspec.structs import replace
 
 from bloompy.base import os_compat
 from bloompy.base.traceback_logger import traceback_logger
+from bloompy.machine import current_machine
 from bloompy.tools.serving.private_directories import private_directory
 from bloompy_mr.credentials import ClusterSecret
 from bloompy_mr.io.file_systems import FS_SCHEME
 from bloompy_mr.io.resource_error_context import memory_notes
 from bloompy_mr.tracker.attempt_events import AttemptEvent, EventBuffer
+from bloompy_mr.tracker.child_workers import ChildWorkerLauncher
 from bloompy_mr.tracker.crash_reports import breadcrumb_path
 from bloompy_mr.tracker.fork_server_launcher import ForkServerProcess
 from bloompy_mr.tracker.pool_thread import PoolThread
-from bloompy_mr.tracker.process_handles import ForkServerClient, TaskWorkerProcess
+from bloompy_mr.tracker.process_handles import ForkServerClient, TaskWorkerProcess, WorkerLauncher
 from bloompy_mr.tracker.tasklogs import Key, TaskLogStore, log_tail_text
 from bloompy_mr.worker import tracker_protocol
 from bloompy_mr.worker.attempt_start_permits import MOST, TicketPipe
@@ -171,12 +171,13 @@ class WorkerPool:
         fs_secret: ClusterSecret = b"",
         launched: ForkServerProcess | None = None,
     ) -> None:
+        self._machine = machine = current_machine()
         self.directory = directory
         self.limits = limits or Limits()
         self._slots = slots
         private_directory(directory)
         self._hello = tracker_protocol.Hello(secret, fs_secret, str(directory), data_address, self.limits.memory_bytes)
-        self._events: queue.SimpleQueue[list[AttemptEvent] | BaseException | None] = queue.SimpleQueue()
+        self._events: queue.SimpleQueue[list[AttemptEvent] | BaseException | None] = machine.queue()
         # For each kind of attempt, this holds the attempts that wait for a slot, oldest first.
         self._waiting: dict[str, OrderedDict[Key, _QueuedAttempt]] = {kind: OrderedDict() for kind in KINDS}
         self._workers: list[_PooledWorker] = []
@@ -184,9 +185,11 @@ class WorkerPool:
         self.logs = TaskLogStore(directory)
         self._worker_numbers = itertools.count()
         self._closed = False
-        self._loop = asyncio.new_event_loop()
+        self._loop = machine.new_event_loop()
         self._event_buffer = EventBuffer(self._loop, self._events.put)
-        self._fork_server = ForkServerClient(self._loop, launched)
+        self._launcher: WorkerLauncher = machine.process_launcher(
+            partial(ForkServerClient, self._loop, launched), partial(ChildWorkerLauncher, self._loop)
+        )
         self._loop.call_soon(self._start_fork_server)
         self._loop.call_soon(self._check)
         if self.limits.memory_bytes and not os_compat.LIMITS_MEMORY:
@@ -231,10 +234,10 @@ class WorkerPool:
     def close(self) -> None:
         """Kill all workers and stop the pool. Wait up to `CLOSE_TIMEOUT_S` for the processes to exit."""
         self._thread.call_and_wait(self._close)
-        deadline = time.monotonic() + CLOSE_TIMEOUT_S
-        while any(not process.has_ended() for process in self._killed) and time.monotonic() < deadline:
-            time.sleep(0.005)
-        self._thread.call_soon(self._fork_server.close)
+        deadline = self._machine.monotonic() + CLOSE_TIMEOUT_S
+        while any(not process.has_ended() for process in self._killed) and self._machine.monotonic() < deadline:
+            self._machine.sleep(0.005)
+        self._thread.call_soon(self._launcher.close)
         self._thread.stop(CLOSE_TIMEOUT_S)
         self._loop.close()
         self.end_events()
@@ -250,7 +253,7 @@ class WorkerPool:
         """Start the fork server before the first attempt needs it."""
         # If this fails, the first attempt tries again and reports the error.
         with suppress(OSError):
-            self._fork_server.start()
+            self._launcher.start()
 
     def _launch(self, attempt: PoolAttempt, messages: Iterable[tracker_protocol.ToWorker] = ()) -> None:
         """Queue an attempt, unless it is already queued or assigned. The attempt receives `messages` when it starts."""
@@ -284,7 +287,7 @@ class WorkerPool:
             _log.warning("cannot start a worker process: %s", error)
             # A ConnectionError means that the fork server has exited. Close the client, so that the next attempt starts a new server.
             if isinstance(error, ConnectionError):
-                self._fork_server.close()
+                self._launcher.close()
             self._emit(attempt.key, tracker_protocol.Failed(f"cannot start a worker process: {type(error).__name__}: {error}"))
             return
         worker.told = queued.told
@@ -359,11 +362,9 @@ class WorkerPool:
         log = self.directory / f"worker-{next(self._worker_numbers)}.log"
         for module_group, marker in _MODULE_GROUP_MARKERS.items():
             if marker in attempt.start.code or marker in attempt.start.settings:
-                self._fork_server.learn(module_group)
+                self._launcher.learn(module_group)
         # The callbacks refer to `worker`. That variable is assigned below, before the event loop can call them.
-        process = TaskWorkerProcess(
-            self._loop,
-            self._fork_server,
+        process = self._launcher.launch(
             log,
             lambda envelope: self._on_message(worker, envelope),
             lambda why: self._on_worker_ended(worker, why),

@@ -15,8 +15,6 @@ import queue
 import resource
 import shutil
 import sys
-import threading
-import time
 import traceback
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
@@ -25,6 +23,7 @@ from io import BytesIO
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, BinaryIO
 
+from bloompy.machine import current_machine
 from bloompy_mr.data.map_output_files import map_output_path
 from bloompy_mr.data.private_files import make_private
 from bloompy_mr.data.shuffle_transfer import ASKED_AT_ONCE, ShuffleFetcher
@@ -45,11 +44,15 @@ from bloompy_mr.worker.attempt_start_permits import TicketPipe
 from bloompy_mr.worker.job_adapter import work_of
 
 if TYPE_CHECKING:
+    import socket
+
     from bloompy_mr.online.partial_result_writer import EarlyReducer
 
 PROGRESS_EVERY_S = 0.2
 FETCH_RETRY_S = 1.0
 SIGN_OF_LIFE_S = 5.0
+ATTEMPT_S = 0.01
+"""The virtual time that an attempt takes in a simulation, besides its sleeps and its input and output."""
 SHORT_RUN_BYTES = 2048
 """A reduce task requests runs in batches while their average size is at most this many bytes.
 
@@ -62,20 +65,25 @@ class TaskWorker:
 
     The constructor reads the tracker's `Hello`. Then call `run`, which starts the other two threads.
     An attempt is identified by the tuple (job id, task id, attempt number).
+
+    Args:
+        inbox, outbox: the pipes from and to the tracker.
+        log: a descriptor of the log file. It is not that of standard error, because user code may redirect that.
     """
 
-    def __init__(self, inbox: BinaryIO, outbox: BinaryIO) -> None:
+    def __init__(self, inbox: BinaryIO, outbox: BinaryIO, log: int) -> None:
+        self._machine = machine = current_machine()
+        self._task_state = task_context.use_state_of(machine)
         self.outbox = outbox
         self.hello: tracker_protocol.Hello = tracker_protocol.receive(inbox, tracker_protocol.to_worker)
         self.directory = Path(self.hello.directory)
         os.chdir(self.directory)
         # `listen` passes messages to the main thread through this queue.
-        self.messages: queue.SimpleQueue[tracker_protocol.ToWorker] = queue.SimpleQueue()
+        self.messages: queue.SimpleQueue[tracker_protocol.ToWorker] = machine.queue()
         self._inbox = inbox
-        # Keep a descriptor of the log file, because user code may redirect standard error.
-        self._log = os.dup(2)
+        self._log = log
         self.progress = TaskProgress()  # the progress of the current attempt
-        self._send_lock = threading.Lock()  # all three threads write to `outbox`
+        self._send_lock = machine.lock()  # all three threads write to `outbox`
         self._last_report = (0.0, "", 0)  # progress, phase and signs of life, as last reported
         self._busy = False  # whether an attempt is running
         self._job_file = JobFile(b"", b"", b"")  # the code and settings that the tracker sent last
@@ -105,24 +113,30 @@ class TaskWorker:
                 else:
                     self.messages.put(message)
         except (EOFError, OSError):
-            os._exit(0)
-        except BaseException:
+            self._machine.exit(0)
+        except BaseException as error:
+            if self._is_meant_for_simulation(error):
+                raise
             # Without this thread, the main thread would wait for messages until the attempt times out. The tracker notices an exit at once.
             try:
                 os.write(self._log, traceback.format_exc().encode(errors="replace"))
             finally:
-                os._exit(1)
+                self._machine.exit(1)
+
+    def _is_meant_for_simulation(self, error: BaseException) -> bool:
+        """Return whether an error must pass through a simulated worker, as Ctrl-C and the end of the run do."""
+        return not self._machine.owns_interpreter and not isinstance(error, Exception | SystemExit)
 
     def report_progress(self) -> None:
         """Poll the running attempt, and send `Progress` whenever the attempt has advanced or has called `task_context.alive`."""
-        while True:
-            time.sleep(PROGRESS_EVERY_S)
+        never = self._machine.event()  # A sleep would take longer on a machine that a test has slowed down.
+        while not never.wait(PROGRESS_EVERY_S):
             # Read the attempt's id before its progress. The next attempt may begin between the two reads, and must not be credited with the
             # old attempt's progress.
             attempt = self._attempt
             progress = self.progress.read()
             phase = self.progress.phase
-            report = (progress, phase, task_context.signs())
+            report = (progress, phase, self._task_state.signs)
             if self._busy and report != self._last_report:
                 self._last_report = report
                 self._send_for(attempt, tracker_protocol.Progress(progress, phase))
@@ -142,16 +156,20 @@ class TaskWorker:
     def run(self) -> None:
         """Start the helper threads, apply the memory limit, and run attempts until the process exits."""
         for target in (self.listen, self.report_progress):
-            threading.Thread(target=target, daemon=True).start()
+            self._machine.thread(target, name=target.__name__).start()
+        if self._machine.owns_interpreter:
+            self._set_up_memory()
+        while True:
+            message = self.messages.get()
+            if isinstance(message, tracker_protocol.Start):
+                self._run_attempts(message)
+
+    def _set_up_memory(self) -> None:
         if self.hello.memory_bytes:
             resource.setrlimit(resource.RLIMIT_DATA, (self.hello.memory_bytes, self.hello.memory_bytes))
         gc.freeze()
         # Run the garbage collector less often, because a map task creates many small objects that stay alive.
         gc.set_threshold(100_000, 20, 20)
-        while True:
-            message = self.messages.get()
-            if isinstance(message, tracker_protocol.Start):
-                self._run_attempts(message)
 
     def _run_attempts(self, start: tracker_protocol.Start) -> None:
         """Run the attempt `start`. Then run the attempts in `start.then`, as long as the worker gets a ticket for each."""
@@ -173,6 +191,7 @@ class TaskWorker:
         self._busy = True
         self._took_ticket = False
         try:
+            self._machine.work(ATTEMPT_S)
             work, settings = self._load(start)
             if start.kind == "commit":
                 self._publish(settings)
@@ -183,6 +202,8 @@ class TaskWorker:
             else:
                 self._write_output(start, work, settings)
         except BaseException as error:  # user code may also raise SystemExit or KeyboardInterrupt
+            if self._is_meant_for_simulation(error):
+                raise
             note_full_disk(error, self.directory)
             note_full_memory(error, self.hello.memory_bytes)
             self._end(tracker_protocol.Failed(reason(error), self._is_final(error)))
@@ -363,7 +384,7 @@ class TaskWorker:
                 except FetchFailed:
                     self._send(tracker_protocol.FetchProblem(output.taskid, output.n))
                     fetcher.close()
-                    time.sleep(FETCH_RETRY_S)
+                    self._machine.sleep(FETCH_RETRY_S)
                     break  # the tracker may have announced a newer location meanwhile
                 missing.discard(locations.pop(output.taskid).taskid)
                 self.progress.set((1 - len(missing) / start.maps) / 3, early.phase if early else "SHUFFLE")
@@ -429,11 +450,17 @@ def main() -> None:
     _enable_info_logging()
     faulthandler.enable(2, all_threads=False)
     try:
-        TaskWorker(inbox, outbox).run()
+        TaskWorker(inbox, outbox, os.dup(2)).run()
     finally:
         # `run` ends only if the worker itself fails. Use `os._exit`, so that threads of user code cannot keep the process alive.
         traceback.print_exc()
         os._exit(1)
+
+
+def run_as_child(log: Path, pipe: socket.socket) -> None:
+    """Run the worker in a `ChildProcess` of the machine, whose output goes to `log`."""
+    logging.getLogger().setLevel(logging.INFO)
+    TaskWorker(pipe.makefile("rb"), pipe.makefile("wb"), current_machine().files.open(log, os.O_WRONLY | os.O_APPEND)).run()
 
 
 def _enable_info_logging() -> None:

@@ -11,6 +11,8 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
+from bloompy.machine import current_machine
+
 MOST = 256
 """The maximum number of tickets. This many tickets always fit into a pipe."""
 
@@ -26,7 +28,8 @@ class TicketPipe:
         if make:
             os.mkfifo(path, 0o600)
         self.path = path
-        self._pipe = os.open(path, os.O_RDWR | os.O_NONBLOCK)
+        self._files = current_machine().files
+        self._pipe = self._files.open(path, os.O_RDWR | os.O_NONBLOCK)
 
     def give(self, count: int) -> None:
         """Put `count` tickets into the pipe, which must be empty."""
@@ -41,6 +44,6 @@ class TicketPipe:
 
     def remove(self) -> None:
         """Close and remove the pipe."""
-        os.close(self._pipe)
+        self._files.close(self._pipe)
         with suppress(OSError):
             os.unlink(self.path)

@@ -6,6 +6,7 @@ import sys
 import time
 import warnings
 from contextlib import suppress
+from io import BytesIO
 from types import SimpleNamespace
 
 import pytest
@@ -17,6 +18,7 @@ from bloompy_mr.executor import call_state
 from bloompy_mr.executor.executor import ClusterExecutor
 from bloompy_mr.jobs.jobfile import JobFile
 from bloompy_mr.worker.__main__ import TaskWorker
+from bloompy_mr.worker.tracker_protocol import Hello, framed
 from tests.mr.common import SECRET, until
 from tests.never_waits import (
     HANG_S,
@@ -52,22 +54,18 @@ def arguments(text, tmp_path):
 # --- clients and executors ----------------------------------------------------------------------------------------
 
 
-def test_a_client_that_was_never_started_refuses_calls_and_so_does_its_executor(arguments):
+def test_a_client_that_was_closed_before_its_first_use_refuses_calls(arguments):
     with mute_server() as server:
         client = Client(server.address, secret=SECRET)
-        assert_all_refuse(client, arguments, ["identity", "value_settings", "executor"], says=f"never started, so it cannot ask the JobTracker at {server.address}")
-        with client.executor() as executor:
-            assert_clear(in_thread(lambda: executor.submit(abs, 1)), says="never started")
-            assert_clear(in_thread(lambda: executor.map(abs, [1])), says="never started")
+        client.close()
+        assert_all_refuse(client, arguments, ["identity", "value_settings", "close"], says=f"closed, so it cannot ask the JobTracker at {server.address}")
 
 
 @pytest.mark.slow
-def test_a_program_that_forgets_with_ends_with_the_error():
-    with mute_server() as server:
-        program = f"import bloompy_mr; bloompy_mr.Client({server.address!r}, secret='s').executor().submit(abs, 1).result()"
-        result = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, timeout=HANG_S, check=False)
-    assert (result.returncode, result.stderr.count("Traceback")) == (1, 1)
-    assert "hint: write `with Client(…) as client:`" in result.stderr
+def test_a_program_without_with_gets_its_result_and_ends(cluster):
+    program = f"import bloompy_mr; print(bloompy_mr.Client({cluster.address!r}, secret={SECRET!r}).executor().submit(abs, -1).result())"
+    result = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, timeout=HANG_S, check=False)
+    assert (result.returncode, result.stdout, result.stderr.count("Traceback")) == (0, "1\n", 0)
 
 
 def test_an_executor_from_before_the_start_of_its_client_works_after_it(cluster):
@@ -89,7 +87,7 @@ def test_the_end_of_a_client_reaches_all_waiting_and_later_calls(cause, argument
         else:
             kill_thread_of(client._rpc)
         assert_clear(wait, cause=cause)
-        assert_all_refuse(client, arguments, ["identity", "value_settings"], ClientClosed, cause=cause)
+        assert_all_refuse(client, arguments, ["identity", "value_settings", "close"], ClientClosed, cause=cause)
         with suppress(SystemExit):
             client.__exit__(None, None, None)
 
@@ -127,7 +125,7 @@ def test_an_error_in_the_thread_that_takes_a_result_fails_its_future(cluster, mo
 
 
 def test_servers_that_were_never_started_say_so():
-    assert_all_refuse(LocalCluster(), {}, ["MODULE", "fs_credentials", "prefix", "start", "stop", "until"], says="LocalCluster is not running")
+    assert_all_refuse(LocalCluster(), {"name": "tasktracker1"}, ["MODULE", "fs_credentials", "prefix", "start", "stop", "until"], says="LocalCluster is not running")
     assert_all_refuse(TaskTracker("127.0.0.1:1", secret=SECRET), {}, [], says="TaskTracker is not running")
 
 
@@ -135,7 +133,9 @@ def test_a_worker_that_can_no_longer_listen_exits_and_says_why(tmp_path, monkeyp
     statuses = []
     monkeypatch.setattr(os, "_exit", statuses.append)
     with open(tmp_path / "log", "wb") as log:
-        TaskWorker.listen(SimpleNamespace(_inbox=SimpleNamespace(read=raise_planted), _log=log.fileno()))
+        worker = TaskWorker(BytesIO(framed(Hello(SECRET, b"", os.curdir, ""))), BytesIO(), log.fileno())
+        worker._inbox = SimpleNamespace(read=raise_planted)
+        worker.listen()
     assert statuses == [1]
     assert "Planted" in (tmp_path / "log").read_text()
 

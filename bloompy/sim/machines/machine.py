@@ -13,6 +13,7 @@ from contextlib import nullcontext
 from contextvars import ContextVar, copy_context
 from functools import partial
 from itertools import count
+from pathlib import Path
 from queue import SimpleQueue
 from random import Random
 from typing import Any, NoReturn, TypeVar, cast
@@ -33,6 +34,7 @@ from bloompy.sim.machines.loops import ProcessLoop, Runner
 from bloompy.sim.machines.process import Process
 from bloompy.sim.machines.sockets import Ports, SimulatedSocket
 from bloompy.sim.machines.streams import WINDOW_BYTES
+from bloompy.sim.machines.surroundings import Surroundings
 from bloompy.transports.addresses import return_address
 from bloompy.transports.tcp import TcpTransport
 
@@ -144,9 +146,13 @@ class SimulatedMachine(Machine):
     def process_launcher(self, of_system: Callable[[], T], of_machine: Callable[[StartChild], T]) -> T:
         return of_machine(self._start_child)
 
-    def _start_child(self, main: Callable[[socket.socket], object]) -> _Child:
+    def _start_child(self, main: Callable[[socket.socket], object], output: Path | None = None) -> _Child:
         pipe = self._socket()
-        return _Child(self.process, pipe, SimulatedMachine(self._host, self.shared, f"{self._lineage}.{next(self._child_numbers)}"), main)
+        child = SimulatedMachine(self._host, self.shared, f"{self._lineage}.{next(self._child_numbers)}")
+        if output is not None:
+            child.process.surroundings = surroundings = Surroundings(output)
+            child.process.on_kill[surroundings.close] = None
+        return _Child(self.process, pipe, child, main)
 
     def require_real(self, feature: str, hint: str) -> NoReturn:
         raise UsageError(f"{feature} cannot be simulated", hint=hint)

@@ -9,6 +9,7 @@ from __future__ import annotations
 import logging
 from collections import deque
 from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext
 from typing import TypeAlias
 
 from bloompy.sim.clock import Call, MonotonicNodeClock
@@ -31,6 +32,7 @@ class Process:
         host, sim: its computer, and the simulation.
         clock: its monotonic clock.
         thread_loop: the loop whose callbacks let the threads continue. `SimulatedMachine` sets it.
+        surroundings: its threads run inside this context manager.
         on_kill: what the kernel does when the process dies, such as closing its sockets.
         on_unwind: these functions free its threads, loops and children.
     """
@@ -43,6 +45,7 @@ class Process:
         self.clock = MonotonicNodeClock(host.own_clock)
         self.is_alive = True
         self.is_unwinding = False
+        self.surroundings: AbstractContextManager[None] = nullcontext()
         self.on_kill: Callbacks = {}
         self.on_unwind: Callbacks = {}
         self._ready: deque[tuple[SimulatedLoop, Callable[[], None]]] = deque()

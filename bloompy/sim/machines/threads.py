@@ -87,7 +87,8 @@ class SimulatedThread:
             hint = "run it in the thread that started the cluster; for clients that work at once, use sim.spawn(…)"
             raise UsageError("only one real thread can run a simulation that has a LocalCluster", hint=hint)
         self._stack.parent = getcurrent()
-        self._stack.switch()
+        with self.process.surroundings:
+            self._stack.switch()
 
     def _run(self) -> None:
         try:
@@ -109,7 +110,8 @@ class SimulatedThread:
             return
         stack.parent = getcurrent()
         for _ in range(_MAX_INTERRUPTIONS):
-            self.process.thread_loop.run_inside(partial(stack.throw, ProcessEnded))
+            with self.process.surroundings:
+                self.process.thread_loop.run_inside(partial(stack.throw, ProcessEnded))
             if stack.dead:
                 return
         keep_for_ever(stack)  # It catches BaseException in a loop, and would spin if Python tried to end it.

@@ -26,7 +26,7 @@ from bloompy_mr.io.splits import Split
 from bloompy_mr.jobs import jobfile
 from bloompy_mr.jobs.failure_messages import MAX_CHARACTERS
 from bloompy_mr.tracker.attempt_events import AttemptEvent
-from bloompy_mr.tracker.process_handles import TaskWorkerProcess
+from bloompy_mr.tracker.process_handles import ForkedWorker
 from bloompy_mr.tracker.tasklogs import Key
 from bloompy_mr.tracker.worker_pool import Limits, PoolAttempt, WorkerPool
 from bloompy_mr.worker import tracker_protocol
@@ -338,8 +338,8 @@ def test_an_attempt_is_killed_at_once_with_what_it_started(bench: Bench) -> None
 
 
 def test_a_worker_can_be_killed_with_all_it_starts_as_soon_as_it_is_there(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
-    begun, apart = TaskWorkerProcess.begun, list[bool]()
-    monkeypatch.setattr(TaskWorkerProcess, "begun", lambda process, pid: (apart.append(os.getpgid(pid) == pid), begun(process, pid)))
+    begun, apart = ForkedWorker.begun, list[bool]()
+    monkeypatch.setattr(ForkedWorker, "begun", lambda process, pid: (apart.append(os.getpgid(pid) == pid), begun(process, pid)))
     for _ in range(4):
         bench.wait(bench.start(wordcount.make()), tracker_protocol.Done)
     assert apart == [True] * len(apart) != []
@@ -412,7 +412,7 @@ def test_workers_start_again_after_what_makes_them_has_ended(bench: Bench, tmp_p
         bench.pool.forget(number)  # what waits for leave to commit would begin again, and need a process
     first = bench.start(waiting(tmp_path / "go"))
     bench.running(first)
-    assert (nursery := bench.pool._fork_server._process) is not None
+    assert (nursery := bench.pool._launcher._process) is not None
     nursery.socket.shutdown(socket.SHUT_WR)  # as if its pool had died
     assert "the process that starts workers has ended" in bench.wait(first, tracker_protocol.Failed).error
     assert nursery._process.returncode == 0

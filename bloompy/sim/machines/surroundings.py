@@ -1,0 +1,63 @@
+"""`Surroundings`: the working directory and the output of a child process, which runs the user's code in the test's interpreter."""
+
+from __future__ import annotations
+
+import io
+import logging
+import os
+import sys
+from contextlib import suppress
+from pathlib import Path
+from typing import TextIO
+
+from bloompy.user_code.ownership import OUR_PACKAGES
+
+
+class Surroundings:
+    """The state that a real process has for itself. It is in force inside `with`, and keeps the changes that the process makes there.
+
+    That state is the working directory, `sys.stdout`, `sys.stderr`, `sys.path`, and the level and handlers of the root logger.
+
+    Args:
+        output: the file to which the process prints and logs.
+    """
+
+    def __init__(self, output: Path) -> None:
+        self._output = io.TextIOWrapper(output.open("ab", buffering=0), "utf-8", "backslashreplace", write_through=True)
+        handler = logging.StreamHandler(self._output)
+        handler.setFormatter(logging.Formatter(logging.BASIC_FORMAT))
+        # A search hides our own warnings, and a replay shows them. The parent reads this file, and must find the same in both.
+        handler.addFilter(lambda record: record.name.partition(".")[0] not in OUR_PACKAGES)
+        self._directory = os.curdir
+        # Inside `with`, these attributes hold the values of the test.
+        self._stdout: TextIO = self._output
+        self._stderr: TextIO = self._output
+        self._import_path = list(sys.path)
+        self._handlers: list[logging.Handler] = [handler]
+        self._level = logging.WARNING
+
+    def __enter__(self) -> None:
+        self._outer_directory = os.open(os.curdir, os.O_RDONLY)
+        with suppress(OSError):  # Another process may have removed it.
+            os.chdir(self._directory)
+        self._exchange()
+
+    def __exit__(self, *exception: object) -> None:
+        self._exchange()
+        with suppress(OSError):
+            self._directory = os.getcwd()
+        os.fchdir(self._outer_directory)
+        os.close(self._outer_directory)
+
+    def _exchange(self) -> None:
+        sys.stdout, self._stdout = self._stdout, sys.stdout
+        sys.stderr, self._stderr = self._stderr, sys.stderr
+        sys.path, self._import_path = self._import_path, sys.path
+        logging.root.handlers, self._handlers = self._handlers, logging.root.handlers
+        level, self._level = self._level, logging.root.level
+        logging.root.setLevel(level)
+
+    def close(self) -> None:
+        """Close the file of the output."""
+        with suppress(ValueError):  # The process may have detached the stream from its file.
+            self._output.close()
