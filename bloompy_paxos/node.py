@@ -39,9 +39,12 @@ def replica_node(program: P, **options: Any) -> Node[P]:
         **options: passed to `Node`. By default, a client with a user's certificate may send requests, but may not change the members.
     """
     options.setdefault("users", user_may_send)
-    node = current_machine().node(_node_class(program), program, limits=Limits(linger_s=LINGER_S, idle_linger_s=IDLE_LINGER_S), **options)
+    machine = current_machine()
+    node = machine.node(_node_class(program), program, limits=Limits(linger_s=LINGER_S, idle_linger_s=IDLE_LINGER_S), **options)
     # Otherwise a follower would compile a leader's rules after the leader's death. That takes ten times as long as the election.
-    machine_of(program).compile_ahead(_belongs_to_replication)
+    # Processes that share an interpreter also share its compiled rules, and would only write the same cache again and again.
+    if machine.owns_interpreter:
+        machine_of(program).compile_ahead(_belongs_to_replication)
     node.about.keeps(node.store, program.me if ":" in program.me else options.get("listen") or "")
     if isinstance(node.transport, TcpTransport):
         if node.transport.tls is not None:
