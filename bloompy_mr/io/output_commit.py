@@ -147,14 +147,16 @@ class JobOutput:
         names = set(self.files.names(self._parts_directory))
         # The workplace can be without parts for two reasons. If an earlier attempt has moved them, we skip this step.
         # If the job produces no parts, we must still write `_SUCCESS`.
-        if names or not (expected or existing_output_name(self.files, self.directory)):
+        if names & expected or (not expected and (names or not existing_output_name(self.files, self.directory))):
             self._check(expected - names, self._parts_directory)
-            _make_private_once(self)  # A job without parts has no workplace yet.
-            # Each named output gets its own `_SUCCESS`, and so does the main output ("").
-            for name in (*(names - expected - {SUCCESS}), ""):
-                with self.files.create(join(self._parts_directory, *filter(None, [name]), SUCCESS)):
-                    pass
-            self._move()
+            try:
+                self._mark_as_complete(named_outputs=names - expected - {SUCCESS})
+                # If the parts have left meanwhile, the marks are alone in a new directory, which must not become the output.
+                if self._has_parts(expected):
+                    self._move()
+            except (JobError, OSError):
+                if self._has_parts(expected):  # Otherwise another attempt was faster, or the job has ended. The checks below tell which.
+                    raise
         complete(self.files, self.directory)
         # `complete` leaves this job's parts in `_moving` only if another job has published its output first.
         if self.files.names(join(self.directory, MOVING, self._job)):
@@ -166,12 +168,23 @@ class JobOutput:
         """Remove the job's temporary files after it has ended. If some parts have already been published, publish the rest first."""
         if not self.directory:  # The job has no output.
             return
+        # This comes first, so that an attempt that still runs cannot begin to move the parts during the next steps.
+        self.files.remove(self.workplace)
         complete(self.files, self.directory)
         # Parts are still in `_moving` only if another job has published its output first.
         self.files.remove(join(self.directory, MOVING, self._job))
         self.files.prune(join(self.directory, MOVING))
-        self.files.remove(self.workplace)
         self.files.prune(join(self.directory, WITHIN))
+
+    def _has_parts(self, expected: set[str]) -> bool:
+        return expected.issubset(self.files.names(self._parts_directory))
+
+    def _mark_as_complete(self, named_outputs: set[str]) -> None:
+        """Write `_SUCCESS` for each named output, and then for the main output."""
+        _make_private_once(self)  # A job without parts has no workplace yet.
+        for name in (*sorted(named_outputs), ""):
+            with self.files.create(join(self._parts_directory, *filter(None, [name]), SUCCESS)):
+                pass
 
     def _move(self) -> None:
         """Move the parts with one rename: to the output directory if possible, otherwise to `_moving`.

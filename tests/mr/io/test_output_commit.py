@@ -9,6 +9,7 @@ import time
 from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -197,6 +198,27 @@ def let_two_jobs_race(base: str, case: str, monkeypatch: pytest.MonkeyPatch) -> 
         losers.add(loser)
     assert at > 5
     assert losers == {"a", "b"}
+
+
+@pytest.mark.parametrize("case", DIRECTORIES)
+@pytest.mark.parametrize("is_killed", [False, True])
+def test_a_commit_attempt_that_was_given_up_may_go_on_at_any_step(tmp_path: Path, case: str, is_killed: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Meanwhile another attempt has published the output, or the job was killed."""
+    for at in range(200):
+        directory = prepared(str(tmp_path), case, at)
+        output = written(directory, "a")
+        publish = partial(output.publish, PARTS)
+        try:
+            if not with_step(monkeypatch, at, output.discard if is_killed else publish, publish):
+                break
+        except JobError:
+            assert is_killed
+            assert set(output.files.names(directory)) <= {"notes"}
+        else:
+            assert jobs_in(directory) == ["a"] * PARTS
+            assert output.files.exists(join(directory, SUCCESS))
+            assert not leftovers(output.files, directory)
+    assert at > 5
 
 
 def test_what_comes_late_or_is_missing(base: str) -> None:
