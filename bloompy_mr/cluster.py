@@ -231,6 +231,8 @@ class LocalCluster(InProcessCluster):
         **parameters: Any,
     ) -> None:
         super().__init__(secret, fs_secret, tls, parameters, sim)
+        if parameters.get("group_address"):
+            self.machine.require_real("a JobTracker with standbys", "leave out group_address=; the JobTracker then restarts with its store")
         if memory_mb:
             self.machine.require_real("a limit on the memory of tasks", "leave out memory_mb=")
         cluster_tls = tls_in(self.secret)

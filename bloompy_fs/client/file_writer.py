@@ -173,7 +173,8 @@ class AsyncFileWriter(ABC):
     async def _abort(self, error: BaseException | None) -> None:
         """Abort the write, without completing the file. `error` is the cause, or None for a discard."""
         self._release()
-        await self._clean_up(error)
+        if not isinstance(error, GeneratorExit):  # A coroutine that is being closed cannot wait.
+            await self._clean_up(error)
 
     def _release(self) -> None:
         """Mark the writer as closed, stop renewing the lease, and free the connection and the resend buffer."""

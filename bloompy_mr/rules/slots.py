@@ -65,7 +65,7 @@ class Slots(Messages):
 
     # An assigned attempt whose code has arrived. The pool runs the attempt when this row appears.
     start = scratch("jobid, taskid, n -> kind, partition, maps, code, settings, signature")
-    # The location of one map's output, for a reduce attempt. The pool passes it to the worker when this row appears.
+    # The location of one map's output, for a reduce attempt. `catching_up.py` passes it on to the pool.
     feed = scratch("jobid, taskid, n, map_taskid, map_n, data_address")
     # An attempt that has reports in `says` in this tick, and the highest `seq` of these reports.
     latest = scratch("jobid, taskid, n -> seq")

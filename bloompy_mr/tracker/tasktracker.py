@@ -40,7 +40,7 @@ from bloompy_mr.io.temp_directories import own, remove_orphans
 from bloompy_mr.jobs.client_protocol import FINAL, OLDEST_SERVER
 from bloompy_mr.jobs.job_signing import is_signed
 from bloompy_mr.jobs.jobfile import JobSettings, settings_of
-from bloompy_mr.rules.slots import Slots
+from bloompy_mr.rules.catching_up import CatchingUpSlots
 from bloompy_mr.tracker.attempt_events import AttemptEvent
 from bloompy_mr.tracker.fork_server_launcher import ForkServerProcess
 from bloompy_mr.tracker.tasklogs import Key
@@ -83,10 +83,10 @@ class TaskTracker:
     The end of the `with` block then raises the error.
     """
 
-    program: Slots = set_at_start()
+    program: CatchingUpSlots = set_at_start()
     disk: DiskWatch = set_at_start()
     pool: WorkerPool = set_at_start()
-    node: Node[Slots] = set_at_start()
+    node: Node[CatchingUpSlots] = set_at_start()
 
     def __init__(
         self,
@@ -148,7 +148,7 @@ class TaskTracker:
                 raise cannot_listen(self._data_port.listen, error) from error
             data_address = self._data_port.address(shuffle.port)
             stack.callback(shuffle.close)
-            self.program = Slots(
+            self.program = CatchingUpSlots(
                 jobtracker=self.jobtracker,
                 incarnation=self._machine.token_hex(8),
                 host=self.host,
@@ -225,7 +225,7 @@ class TaskTracker:
         """Forward the rules' decisions to the pool."""
         program = self.program
         program.start.on_insert(self._start_attempt)
-        program.feed.on_insert(
+        program.started_feed.on_insert(
             lambda row: self._send_to_attempt(row, tracker_protocol.MapOutputAt(row.map_taskid, row.map_n, row.data_address))
         )
         program.commit.on_insert(lambda row: self._send_to_attempt(row, tracker_protocol.Commit()))
