@@ -9,9 +9,11 @@ from collections.abc import Callable
 from random import Random
 
 import bloompy_fs
+import bloompy_mr
 from benchmarks.measure import Figure, WrongResult, command, timed
 from bloompy.search.campaign import campaign
 from bloompy.sim import Simulation
+from bloompy_mr.examples import wordcount
 
 _DATA = Random(0).randbytes(250_000)
 
@@ -22,6 +24,19 @@ def put_and_read(sim: Simulation) -> None:
         sim.at(sim.now + 0.04, lambda: cluster.kill_datanode("datanode0"))
         fs.put(_DATA, "/data")
         assert fs.read("/data") == _DATA
+
+
+def count_words(sim: Simulation) -> None:
+    """Run a job with six map tasks and two reduce tasks. The NameNode's leader is killed during the job."""
+    storage = bloompy_fs.LocalCluster(4, namenodes=3, sim=sim)
+    with storage, storage.client(chunk_size=2048) as fs, bloompy_mr.LocalCluster(4, fs_secret=storage.secret, sim=sim) as cluster:
+        fs.put(b"a rose is a rose\n" * 700, "/in")
+        root = f"fs://{storage.namenode}"
+        job = cluster.client.submit(wordcount.make(), f"{root}/in", f"{root}/out", split_bytes=2048, reduces=2)
+        storage.kill_namenode(storage.leader())
+        cluster.client.wait(job)
+        lines = b"".join(fs.read(part.path) for part in fs.ls("/out")).splitlines()
+        assert sorted(lines) == [b"a\t1400", b"is\t700", b"rose\t1400"]
 
 
 def speed_of(what: str, test: Callable[[Simulation], None], runs: int, goal: float) -> Figure:
@@ -38,6 +53,7 @@ def speed_of(what: str, test: Callable[[Simulation], None], runs: int, goal: flo
 def figures(small: bool = False) -> list[Figure]:
     return [
         speed_of("put and read while a DataNode crashes; 3 NameNodes, 4 DataNodes", put_and_read, 1 if small else 50, goal=1.5),
+        speed_of("a job while the leader crashes; also 4 TaskTrackers, LATE", count_words, 1 if small else 30, goal=0.5),
     ]
 
 

@@ -106,7 +106,11 @@ class JobOutput:
         # Create the parts directory here, and not in `keep`. If an attempt calls `keep` after the job has ended, the call then fails
         # instead of recreating the removed workplace.
         self.files.make_directory(join(self._parts_directory, *filter(None, [name])))
-        return join(self.workplace, "attempts", attempt)
+        path = join(self.workplace, "attempts", attempt)
+        if not path.startswith(FS_SCHEME):
+            # The attempt runs again if its worker has died in `keep`. This name may then be a second link to the committed part.
+            self.files.remove(path)
+        return path
 
     def keep(self, written: str, partition: int, name: str = "", kind: str = "") -> None:
         """Commit the file `written` as a task's part of the output.

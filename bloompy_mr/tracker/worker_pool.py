@@ -21,7 +21,7 @@ from __future__ import annotations
 import itertools
 import queue
 from collections import OrderedDict
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
 from math import inf
@@ -94,11 +94,13 @@ class PoolAttempt:
         start: the message that describes the attempt to its worker.
         send: sends the attempt a message, such as the location of map output or permission to commit. `launch` sets it.
         session: the session of the attempt's job, or "" if there is none.
+        locations: the latest location of each map's output. The rules send it once, but the pool may start the attempt several times.
     """
 
     start: tracker_protocol.Start
     send: Callable[[tracker_protocol.ToWorker], None] = _drop_message
     session: str = ""
+    locations: dict[int, tracker_protocol.MapOutputAt] = field(factory=dict)
 
     @property
     def key(self) -> Key:
@@ -122,8 +124,6 @@ class _PooledWorker:
     running: bool = True
     written: dict[Key, PoolAttempt] = field(factory=dict)
     """The attempts that have written their output and are waiting for permission to commit."""
-    told: list[tracker_protocol.ToWorker] = field(factory=list)
-    """The messages sent to the current attempt. They are replayed if the attempt is rerun after a crash."""
     ahead: dict[Key, PoolAttempt] = field(factory=dict)
     """The map attempts that the worker may run next without asking the pool, in order."""
     tickets: TicketPipe | None = None
@@ -138,14 +138,6 @@ class _PooledWorker:
     def has(self, key: Key) -> bool:
         """Return whether the worker is running the attempt, or may run it next."""
         return key in self.ahead or (self.running and self.key == key)
-
-
-@define(eq=False)
-class _QueuedAttempt:
-    """An attempt that waits for a slot, with the messages to send to it when it starts."""
-
-    attempt: PoolAttempt
-    told: list[tracker_protocol.ToWorker] = field(factory=list)
 
 
 class WorkerPool:
@@ -179,7 +171,7 @@ class WorkerPool:
         self._hello = tracker_protocol.Hello(secret, fs_secret, str(directory), data_address, self.limits.memory_bytes)
         self._events: queue.SimpleQueue[list[AttemptEvent] | BaseException | None] = machine.queue()
         # For each kind of attempt, this holds the attempts that wait for a slot, oldest first.
-        self._waiting: dict[str, OrderedDict[Key, _QueuedAttempt]] = {kind: OrderedDict() for kind in KINDS}
+        self._waiting: dict[str, OrderedDict[Key, PoolAttempt]] = {kind: OrderedDict() for kind in KINDS}
         self._workers: list[_PooledWorker] = []
         self._killed: list[TaskWorkerProcess] = []  # Killed processes that may not have exited yet.
         self.logs = TaskLogStore(directory)
@@ -205,7 +197,7 @@ class WorkerPool:
         Every attempt that is not killed produces a final event in bounded time. That event is `Committed`, `Failed`, or `Done` if the
         attempt has nothing to commit.
         """
-        attempt.send = partial(self._thread.call_soon, self._send_to_attempt, attempt.key)
+        attempt.send = partial(self._thread.call_soon, self._send_to_attempt, attempt)
         self._thread.call_soon(self._launch, attempt)
 
     def kill(self, key: Key) -> None:
@@ -255,11 +247,11 @@ class WorkerPool:
         with suppress(OSError):
             self._launcher.start()
 
-    def _launch(self, attempt: PoolAttempt, messages: Iterable[tracker_protocol.ToWorker] = ()) -> None:
-        """Queue an attempt, unless it is already queued or assigned. The attempt receives `messages` when it starts."""
+    def _launch(self, attempt: PoolAttempt) -> None:
+        """Queue an attempt, unless it is already queued or assigned."""
         waiting = self._waiting[attempt.start.kind]
         if not self._closed and attempt.key not in waiting and not any(worker.has(attempt.key) for worker in self._workers):
-            waiting[attempt.key] = _QueuedAttempt(attempt, list(messages))
+            waiting[attempt.key] = attempt
             self._fill_slots(attempt.start.kind)
 
     def _fill_slots(self, kind: str) -> None:
@@ -276,9 +268,8 @@ class WorkerPool:
             _, oldest = waiting.popitem(last=False)
             self._start_attempt(oldest)
 
-    def _start_attempt(self, queued: _QueuedAttempt) -> None:
+    def _start_attempt(self, attempt: PoolAttempt) -> None:
         """Start a queued attempt in an idle or new worker. Report `Failed` if no process can be started."""
-        attempt = queued.attempt
         self._emit(attempt.key, tracker_protocol.Progress(0.0, "STARTING"))
         try:
             worker = self._start_in_idle_worker(attempt) or self._start_in_new_worker(attempt)
@@ -290,9 +281,8 @@ class WorkerPool:
                 self._launcher.close()
             self._emit(attempt.key, tracker_protocol.Failed(f"cannot start a worker process: {type(error).__name__}: {error}"))
             return
-        worker.told = queued.told
-        for message in queued.told:
-            worker.process.send(message)
+        for location in attempt.locations.values():
+            worker.process.send(location)
 
     def _start_in_idle_worker(self, attempt: PoolAttempt) -> _PooledWorker | None:
         """Start the attempt in an idle worker of the same job or session. Return that worker, or None if there is none."""
@@ -323,16 +313,14 @@ class WorkerPool:
         share_per_slot = -(-len(waiting) // map_slots)  # This division rounds up.
         queue_head = itertools.islice(waiting.values(), min(share_per_slot, 8 * streak, MOST))
         # Stop at the first map that belongs to another job, or that is a rerun after a crash.
-        eligible = itertools.takewhile(
-            lambda queued: queued.attempt.start.jobid == start.jobid and not queued.attempt.start.careful, queue_head
-        )
-        attempts = [queued.attempt for queued in eligible]
+        eligible = itertools.takewhile(lambda queued: queued.start.jobid == start.jobid and not queued.start.careful, queue_head)
+        attempts = list(eligible)
         try:
             worker.tickets = worker.tickets or TicketPipe(str(worker.log.with_suffix(".tickets")), make=True)
         except OSError:  # The file system may not support named pipes.
             return start
         worker.tickets.give(len(attempts))
-        worker.ahead = {attempt.key: waiting.pop(attempt.key).attempt for attempt in attempts}
+        worker.ahead = {attempt.key: waiting.pop(attempt.key) for attempt in attempts}
         next_maps = tuple((attempt.start.taskid, attempt.start.n, attempt.start.partition) for attempt in attempts)
         return replace(start, then=next_maps, tickets=worker.tickets.path)
 
@@ -345,14 +333,13 @@ class WorkerPool:
         """Move the last `count` attempts of `worker.ahead` to the front of the queue, keeping their order."""
         for _ in range(min(count, len(worker.ahead))):
             key, attempt = worker.ahead.popitem()
-            self._waiting["map"][key] = _QueuedAttempt(attempt)
+            self._waiting["map"][key] = attempt
             self._waiting["map"].move_to_end(key, last=False)
 
     def _advance_to_next_map(self, worker: _PooledWorker) -> None:
         """Record that the worker has taken a ticket and started its next attempt."""
         self.logs.end(worker.key, silent=True)
         worker.attempt = worker.ahead.pop(next(iter(worker.ahead)))
-        worker.told = []
         worker.streak += 1
         self.logs.begin(worker.key, worker.log)
         self._emit(worker.key, tracker_protocol.Progress(0.0, "STARTING"))
@@ -380,19 +367,17 @@ class WorkerPool:
         """Return the worker that is running the attempt, or None."""
         return next((candidate for candidate in self._workers if candidate.running and candidate.key == key), None)
 
-    def _send_to_attempt(self, key: Key, message: tracker_protocol.ToWorker) -> None:
-        """Send a message to an attempt's worker, or save the message if the attempt is still queued."""
+    def _send_to_attempt(self, attempt: PoolAttempt, message: tracker_protocol.ToWorker) -> None:
+        """Send a message to an attempt's worker, if it has one. Only locations are kept, because the JobTracker resends `Commit`."""
+        key = attempt.key
+        if isinstance(message, tracker_protocol.MapOutputAt):
+            attempt.locations[message.taskid] = message
         if isinstance(message, tracker_protocol.Commit):
             # The message must name its attempt, because the worker may have moved on to another attempt.
             message = tracker_protocol.Commit(key)
         worker = self._worker_running(key) or next((candidate for candidate in self._workers if key in candidate.written), None)
         if worker is not None:
-            worker.told.append(message)
             worker.process.send_soon(message)
-        else:
-            for waiting in self._waiting.values():
-                if key in waiting:
-                    waiting[key].told.append(message)
 
     def _on_message(self, worker: _PooledWorker, envelope: tracker_protocol.WorkerEnvelope) -> None:
         """Handle a message from a worker. Ignore late messages of attempts that have ended."""
@@ -447,7 +432,7 @@ class WorkerPool:
         self._drop_worker(worker)
         if should_rerun:
             attempt.start = replace(attempt.start, careful=True)
-            self._launch(attempt, worker.told)
+            self._launch(attempt)
 
     def _kill(self, key: Key) -> None:
         """Remove an attempt from the queues and kill its worker. Requeue the other attempts of that worker."""

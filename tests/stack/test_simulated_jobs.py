@@ -24,7 +24,7 @@ from bloompy_mr.examples import wordcount
 from bloompy_mr.streaming.map_reduce_tasks import StreamingWork
 from tests.mr.common import counts_of
 from tests.stack.conftest import POOL
-from tests.stack.job_workloads import SPLIT_BYTES, TEXT, WordCount, has_ended
+from tests.stack.job_workloads import SPLIT_BYTES, TEXT, WordCount, has_ended, tracker_at
 
 COUNTS = Counter(TEXT.split())
 
@@ -96,6 +96,14 @@ def test_a_reduce_task_learns_that_map_output_has_moved(sim):
         sim.run(for_s=8)
         assert [output.n for output in sim["tasktracker2"].known_output] == [0]
         cluster.client.wait(job, timeout_s=30)
+
+
+def test_a_reduce_task_that_loses_its_worker_before_the_commit_fetches_again(sim):
+    with LocalCluster(task_timeout_s=2, sim=sim) as cluster:
+        job = cluster.client.submit(WordCount, "in", "out", reduces=1)
+        sim.run_until(lambda: tracker_at(cluster, "reduce", "DONE") is not None)
+        sim.partition("jobtracker", "tasktracker1", for_s=3)
+        assert cluster.client.wait(job, timeout_s=30).attempts == {"SUCCEEDED": 2}
 
 
 def test_a_tasktracker_that_misses_the_end_of_a_job_removes_its_files(sim):

@@ -238,6 +238,14 @@ def test_what_comes_late_or_is_missing(base: str) -> None:
     assert output.files.names(join(base, "none")) == [SUCCESS]
 
 
+def test_an_attempt_that_runs_again_leaves_its_committed_part_alone(tmp_path: Path) -> None:
+    output = written(str(tmp_path / "out"), "a")
+    Path(output.begin("reduce-0-0")).hardlink_to(next(tmp_path.rglob(part_name(0))))  # Its worker died between the two steps of `keep`.
+    output.files.create(output.begin("reduce-0-0")).close()
+    output.publish(PARTS)
+    assert jobs_in(output.directory) == ["a"] * PARTS
+
+
 def test_a_file_in_the_way_is_not_replaced(tmp_path: Path) -> None:
     directory = tmp_path / "out"
     directory.mkdir()
