@@ -27,6 +27,7 @@ _FRAME_LINES = 9
 _WHY_NOT_LINES = 7
 _MAX_ROWS_ASKED = 3
 _MAX_STEPS_TRIED = 80
+_MAX_BUILT_IN_STEPS = 2
 
 
 @frozen(kw_only=True)
@@ -100,7 +101,7 @@ def _diagnose(run: SteppedRun, error: BaseException, twin: SteppedRun | None) ->
     fault_lines = min(sum(map(is_change, schedule.decisions)) or 1, MAX_FAULT_LINES) + (twin is not None)
     room = report_length(schedule) - _FRAME_LINES - fault_lines - sum(map(len, (wrong.lines, inputs, near_miss, ending)))
     room -= _WHY_NOT_LINES if wrong.has_why_not else bool(near_miss)  # A near miss needs only the heading "why" in addition.
-    shown = _fitting(ranked_steps(run, twin, wrong, causes, notable), wording, room)
+    shown = _fitting(_users_steps_first(run, ranked_steps(run, twin, wrong, causes, notable)), wording, room)
 
     named = AddressNames.of(run.sim).text
     return Diagnosis(
@@ -112,6 +113,15 @@ def _diagnose(run: SteppedRun, error: BaseException, twin: SteppedRun | None) ->
         has_twin=twin is not None,
         events=frozenset(event.no for step in (*shown, *_senders(run, shown)) for event in step.events),
     )
+
+
+def _users_steps_first(run: SteppedRun, ranked: list[RunStep]) -> list[RunStep]:
+    """If the user's own tables change beside those of a cluster, keep these steps and the faults, and only the best of the others."""
+    if run.sim.machines is None or not any(run.users_events(step.having(*CHANGES)) for step in ranked):
+        return ranked
+    users = dict.fromkeys(step for step in ranked if step.text or run.users_events(step.rows))
+    others = [step for step in ranked if step not in users]
+    return [*users, *others[:_MAX_BUILT_IN_STEPS]]
 
 
 def _fitting(ranked: Sequence[RunStep], wording: StepWording, room: int) -> set[RunStep]:

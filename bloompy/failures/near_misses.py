@@ -70,7 +70,7 @@ def _closest_tick(run: SteppedRun, node: str, example: Derivation) -> NearMiss |
     # A rule that has read no row, or derives another row, was not about this one.
     if not any(clause.met and clause.said for clause in attempt.steps) or attempt.steps[-1].text == "the row":
         return None
-    change = f"{'deleted' if rule.operator == '<-' else 'inserted'} {short_row(fact.collection, fact.row)}"
+    change = f"{'deleted' if rule.operator == '<-' else 'inserted'} {short_row(run, fact.collection, fact.row)}"
     head = f"  {node} nearly {change} at {time_text(event.time)}, by {attempt.rule.label}, {attempt.rule.short_place}"
     clauses = [f"    {'✓' if clause.met else '✗'} {clause.text}:  {clause.said}" for clause in attempt.steps if clause.said]
     return NearMiss(run.by_tick[node, event.incarnation, event.step], (head, *clauses[-_MAX_CLAUSES:]))

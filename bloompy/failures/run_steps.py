@@ -5,6 +5,7 @@ A step may have several ticks, because `<+`, `<-` and `<+-` take effect in the n
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from typing import Literal, TypeAlias
 
@@ -18,8 +19,10 @@ from bloompy.engine.rows.tick_types import Expiry, PlainRow
 from bloompy.ir.nodes import Program
 from bloompy.pictures.tables import of_interest
 from bloompy.recording.trace_events import Event
+from bloompy.sim.address_names import AddressNames
 from bloompy.sim.core.simulation import SimulationCore
 from bloompy.sim.provenance import cluster_of
+from bloompy.user_code.ownership import is_our_file
 
 MAX_EVENTS = 20_000
 """Of a longer trace, only this many events at its end become steps."""
@@ -29,6 +32,8 @@ _CLOCK_TOLERANCE = 0.2
 
 _MANY_REPEATS = 4
 """A step that changes tables is a repeated round if it occurs this often."""
+
+_RANDOM_ID = re.compile(r"\b([0-9a-f]{4})[0-9a-f]{16,}\b")
 
 _NODE_EVENTS = {"crash": "crashes", "restart": "restarts", "stop": "ends"}
 
@@ -117,6 +122,7 @@ class SteppedRun:
 
     def __init__(self, sim: SimulationCore) -> None:
         self.sim = sim
+        self._naming = AddressNames.of(sim)
         self.cluster = cluster_of(sim)
         self.steps: list[RunStep] = list(_timed_faults(sim))
         self.by_tick: dict[tuple[str, int, int], RunStep] = {}
@@ -139,6 +145,21 @@ class SteppedRun:
     def prover(self, place: Fact | Event) -> Prover:
         """Return the prover for the node and incarnation of a fact or event."""
         return self.cluster.prover(place.node, place.incarnation)
+
+    def abbreviated(self, text: str) -> str:
+        """Return a text with names for addresses. The random ids of a cluster's clients and sessions keep only their beginning."""
+        named = self._naming.text(text)
+        return named if self.sim.machines is None else _RANDOM_ID.sub(r"\1…", named)
+
+    def users_events(self, events: list[RowEvent]) -> list[RowEvent]:
+        """Return the events without those of the collections that bloompy declares for the servers of a `LocalCluster`."""
+        return [event for event in events if not self._is_built_in(event.fact)]
+
+    def _is_built_in(self, fact: Fact) -> bool:
+        if not self.sim.is_server(fact.node):
+            return False
+        span = self.prover(fact).program.by_name[fact.collection].span
+        return not span.line or is_our_file(span.file)
 
     def ticks(self) -> Iterator[Event]:
         """Yield the tick events of all steps."""

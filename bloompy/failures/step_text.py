@@ -11,7 +11,6 @@ from bloompy.engine.provenance.answers import Derivation, Fact, Message, RuleTex
 from bloompy.engine.provenance.derivation_search import Prover
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.failures.run_steps import CAUSES, CHANGES, RowEvent, RunStep, SteppedRun
-from bloompy.sim.address_names import AddressNames
 
 WIDTH = 140
 """How many columns a line may have."""
@@ -25,12 +24,13 @@ _MANY_CAUSES = 4
 _LINES_OF_A_STEP = 4
 _VIEWS_FOLLOWED = 12
 _ROWS_FOLLOWED = 8
+_METHODS_OF_A_SERVER = 2
 _PREFIXES = {"input": "input ", "insert": "+", "refresh": "+", "delete": "-", "expire": "-", "output": "outputs ", "send": "sends "}
 
 
-def short_row(collection: str, row: PlainRow, without: int | None = None) -> str:
+def short_row(run: SteppedRun, collection: str, row: PlainRow, without: int | None = None) -> str:
     """Format a row. A long row loses its middle, because logs and sets mostly differ at their end."""
-    text = row_text(collection, _rounded(tuple(row)), without)
+    text = run.abbreviated(row_text(collection, _rounded(tuple(row)), without))
     if len(text) > _ROW_COLUMNS and "'" not in text:  # Quoted texts must keep their spaces.
         text = text.replace(", ", ",")
     half = _ROW_COLUMNS // 2
@@ -85,7 +85,7 @@ class StepWording:
         self._run = run
         self._importance = {(fact.collection, fact.row): rank for rank, fact in enumerate(reversed(important), 1)}
         self._unusual = unusual
-        self._named = AddressNames.of(run.sim).text
+        self._named = run.abbreviated
         self._node_columns = max((len(self._named(step.node)) for step in run.steps), default=0)
 
     def lines(self, step: RunStep, follows_gap: bool = False) -> list[str]:
@@ -114,14 +114,16 @@ class StepWording:
     def _parts(self, step: RunStep) -> Iterator[str]:
         """Yield the pieces of a step's text. A line may end after each."""
         if step.text:
-            forgotten = [self._rows(group) for group in self._grouped(step.rows)]
+            forgotten = [self._rows(group) for group in self._grouped(self._run.users_events(step.rows) or step.rows)]
             yield listing(f"{step.text} without ", forgotten, WIDTH - self._node_columns - 14) if forgotten else step.text
             return
         causes = self._causes(step)
         yield from (f"{cause}," for cause in causes[:-1])
         yield from (f"{cause} →" for cause in causes[-1:])
         refreshes = [row for row in step.having("refresh") if self._importance_of(row)]
-        effects = self._grouped([*step.having(*CHANGES), *refreshes, *step.having("send")] or step.having("refresh"))
+        events = [*step.having(*CHANGES), *refreshes, *step.having("send")] or step.having("refresh")
+        # A server changes many tables for each request. They would crowd out those of the user's subclass.
+        effects = self._grouped(self._run.users_events(events) or events)
         # Different rules may have caused the rows of one group.
         rules = ["".join(dict.fromkeys(map(self._rules, group[-_ROWS_FOLLOWED:]))) for group in effects]
         for number, group in enumerate(effects):
@@ -181,7 +183,7 @@ class StepWording:
 
     def _row(self, fact: Fact) -> str:
         collection = self._run.prover(fact).program.by_name[fact.collection]
-        return short_row(fact.collection, fact.row, collection.schema.address if collection.kind == "channel" else None)
+        return short_row(self._run, fact.collection, fact.row, collection.schema.address if collection.kind == "channel" else None)
 
     def _receiver(self, fact: Fact) -> str:
         column = self._run.prover(fact).program.schemas[fact.collection].address
@@ -214,14 +216,17 @@ class StepWording:
         for rule in filter(None, (current.rule for current in derivations)):
             method = rule.label.rpartition(".")[2]
             marks[method] = "!" if rule in self._unusual else marks.get(method, "")
-        return f" [{' ← '.join(method + mark for method, mark in marks.items())}]"
+        methods = [method + mark for method, mark in marks.items()]
+        if self._run.sim.is_server(event.fact.node):  # The further ones are the same for all requests.
+            del methods[_METHODS_OF_A_SERVER:]
+        return f" [{' ← '.join(methods)}]"
 
 
 def input_lines(run: SteppedRun) -> list[str]:
     """Return a line that lists the rows which the test has inserted and its calls, or no line if there are none."""
     nodes: dict[tuple[float, str], list[str]] = {}
     for step in run.steps:
-        texts = [short_row(event.fact.collection, event.fact.row) for event in step.having("input")]
+        texts = [short_row(run, event.fact.collection, event.fact.row) for event in run.users_events(step.having("input"))]
         if step.text and not step.is_fault and " -> " not in step.text:
             texts.append(cut(step.text, _ROW_COLUMNS))
         for text in texts:

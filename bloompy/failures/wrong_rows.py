@@ -55,27 +55,29 @@ def wrong_rows(run: SteppedRun, error: BaseException, twin: SteppedRun | None) -
     wrong = WrongRows()
     if isinstance(error, InvariantViolation):
         wrong.present = sorted(witnesses_of(run.sim, error), key=lambda fact: -fact.time)
-        wrong.lines = _holdings(wrong.present)
+        wrong.lines = _holdings(run, wrong.present)
     else:
         wrong.read = _collections_read(run, error)
         held = {place: run.facts(*place) for place in wrong.read}
-        compared = _compare_nodes(held, wrong, twin if isinstance(error, NoProgress) else None)
+        compared = _compare_nodes(run, held, wrong, twin if isinstance(error, NoProgress) else None)
         if not compared and twin is not None:
-            _compare_with_twin(held, twin, run.sim.now, wrong)
+            _compare_with_twin(run, held, twin, wrong)
         if not wrong.lines:
             _ask_the_condition(run, error, wrong)
         wrong.lines[_MAX_LINES - 1 :] = []
         others = {place: facts for place, facts in held.items() if place[1] not in compared}
-        wrong.lines += _contents({place: facts for place, facts in others.items() if not facts or not set(facts) <= set(wrong.present)})
+        wrong.lines += _contents(
+            run, {place: facts for place, facts in others.items() if not facts or not set(facts) <= set(wrong.present)}
+        )
     if not wrong.lines and isinstance(error, ClusterViolation):
         # The check has read no collection, so the test has probably collected these rows with a callback.
         # A callback runs after the check of its own tick, so they need not be from the very last tick.
         outputs = next(filter(None, (step.having("output") for step in reversed(run.steps))), [])
-        wrong.lines = _holdings([event.fact for event in outputs], "gave the last output:")
+        wrong.lines = _holdings(run, [event.fact for event in outputs], "gave the last output:")
     wrong.lines[_MAX_LINES:] = []
     for fact in wrong.present[:_FEW_ROWS] if isinstance(error, InvariantViolation | ClusterViolation) else ():
         if note := stale_row_note(run.sim, fact):
-            wrong.lines.append(f"{_text(fact)}: {note}")
+            wrong.lines.append(f"{_text(run, fact)}: {note}")
     return wrong
 
 
@@ -107,7 +109,7 @@ def _names_in(code: object) -> list[str]:
     return [*code.co_names, *(name for constant in code.co_consts for name in _names_in(constant))] if isinstance(code, CodeType) else []
 
 
-def _compare_nodes(held: dict[tuple[str, str], list[Fact]], wrong: WrongRows, twin: SteppedRun | None) -> set[str]:
+def _compare_nodes(run: SteppedRun, held: dict[tuple[str, str], list[Fact]], wrong: WrongRows, twin: SteppedRun | None) -> set[str]:
     """Add the rows in which the nodes differ to `wrong`. Return the names of their collections.
 
     If the `twin` has reached its goal although its nodes differ in the same way, that difference is no mistake.
@@ -131,25 +133,27 @@ def _compare_nodes(held: dict[tuple[str, str], list[Fact]], wrong: WrongRows, tw
     for (holders, others), facts in differences.items():
         tail = f"; {' and '.join(others)} {'does' if len(others) == 1 else 'do'} not"
         head = f"{' and '.join(holders)} {'has' if len(holders) == 1 else 'have'} "
-        wrong.lines.append(listing(head, [*map(_text, facts)], WIDTH - 2 - len(tail)) + tail)
+        wrong.lines.append(listing(head, [_text(run, fact) for fact in facts], WIDTH - 2 - len(tail)) + tail)
         wrong.present.append(facts[0])
         wrong.missing.append((others[0], facts[0]))
     return {fact.collection for facts in differences.values() for fact in facts}
 
 
-def _compare_with_twin(held: dict[tuple[str, str], list[Fact]], twin: SteppedRun, time: float, wrong: WrongRows) -> None:
+def _compare_with_twin(run: SteppedRun, held: dict[tuple[str, str], list[Fact]], twin: SteppedRun, wrong: WrongRows) -> None:
     """Add the rows in which the run differs from its twin to `wrong`, if they are few."""
     surplus: list[Fact] = []
     lacking: list[Fact] = []
     for (node, collection), facts in held.items():
         with suppress(UsageError):  # The twin may not have started this node.
-            expected = twin.facts(node, collection, time)
+            expected = twin.facts(node, collection, run.sim.now)
             surplus += _except(facts, expected)
             lacking += _except(expected, facts)
     if 0 < len(surplus) + len(lacking) <= _FEW_ROWS:
         wrong.present += surplus
         wrong.missing += [(fact.node, fact) for fact in lacking]
-        wrong.lines.append(listing("unlike in the run with one fault less, ", [*_holdings(surplus), *_holdings(lacking, "lacks")]))
+        wrong.lines.append(
+            listing("unlike in the run with one fault less, ", [*_holdings(run, surplus), *_holdings(run, lacking, "lacks")])
+        )
 
 
 def _ask_the_condition(run: SteppedRun, error: BaseException, wrong: WrongRows) -> None:
@@ -160,9 +164,9 @@ def _ask_the_condition(run: SteppedRun, error: BaseException, wrong: WrongRows) 
             wrong.lines.append(f"{answer.node} lacks {answer.pattern}")
             wrong.has_why_not = True
         elif answer.root.tick > run.prover(answer.root).replay.last:  # The tick was rolled back.
-            wrong.lines += _holdings([answer.root], "fails on")
+            wrong.lines += _holdings(run, [answer.root], "fails on")
         else:
-            wrong.lines += _holdings([answer.root])
+            wrong.lines += _holdings(run, [answer.root])
             wrong.present.append(answer.root)
 
 
@@ -171,19 +175,19 @@ def _except(facts: list[Fact], others: list[Fact]) -> list[Fact]:
     return [fact for fact in facts if without_times(fact.row) not in other_rows]
 
 
-def _holdings(facts: Iterable[Fact], verb: str = "has") -> list[str]:
+def _holdings(run: SteppedRun, facts: Iterable[Fact], verb: str = "has") -> list[str]:
     """Return a text for each node, which lists its rows among `facts`."""
     by_node: dict[str, list[str]] = {}
     for fact in facts:
-        by_node.setdefault(fact.node, []).append(_text(fact))
+        by_node.setdefault(fact.node, []).append(_text(run, fact))
     return [listing(f"{node} {verb} ", texts) for node, texts in by_node.items()]
 
 
-def _contents(held: dict[tuple[str, str], list[Fact]]) -> list[str]:
+def _contents(run: SteppedRun, held: dict[tuple[str, str], list[Fact]]) -> list[str]:
     """Return lines with the newest rows of some collections."""
     lines: list[str] = []
     for (node, collection), facts in held.items():
-        text = listing(f"{node}.{collection}: ", [short_row("", fact.row) for fact in reversed(facts)] or ["empty"], WIDTH // 2 - 10)
+        text = listing(f"{node}.{collection}: ", [short_row(run, "", fact.row) for fact in reversed(facts)] or ["empty"], WIDTH // 2 - 10)
         if lines and len(lines[-1]) + len(text) < WIDTH - 4:
             lines[-1] += f"; {text}"
         else:
@@ -191,5 +195,5 @@ def _contents(held: dict[tuple[str, str], list[Fact]]) -> list[str]:
     return lines
 
 
-def _text(fact: Fact) -> str:
-    return short_row(fact.collection, fact.row)
+def _text(run: SteppedRun, fact: Fact) -> str:
+    return short_row(run, fact.collection, fact.row)

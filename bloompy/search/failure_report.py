@@ -227,7 +227,8 @@ def unfinished_fault_note(first: Outcome, shrunk: Outcome) -> str:
     ongoing = [fault for fault in _active_faults(first.sim) if fault in needed]
     if not ongoing:
         return ""
-    return f"{ongoing[0]} when the test checked. If you expect this result only after the faults, wait for it with sim.must(…)"
+    fault = AddressNames.of(first.sim).text(ongoing[0])
+    return f"{fault} when the test checked. If you expect this result only after the faults, wait for it with sim.must(…)"
 
 
 def _active_faults(sim: Simulation) -> list[str]:

@@ -1,4 +1,4 @@
-"""Replace the addresses of an incident's nodes by their names, for display.
+"""Replace the addresses of an incident's nodes, or of a simulated cluster's servers, by their names, for display.
 
 An incident is a recording of real nodes. A simulation can resume these nodes, but it must keep the real addresses, because the recorded
 rows contain them. So we replace the addresses only in the output.
@@ -9,13 +9,14 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from functools import partial
+from html import escape
 from typing import Any
 
 from attrs import evolve
 
 from bloompy.engine.rows.tick_types import Tick
 from bloompy.recording.trace_events import Event
-from bloompy.sim.core.simulation import SimulationCore
+from bloompy.sim.core.cluster_state import VirtualCluster
 from bloompy.sim.trace import Trace
 
 
@@ -34,13 +35,22 @@ class AddressNames:
         self._address_pattern = re.compile(rf"(?<![\w.])(?:{alternatives})(?!\d)")
 
     @classmethod
-    def of(cls, sim: SimulationCore) -> AddressNames:
-        """Return an `AddressNames` for the nodes that a simulation has resumed from an incident."""
+    def of(cls, sim: VirtualCluster) -> AddressNames:
+        """Return an `AddressNames` for the nodes that a simulation has resumed from an incident, and for its servers."""
         return cls({address: name for name, address in sim.names.items()})
 
     def text(self, text: str) -> str:
         """Return the text with each known address replaced by its name."""
         return self._address_pattern.sub(lambda match: self._names[match[0]], text)
+
+    def html(self, markup: str) -> str:
+        """Do what `text` does, in HTML."""
+        return self._address_pattern.sub(lambda match: escape(self._names[match[0]]), markup)
+
+    def with_addresses(self, text: str) -> str:
+        """Undo `text`, for a text in which the names stand only for nodes."""
+        addresses = {name: address for address, name in self._names.items()}
+        return re.sub(r"[\w.-]+", lambda word: addresses.get(word[0], word[0]), text)
 
     def answer(self, value: Any) -> Any:
         """Return a JSON value for a web page, with the addresses replaced in all its strings and keys."""

@@ -19,6 +19,7 @@ from bloompy.errors import InvariantViolation
 from bloompy.groups.shape import single_node_class
 from bloompy.ir.nodes import Program
 from bloompy.program import Bloom, create_codegen_evaluator, machine_of
+from bloompy.user_code.ownership import is_our_file
 
 if TYPE_CHECKING:  # The pool imports asyncio, which the model checker does not need.
     from bloompy.sim.evaluator_pool import EvaluatorPool
@@ -176,13 +177,14 @@ class Watchdog(ClusterProgram):
             raise
 
 
-def blind_spots(program: type[Bloom], other: type[Bloom]) -> Iterator[str]:
+def blind_spots(program: type[Bloom], other: type[Bloom], *, only_users: bool = False) -> Iterator[str]:
     """Yield warnings if a user might wrongly expect the cluster invariants of `program` to check nodes of the class `other`.
 
     An invariant sees only the nodes of its own class. That is easy to overlook in two cases: both classes have the same invariant,
-    or only the other class fills a table that the invariant reads.
+    or only the other class fills a table that the invariant reads. `only_users` leaves out bloompy's own invariants.
     """
     invariants = [rule for rule in program.cluster_ir.rules if rule.kind == "invariant"]
+    invariants = [rule for rule in invariants if not (only_users and is_our_file(rule.span.file))]
     if not invariants:
         return
     other_name = "another class of that name" if other.__name__ == program.__name__ else other.__name__

@@ -107,7 +107,7 @@ class SimNode:
         else:
             state = "down"
         ticks = counted(host.tick_count, "tick")
-        return f"<SimNode {type(host.program).__name__} {host.address}, {state}, start {host.incarnation}, {ticks}>"
+        return f"<SimNode {type(host.program).__name__} {host.sim.shown_name(host.address)}, {state}, start {host.incarnation}, {ticks}>"
 
     def __getattr__(self, name: str) -> Any:
         """Look up a name in the program.

@@ -75,7 +75,8 @@ class FailurePages:
             return ""
         if len(run.sim.trace) > SHOWN_EVENTS:
             return f"none, as there were {len(run.sim.trace):,} events; {_viewing_advice(report)}"
-        forks = FORKS if len(run.sim.trace) <= FORKED_EVENTS else 0
+        # To explain a fork of a cluster, the rules of all servers would be compiled again. That takes seconds.
+        forks = FORKS if len(run.sim.trace) <= FORKED_EVENTS and run.sim.machines is None else 0
         return self._save(shrunk or run, report, test if forks else None, forks)
 
     def write_counterexample(self, counterexample: Counterexample, report: Report) -> str:

@@ -103,7 +103,11 @@ class Shown:
     def wait(self) -> None:
         """Serve the page until Ctrl-C or `close()`. Call this at the end of a script, since the page ends with the script."""
         with self._server, suppress(KeyboardInterrupt):
-            self._server.wait()
+            machines = self._run.machines if isinstance(self._run, SimulationCore) else None
+            if machines is not None and machines.home_thread.is_calling:
+                machines.home_thread.serve(lambda: self._server.is_closed)
+            else:
+                self._server.wait()
 
     def close(self) -> None:
         """Stop serving the page."""

@@ -32,6 +32,7 @@ from bloompy.search.lineage.fault_formulas import CrashFault, Fault, FaultBounds
 from bloompy.search.lineage.state_fingerprints import FinalCall, PerNodeCallQueue, PlannedCall, StateFingerprints, StatesIncomparable
 from bloompy.search.running import NoTrace
 from bloompy.sim.clock import Call, CallQueue
+from bloompy.sim.core.cluster_state import Machines
 from bloompy.sim.evaluator_pool import EvaluatorPool
 from bloompy.sim.network import SimFrame
 from bloompy.sim.node_host import SimHost
@@ -135,6 +136,12 @@ class FaultSetSimulation(Simulation):
             hint = "search with the class for one node, and test the replicated class with random_faults"
             self.refusal = UsageError(f"a lineage-driven search cannot cover the replicas of {address}", hint=hint)
             raise self.refusal
+
+    def use_machines(self, machines: Machines) -> None:
+        """Refuse a cluster. The derivations of a row do not show what its threads, streams and files have contributed."""
+        super().use_machines(machines)
+        self.refusal = UsageError("a lineage-driven search cannot cover a LocalCluster", hint="test it with random_faults")
+        raise self.refusal
 
     def _omits(self, frame: SimFrame) -> bool:
         loss = loss_of(frame)

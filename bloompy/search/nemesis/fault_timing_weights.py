@@ -17,7 +17,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Literal, TypeAlias
 
 from bloompy.search.nemesis.campaign_statistics import CampaignStatistics
-from bloompy.search.nemesis.tick_signatures import RESTART, START, TickFeature, TickSignature
+from bloompy.search.nemesis.tick_signatures import EXTENSION, RESTART, START, TickFeature, TickSignature
 
 Scale: TypeAlias = Literal["crash", "outage", "frame", "amnesia"]
 """A way to weigh ticks. Each group of faults has its own.
@@ -45,6 +45,9 @@ _NOTHING_FRESH_FACTOR = 0.05
 
 _NOTHING_TO_LOSE_FACTOR = 0.4
 """The weight factor for a crash of a node that keeps all its state on disk. Such a crash is hardly more than a pause."""
+
+_EXTENSION_FACTOR = 8.0
+"""The weight factor for a tick in which a server fires a rule of the user. The test is about these few among hundreds of rules."""
 
 
 class TickWeights:
@@ -144,4 +147,6 @@ class TickWeights:
             weight *= _NOTHING_FRESH_FACTOR
         if scale in ("crash", "amnesia") and not signature.forgets:
             weight *= _NOTHING_TO_LOSE_FACTOR
+        if any(feature.operator == EXTENSION for feature in signature.features):
+            weight *= _EXTENSION_FACTOR
         return weight

@@ -22,12 +22,16 @@ from bloompy.engine.rows.tick_types import TickBatch
 from bloompy.ir.nodes import Program, Rule
 from bloompy.program import Bloom
 from bloompy.sim.node_host import SimHost
+from bloompy.user_code.ownership import is_users_file
 
 START = "start"
 """The `operator` of the feature that marks the first tick of a node."""
 
 RESTART = "restart"
 """The `operator` of the feature that marks the first tick after a crash."""
+
+EXTENSION = "extension"
+"""The `operator` of the feature that marks a tick in which a server of a `LocalCluster` has fired a rule of the user."""
 
 
 class TickFeature(NamedTuple):
@@ -93,6 +97,7 @@ class TickSignatureTable:
         self._name = name
         self._cache: dict[tuple[object, ...], TickSignature] = {}
         self.rules = [_feature_of(name, rule) if _is_user_statement(rule, program) else None for rule in program.rules]
+        self._are_users = [_is_user_statement(rule, program) and is_users_file(rule.span.file) for rule in program.rules]
         self.channels = tuple(collection.name for collection in program.collections if collection.kind == "channel")
         self.reads_clock = reads_clock(program)
         self._inputs = frozenset(collection.name for collection in program.collections if collection.kind == "input")
@@ -101,22 +106,25 @@ class TickSignatureTable:
         self._volatile = frozenset(table.name for table in tables if table.delayed or not table.durable)
         self.forgets = bool(self._volatile) or program.forgets or any(rule.kind == "bootstrap" for rule in program.rules)
 
-    def signature_of(self, batch: TickBatch, fired: bytes, start: str) -> TickSignature:
+    def signature_of(self, batch: TickBatch, fired: bytes, start: str, is_server: bool = False) -> TickSignature:
         """Return the signature of a tick.
 
         Args:
             batch: the input of the tick.
             fired: a byte for each rule, which is 1 if the rule fired. Empty if no rule fired.
             start: `START` or `RESTART` if the tick starts its node. Otherwise empty.
+            is_server: whether the node is a server of a `LocalCluster`.
         """
-        key = (fired, start, *batch.events, *batch.changes)  # The key has only the names of the collections, not their rows.
+        key = (fired, start, is_server, *batch.events, *batch.changes)  # The key has only the names of the collections, not their rows.
         signature = self._cache.get(key)
         if signature is None:
-            signature = self._cache[key] = self._new_signature(batch, fired, start)
+            signature = self._cache[key] = self._new_signature(batch, fired, start, is_server)
         return signature
 
-    def _new_signature(self, batch: TickBatch, fired: bytes, start: str) -> TickSignature:
+    def _new_signature(self, batch: TickBatch, fired: bytes, start: str, is_server: bool) -> TickSignature:
         features = tuple(dict.fromkeys(self._features(batch, fired, start)))
+        if is_server and not start and any(compress(self._are_users, fired)):
+            features += (TickFeature(self._name, "", EXTENSION),)
         stores = any(feature.operator in ("<=", "<+", "<+-") and feature.collection in self._volatile for feature in features)
         receives = any(channel in batch.events for channel in self.channels)
         remembers = stores and receives
@@ -155,6 +163,7 @@ class TickSignatureReader:
         self._tally = tally_of(evaluator) if hasattr(evaluator, "tally") else None
         self._counts = self._tally.totals if self._tally is not None else []
         self._start = START if node.incarnation == 1 else RESTART
+        self._is_server = node.sim.is_server(node.address)
         if program_class not in _SIGNATURES:
             program = node.machine.program if self._tally is None else self._tally.program
             _SIGNATURES[program_class] = TickSignatureTable(program_class.__name__, program)
@@ -167,7 +176,7 @@ class TickSignatureReader:
         self._counts = self._tally.totals if self._tally is not None else []
         self._start = ""  # Only the first tick is a start.
         fired = b"" if self._counts == previous_counts else bytes(map(gt, self._counts, previous_counts))
-        return self.signatures.signature_of(batch, fired, start)
+        return self.signatures.signature_of(batch, fired, start, self._is_server)
 
 
 def _is_user_statement(rule: Rule, program: Program) -> bool:

@@ -30,6 +30,7 @@ from bloompy.sim.coroutines.stdlib.escape_warnings import EscapeWatch, is_watche
 from bloompy.sim.coroutines.stdlib.sources import TaskSources
 from bloompy.sim.evaluator_pool import EvaluatorPool
 from bloompy.sim.faults import NO_FAULTS, Faults, check_faults
+from bloompy.sim.home_thread import HomeThread
 from bloompy.sim.network import Network, SimFrame
 from bloompy.sim.node import SimNode
 from bloompy.sim.node_faults import NodeFaults
@@ -50,6 +51,8 @@ Where: TypeAlias = str | SimNode
 
 class Machines(Protocol):
     """The simulated machines on which a `LocalCluster` runs. `machines/world.py` has the implementation."""
+
+    home_thread: HomeThread
 
     @property
     def machine(self) -> Machine:
@@ -180,9 +183,6 @@ class VirtualCluster:
         decisions = counted(len(self.schedule), "decision")
         return f"<Simulation of {nodes}, {up} up, at {time_text(self.now)}, seed {self.random_seed}, {decisions}>"
 
-    def _repr_html_(self) -> str:
-        return self.trace._repr_html_()
-
     def _ipython_key_completions_(self) -> list[str]:
         return list({**self.names, **self.groups, **self.nodes, **self.members})
 
@@ -295,10 +295,19 @@ class VirtualCluster:
         address = node.address if isinstance(node, SimNode) else self.names.get(node, node)
         accepts_any = early and not self.nodes and isinstance(address, str)
         if address not in self.nodes and address not in self.members and address not in self.groups and not accepts_any:
-            node_names = ", ".join({**self.names, **self.groups, **self.nodes, **self.members})
+            node_names = ", ".join(dict.fromkeys(map(self.shown_name, self._ipython_key_completions_())))
             hint = f"the simulation has {node_names}" if self.nodes else "add it first: sim.add(Program, address)"
             raise UsageError(f"there is no node {address!r:.80}", hint=hint)
         return address
+
+    def is_server(self, address: str) -> bool:
+        """Return whether a node is a server of a `LocalCluster`."""
+        return self.machines is not None and address in self.names.values() and not self.hosts[address].stand_in
+
+    def shown_name(self, address: str) -> str:
+        """Return how errors call a node: by its name in a simulation with a `LocalCluster`, and otherwise by its address."""
+        names = self.names if self.machines is not None else {}
+        return next((name for name in names if names[name] == address), address)
 
     def member_addresses(self, node: Where, early: bool = False) -> list[str]:
         """Return the addresses of the members of a group or of a replicated partition. For any other node, return its own address."""
@@ -391,7 +400,7 @@ class VirtualCluster:
         """Make the run fail. The event loop raises the error after the current event. If there are several errors, the first counts."""
         if self._failure is None:
             if node is not None:
-                error.add_note(f"at {node.address}, {time_text(self.now)}")
+                error.add_note(f"at {self.shown_name(node.address)}, {time_text(self.now)}")
             self._failure = error
             if isinstance(error, ClusterViolation):
                 self.notes.violation()
@@ -423,9 +432,7 @@ class VirtualCluster:
             if program_class in self.watchdogs:
                 self.watchdogs[program_class].add_node(node.address, node.me, node.hidden)
                 node.watchdogs.append(self.watchdogs[program_class])
-            # The test cannot change the invariants of a cluster's servers, and a rolling restart mixes their classes on purpose.
-            if self.machines is None or node.address not in self.names.values():
-                self.audit.class_started(program_class)
+            self.audit.class_started(program_class, is_server=self.is_server(node.address))
         if node.shown_as is None or node.shown_as.show_log:
             self.trace.programs[node.address] = node.program.program_ir
         self.notes.node("start" if node.incarnation == 1 else "restart", node)

@@ -98,6 +98,7 @@ class EventLoop(VirtualCluster):
 
     def step(self) -> bool:
         """Run the next event. Return False if there is none."""
+        self.check_thread()
         with self.turn, self.audit.running():
             if (call := self.agenda.pop()) is None:
                 return False
@@ -156,8 +157,14 @@ class EventLoop(VirtualCluster):
 
     # -- the loop
 
+    def check_thread(self) -> None:
+        """Raise UsageError if the calling thread cannot run the simulation."""
+        if self.machines is not None:
+            self.machines.home_thread.check()
+
     def _run(self, end: float, is_done: Callable[[], object]) -> bool:
         """Run events until the time `end`, or until `is_done()` is true. Return whether `is_done()` became true."""
+        self.check_thread()
         with self.turn, self.audit.running():
             return self._run_events(end, is_done)
 
@@ -244,7 +251,7 @@ class EventLoop(VirtualCluster):
 
     def _pending_work_text(self) -> str:
         """Describe what the simulation is still waiting for, for the hint of an error."""
-        down = [node.address for node in self.members.values() if not node.up]
+        down = [self.shown_name(node.address) for node in self.members.values() if not node.up]
         waiting = sum(not task.done() for task in self._tasks)
         frames = frames_in_flight(self)
         parts = [describe_frames(self, frames)] if frames else []

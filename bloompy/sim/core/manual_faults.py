@@ -144,8 +144,7 @@ class ManualFaults(RandomChoices):
         if restart != "majority":
             raise UsageError(f"restart={restart!r:.80} must be 'all', 'majority', 'none' or a list of addresses")
         chosen: list[str] = []
-        # Each partition of a group needs a majority of its own.
-        for members in [*(members for layout in self.layouts.values() for members in layout), tuple(self.hosts)]:
+        for members in self._sets_that_need_a_majority():
             candidates = [address for address in down if address in members and address not in chosen]
             running = sum(host.up or host.address in chosen for host in hosts if host.address in members)
             while candidates and running <= len(members) // 2:
@@ -153,6 +152,19 @@ class ManualFaults(RandomChoices):
                 chosen.append(candidates.pop(self.integer(0, len(candidates) - 1)))
                 running += 1
         return chosen
+
+    def _sets_that_need_a_majority(self) -> list[Sequence[str]]:
+        """Return the addresses of each partition of a group, of each kind of a cluster's servers, and of all nodes."""
+        partitions = [members for layout in self.layouts.values() for members in layout]
+        if self.machines is None:
+            return [*partitions, list(self.hosts)]
+        kinds: dict[object, list[str]] = {}
+        for address in filter(self.is_server, self.hosts):
+            program = self.hosts[address].program
+            # Replicas belong together if they have started with the same members.
+            members = getattr(program, "members", None)
+            kinds.setdefault(members if isinstance(members, tuple) and members else type(program), []).append(address)
+        return [*partitions, *kinds.values(), [address for address, host in self.hosts.items() if not host.stand_in]]
 
     def _group(self, nodes: Collection[Where] | Where) -> set[str]:
         """Return the addresses of one node or of several."""

@@ -18,19 +18,26 @@ class SimulationCore(NodeCreation, EventLoop, ManualFaults, RandomChoices, Asser
     Use this class in type annotations. To create a simulation, use `Simulation`.
     """
 
+    def _repr_html_(self) -> str:
+        from bloompy.sim.address_names import AddressNames  # Imported here, because only notebooks need it.
+
+        return AddressNames.of(self).trace(self.trace)._repr_html_()
+
     # Provenance is imported on first use, because most runs never need it.
 
     def why(self, node: SimNode | str, collection: str, row: Any, **options: Any) -> Any:
         """Explain why a node has, or had, a row. The answer follows messages back across nodes, to the original input."""
+        from bloompy.sim.named_answers import with_server_names
         from bloompy.sim.provenance import why
 
-        return why(self, self._asked_address(node), collection, row, **options)
+        return with_server_names(self, why(self, self._asked_address(node), collection, row, **options))
 
     def why_not(self, node: SimNode | str, collection: str, row: Any, **options: Any) -> Any:
         """Explain why a node does not have a row: which rule came closest to deriving it, and what that rule was missing."""
+        from bloompy.sim.named_answers import with_server_names
         from bloompy.sim.provenance import why_not
 
-        return why_not(self, self._asked_address(node), collection, row, **options)
+        return with_server_names(self, why_not(self, self._asked_address(node), collection, row, **options))
 
     def _asked_address(self, node: SimNode | str) -> str:
         """Return the address of a node or a name. Provenance checks it, because it also knows the names of partitions."""

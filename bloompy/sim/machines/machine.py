@@ -118,6 +118,7 @@ class SimulatedMachine(Machine):
             raise threads.endless_wait_error(self.process, awaited)
 
     def check_may_block(self) -> None:
+        self._host.sim.check_thread()
         if self.process.is_alive and not threads.may_block(self.process):
             raise threads.blocking_error(self.process)
 

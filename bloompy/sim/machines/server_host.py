@@ -81,6 +81,7 @@ class ServerHost(MachineHost):
 
     def switch_on(self, make_server: MakeServer) -> None:
         """Start a server, which later restarts will run too. Raise the error with which it refuses to start."""
+        self.sim.check_thread()
         if self.up:
             raise UsageError(f"{self.name} is already running", hint="stop or kill it first")
         self.has_power = True

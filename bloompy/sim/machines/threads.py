@@ -82,10 +82,6 @@ class SimulatedThread:
             self._stack.thread = self
             self._real_thread = threading.get_ident()
             self.process.on_unwind[self._unwind] = None
-        elif self._real_thread != threading.get_ident():
-            self.process.thread_loop.call_soon(self._continue)  # The right thread can still go on.
-            hint = "run it in the thread that started the cluster; for clients that work at once, use sim.spawn(…)"
-            raise UsageError("only one real thread can run a simulation that has a LocalCluster", hint=hint)
         self._stack.parent = getcurrent()
         with self.process.surroundings:
             self._stack.switch()

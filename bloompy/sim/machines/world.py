@@ -16,6 +16,7 @@ from bloompy.machine.current import SIMULATED_SERVERS
 from bloompy.program import Bloom
 from bloompy.sim.core.simulation import SimulationCore
 from bloompy.sim.coroutines.anyio_order import keep_order_of_cancel_scopes
+from bloompy.sim.home_thread import HomeThread
 from bloompy.sim.machines.host import MachineHost
 from bloompy.sim.machines.machine import SharedTables, SimulatedMachine
 from bloompy.sim.machines.server import SimulatedServer
@@ -36,12 +37,14 @@ class World:
     Attributes:
         machine: the machine of the test's own code and of `sim.spawn`. It never crashes or pauses, but partitions can cut it off.
         addresses: those of the servers of all running clusters.
+        home_thread: the real thread that runs all simulated ones.
         at_close: releases its resources when the run is over, after all processes have ended.
     """
 
     def __init__(self, sim: SimulationCore) -> None:
         keep_order_of_cancel_scopes()
         self.sim = sim
+        self.home_thread = HomeThread()
         self.addresses: set[str] = set()
         self.at_close = ExitStack()
         self._shared = SharedTables()
@@ -90,7 +93,8 @@ class World:
         return server
 
     def check_open(self) -> None:
-        """Raise UsageError if the run is over."""
+        """Raise UsageError if the run is over, or belongs to another thread."""
+        self.home_thread.check()
         if not self.machine.process.is_alive:
             raise UsageError("the simulation is closed, so no server can start in it", hint="create a new Simulation, and a new cluster")
 

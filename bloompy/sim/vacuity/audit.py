@@ -74,7 +74,7 @@ class VacuityAudit:
         self._during_runs = Ledger()  # outside a search, collects what checkers note while the simulation runs
         self._reported: set[str] = set()  # the messages of the warnings that were given already
         self._rejections: Counter[str] = Counter()  # how many messages each node has rejected
-        self._classes: list[type[Bloom]] = []  # the program classes of all nodes
+        self._classes: dict[type[Bloom], bool] = {}  # the program classes of all nodes, and whether a server runs each
 
     # -- what the test does
 
@@ -149,21 +149,22 @@ class VacuityAudit:
         """Return whether the test has given this name in `allow`."""
         return name in self._allow
 
-    def class_started(self, program: type[Bloom]) -> None:
+    def class_started(self, program: type[Bloom], *, is_server: bool = False) -> None:
         """Record the class of a starting node.
 
         A cluster invariant sees only the nodes of one class. So prepare a warning if an invariant seems meant to cover another class too.
+        For a server of a `LocalCluster`, only the user's invariants count, because the test cannot change the others.
         """
         if program in self._classes:
             return
         if "separate classes" not in self._allow:
-            for other in self._classes:
+            for other, is_other_server in self._classes.items():
                 # One warning for each pair of classes is enough.
-                messages = (*blind_spots(program, other), *blind_spots(other, program))
+                messages = (*blind_spots(program, other, only_users=is_server), *blind_spots(other, program, only_users=is_other_server))
                 if messages:
                     hint = f"run one class on all these nodes, or check them with sim.always; {_allow_hint('separate classes')}"
                     self._doubts[messages[0]] = hint
-        self._classes.append(program)
+        self._classes[program] = is_server
 
     def failed(self) -> None:
         """Cancel the final report of a script. The run has failed, so nobody can mistake it for a pass."""

@@ -197,6 +197,8 @@ def _history(sim: SimulationCore, events: list[Event]) -> ClusterHistory:
     leaders = {}
     for address, node in sim.nodes.items():
         server = history.add(address)
+        if sim.machines is not None:
+            server.name = sim.shown_name(address)
         history.moment(server, history.first)
         program = type(node.program)
         about = kind_of(program)

@@ -15,6 +15,7 @@ from msgspec import to_builtins
 
 from bloompy.errors import SimulationError, UsageError
 from bloompy.program import Bloom
+from bloompy.sim.address_names import AddressNames
 from bloompy.sim.core.simulation import SimulationCore
 from bloompy.sim.network import HeldFrame
 from bloompy.ui.run.page_json_structs import ControlState
@@ -108,10 +109,19 @@ class SimulationControls:
         pairs = [[node, other] for partition in cuts if partition not in isolating for node in partition.group for other in partition.other]
         cut_off = {node for partition in isolating for node in partition.group}
         isolated = sorted(node for node in self._sim.nodes if cut_off.issuperset(self._sim.member_addresses(node)))
-        return ControlState(orders=list(self._orders), holds_messages=holds_messages, isolated_nodes=isolated, cut_links=pairs)
+        named = AddressNames.of(self._sim).answer
+        return ControlState(
+            orders=list(self._orders), holds_messages=holds_messages, isolated_nodes=named(isolated), cut_links=named(pairs)
+        )
 
     def obey(self, order: str, params: Mapping[str, Any]) -> None:
         """Execute an order. If it makes the run fail, the page shows the failure, and no error is raised."""
+        if self._sim.machines is None:
+            self._execute(order, params)
+        else:
+            self._sim.machines.home_thread.call(lambda: self._execute(order, params))
+
+    def _execute(self, order: str, params: Mapping[str, Any]) -> None:
         work = self._orders.get(order)
         if work is None:
             raise UsageError(f"there is no order {order!r:.40}", hint=", ".join(self._orders))

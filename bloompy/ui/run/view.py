@@ -23,6 +23,7 @@ from bloompy.engine.provenance.page_json import FactNumbering, PageFact, PageMis
 from bloompy.engine.provenance.why_not import why_not
 from bloompy.errors import UsageError
 from bloompy.ir.nodes import Program
+from bloompy.sim.address_names import AddressNames
 from bloompy.sim.lost_message_blame import MissedMessage
 from bloompy.ui.run.background_worker import BackgroundWorker
 from bloompy.ui.run.diagram_builder import build_story
@@ -241,6 +242,7 @@ class RunView:
         self._presenters: dict[str, RunPresenter] = {}  # by the name of the fork; "" is the run itself
         self._worker = BackgroundWorker(self._progress)
         self._activity = ""
+        self._naming: AddressNames | None = None
 
     def answer(self, question: str, params: Mapping[str, str]) -> Any:
         """Answer a question about the run, or about the fork that the parameter `fork` names.
@@ -257,7 +259,10 @@ class RunView:
         work = {"story": self._story, "why": self._why, "would": self._would, "went": self._went}.get(question)
         if work is None:
             raise UsageError(f"nobody answers run/{question:.40}")
-        return self._worker.answer((question, *sorted(params.items())), lambda: _as_json(work(params)))
+        return self._worker.answer((question, *sorted(params.items())), lambda: self._with_names(_as_json(work(params))))
+
+    def _with_names(self, answer: Any) -> Any:
+        return answer if self._naming is None else self._naming.answer(answer)
 
     def _story(self, params: Mapping[str, str]) -> RunStory:
         """Return the story of the run or of a fork. The run itself is read again, since it may have continued."""
@@ -268,6 +273,7 @@ class RunView:
         self._activity = "reading the run"
         if not name:
             presenter.case = self._case()
+        self._naming = presenter.case.naming
         story = presenter.story(int(focus) if focus.isdecimal() else None)
         if self._forks is not None:
             story.undo_forks = self._forks.undone()
@@ -294,7 +300,8 @@ class RunView:
             if name and self._forks is None:
                 raise UsageError("this run cannot fork", hint="its test is not known: bloompy ui FILE.py:test")
             self._activity = "running it again" if name else "reading the run"
-            case = self._forks.run(name) if name and self._forks is not None else self._case()
+            fork = name if self._naming is None else self._naming.with_addresses(name)
+            case = self._forks.run(fork) if name and self._forks is not None else self._case()
             presenter = self._presenters[name] = self._make_presenter(case, self._without)
             if len(self._presenters) > _CACHE_SIZE:
                 # Evict the oldest fork. The run itself has the name "", and always stays.

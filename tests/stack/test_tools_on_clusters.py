@@ -1,0 +1,159 @@
+"""Reports, pages, searches and checks, as the author of a server's subclass meets them on a simulated cluster."""
+
+from __future__ import annotations
+
+import json
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+import bloompy_fs
+from bloompy import invariant, row, rule, table
+from bloompy.checker import Model
+from bloompy.errors import DoubtfulTest, InvariantViolation, NoProgress, UsageError
+from bloompy.search.campaign import campaign
+from bloompy.search.failure_report import report_of
+from bloompy.search.running import run_once
+from bloompy.sim import Simulation
+from bloompy.sim.lineage import lineage_driven
+from bloompy.ui.notebook_requests import answer
+from bloompy_fs.extending import READ, SOMETHING, WRITE, read, write
+from bloompy_paxos import LocalCluster, ReplicatedKeyValueStore
+
+
+class ForgetfulTags(bloompy_fs.NameNode):
+    tag = table("path: str, word: str")  # The mistake: this table is not durable.
+    to_tag = write(SOMETHING, needs=WRITE, word=str)
+    to_is_red = read(SOMETHING, needs=READ)
+
+    @rule
+    def tagging(self):
+        self.tag <+ ((t.path, t.word) for t in self.to_tag if t in self.allowed)
+        self.result <= (row(t, value=((t.path, "red") in self.tag,)) for t in self.to_is_red if t in self.allowed)
+
+
+class NobodyAgrees(ReplicatedKeyValueStore):
+    knows = table("slot")
+
+    @rule
+    def knowing(self):
+        self.knows <= ((d.slot,) for d in self.log.decided)
+
+    @invariant(scope="cluster")
+    def alone(self):
+        ((a.slot,) for a in self.knows for b in self.knows(slot=a.slot) if a.at_node < b.at_node)
+
+
+class Successor(NobodyAgrees):
+    pass
+
+
+def is_tag_kept(sim, meanwhile=lambda: None):
+    with bloompy_fs.LocalCluster(3, program=ForgetfulTags, sim=sim) as cluster, cluster.client() as fs:
+        fs.put(b"text", "/a")
+        fs.call(ForgetfulTags.to_tag, "/a", word="red")
+        meanwhile()
+        return fs.call(ForgetfulTags.to_is_red, "/a") == (True,)
+
+
+@pytest.mark.slow
+def test_faults_aim_at_the_rules_of_the_subclass():
+    kept = []
+    result = campaign(lambda sim: kept.append(is_tag_kept(sim)), runs=30, processes=1)
+    assert result.failure is None
+    print("LOST", kept.count(False))
+    assert kept[0]
+    assert kept.count(False) >= 2
+
+
+@pytest.mark.slow
+def test_a_report_shows_names_and_the_tables_of_the_subclass():
+    def test(sim):
+        assert is_tag_kept(sim, lambda: sim["namenode"].restart())
+
+    report = str(report_of(run_once(test), "it failed", "test"))
+    assert "+tag('/a', red) [tagging" in report
+    assert "restarts without tag('/a', red)\n" in report
+    assert "127.81" not in report
+    assert "inputs:" not in report
+
+
+def test_answers_and_errors_name_the_servers(sim):
+    with LocalCluster(1, sim=sim) as cluster, cluster.client() as store:
+        store.put("x", 1)
+        replica = sim["replica1"]
+        why = sim.why(replica, "log.decided", max(replica.log.decided))
+        why_not = sim.why_not(replica, "log.decided", 99)
+        assert why.root.node == replica.address
+        for text in (str(why), str(why_not), repr(replica), why._repr_html_(), why_not._repr_html_(), sim._repr_html_()):
+            assert "replica1" in text
+            assert replica.address not in text
+        replica.crash()
+        with pytest.raises(NoProgress, match="0 of 1 nodes are up, down: replica1"):
+            sim.must(lambda: replica.up, within_s=1, restart="none")
+
+
+def test_a_cluster_invariant_of_the_subclass_compares_the_servers():
+    with pytest.raises(InvariantViolation, match="at replica"), LocalCluster(2, program=NobodyAgrees, sim=Simulation()) as cluster:
+        cluster.client().put("x", 1)
+        cluster.machine.sleep(1)
+
+
+def test_an_invariant_of_the_subclass_that_misses_servers_gets_a_warning():
+    sim = Simulation()
+    with pytest.warns(DoubtfulTest, match="NobodyAgrees.alone sees only"), LocalCluster(1, program=NobodyAgrees, sim=sim):
+        with LocalCluster(1, program=Successor, sim=sim):
+            sim.run(for_s=0.01)
+
+
+def test_only_a_majority_of_each_cluster_restarts(sim):
+    with LocalCluster(3, sim=sim) as small, LocalCluster(5, sim=sim) as large:
+        for server in sim:
+            server.crash()
+        sim.calm(restart="majority")
+        assert [sum(server.up for server in cluster.servers.values()) for cluster in (small, large)] == [2, 3]
+
+
+def test_a_check_of_always_does_not_fail_because_the_cluster_shuts_down(sim):
+    with bloompy_fs.LocalCluster(2, sim=sim) as cluster, cluster.client() as fs:
+        sim.always("all servers are up", lambda: len(sim.up) == 3)
+        fs.mkdir("/a")
+    sim.run(for_s=1)
+    assert sim.failure is None
+
+
+def test_another_thread_is_refused_before_its_call_has_an_effect(sim):
+    with LocalCluster(1, sim=sim) as cluster, cluster.client() as store, ThreadPoolExecutor(1) as pool:
+        store.put("x", 1)
+        with pytest.raises(UsageError, match="only one real thread"):
+            pool.submit(store.put, "x", 2).result()
+        sim.run(for_s=1)
+        assert store.get("x") == 1
+
+
+def test_a_page_steps_the_cluster_while_the_script_waits(sim, monkeypatch):
+    def order(name, **params):
+        return answer(page._site, {"place": f"run/{name}", "order": params})
+
+    def click():
+        with page:
+            while "ui().wait()" in json.dumps(order("step")):
+                pass
+            return [order("restart", node="replica1"), order("run"), order("cut", node="replica1")]
+
+    monkeypatch.setattr("bloompy.ui.run_page_serving.has_screen", lambda: False)
+    with LocalCluster(1, sim=sim), sim.ui() as page, ThreadPoolExecutor(1) as pool:
+        assert "ui().wait()" in pool.submit(order, "step").result()["body"]["hint"]
+        clicking = pool.submit(click)
+        page.wait()
+        replies = clicking.result()
+        assert all(reply["ok"] for reply in replies)
+        assert replies[-1]["body"]["isolated_nodes"] == ["replica1"]
+        assert sim["replica1"].incarnation == 2
+
+
+def test_the_exhaustive_searches_refuse_a_cluster():
+    with pytest.raises(UsageError, match="cannot cover a LocalCluster"):
+        assert lineage_driven(lambda sim: LocalCluster(1, sim=sim), end_of_faults_s=1)
+    with pytest.raises(UsageError, match="is not a simulation"):
+        LocalCluster(1, sim=Model())
