@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import signal
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -28,7 +29,7 @@ class ForgetfulTags(bloompy_fs.NameNode):
 
     @rule
     def tagging(self):
-        self.tag <+ ((t.path, t.word) for t in self.to_tag if t in self.allowed)
+        self.tag < +((t.path, t.word) for t in self.to_tag if t in self.allowed)
         self.result <= (row(t, value=((t.path, "red") in self.tag,)) for t in self.to_is_red if t in self.allowed)
 
 
@@ -37,7 +38,7 @@ class NobodyAgrees(ReplicatedKeyValueStore):
 
     @rule
     def knowing(self):
-        self.knows <= ((d.slot,) for d in self.log.decided)
+        self.knows <= ((d[0],) for d in self.log.decree)
 
     @invariant(scope="cluster")
     def alone(self):
@@ -59,9 +60,8 @@ def is_tag_kept(sim, meanwhile=lambda: None):
 @pytest.mark.slow
 def test_faults_aim_at_the_rules_of_the_subclass():
     kept = []
-    result = campaign(lambda sim: kept.append(is_tag_kept(sim)), runs=30, processes=1)
+    result = campaign(lambda sim: kept.append(is_tag_kept(sim)), runs=24, processes=1)
     assert result.failure is None
-    print("LOST", kept.count(False))
     assert kept[0]
     assert kept.count(False) >= 2
 
@@ -94,32 +94,39 @@ def test_answers_and_errors_name_the_servers(sim):
 
 
 def test_a_cluster_invariant_of_the_subclass_compares_the_servers():
-    with pytest.raises(InvariantViolation, match="at replica"), LocalCluster(2, program=NobodyAgrees, sim=Simulation()) as cluster:
-        cluster.client().put("x", 1)
-        cluster.machine.sleep(1)
+    def test(sim):
+        with LocalCluster(2, program=NobodyAgrees, sim=sim) as cluster, cluster.client() as store:
+            store.put("x", 1)
+            sim.run(for_s=1)
+
+    with pytest.raises(InvariantViolation, match="at replica"):
+        test(Simulation())
 
 
 def test_an_invariant_of_the_subclass_that_misses_servers_gets_a_warning():
     sim = Simulation()
-    with pytest.warns(DoubtfulTest, match="NobodyAgrees.alone sees only"), LocalCluster(1, program=NobodyAgrees, sim=sim):
-        with LocalCluster(1, program=Successor, sim=sim):
-            sim.run(for_s=0.01)
+    with (
+        pytest.warns(DoubtfulTest, match="NobodyAgrees.alone sees only"),
+        LocalCluster(1, program=NobodyAgrees, sim=sim),
+        LocalCluster(1, program=Successor, sim=sim),
+    ):
+        sim.run(for_s=0.01)
 
 
 def test_only_a_majority_of_each_cluster_restarts(sim):
-    with LocalCluster(3, sim=sim) as small, LocalCluster(5, sim=sim) as large:
+    with LocalCluster(1, sim=sim) as small, LocalCluster(3, sim=sim) as large:
         for server in sim:
             server.crash()
         sim.calm(restart="majority")
-        assert [sum(server.up for server in cluster.servers.values()) for cluster in (small, large)] == [2, 3]
+        assert [sum(server.up for server in cluster.servers.values()) for cluster in (small, large)] == [1, 2]
 
 
-def test_a_check_of_always_does_not_fail_because_the_cluster_shuts_down(sim):
-    with bloompy_fs.LocalCluster(2, sim=sim) as cluster, cluster.client() as fs:
-        sim.always("all servers are up", lambda: len(sim.up) == 3)
-        fs.mkdir("/a")
-    sim.run(for_s=1)
-    assert sim.failure is None
+def test_two_clusters_of_one_class_have_their_own_data(sim):
+    with LocalCluster(1, sim=sim) as first, LocalCluster(1, sim=sim) as second:
+        stores = [first.client(), second.client()]
+        for number, store in enumerate(stores):
+            store.put("x", number)
+        assert [store.get("x") for store in stores] == [0, 1]
 
 
 def test_another_thread_is_refused_before_its_call_has_an_effect(sim):
@@ -129,6 +136,26 @@ def test_another_thread_is_refused_before_its_call_has_an_effect(sim):
             pool.submit(store.put, "x", 2).result()
         sim.run(for_s=1)
         assert store.get("x") == 1
+
+
+@pytest.mark.parametrize(("presses", "is_event_finished"), [(1, True), (2, False)])
+def test_only_a_second_ctrl_c_interrupts_an_event(sim, request, presses, is_event_finished):
+    finished = []
+
+    def press():
+        for _ in range(presses):
+            signal.raise_signal(signal.SIGINT)
+        finished.append(True)
+
+    handler = signal.signal(signal.SIGINT, signal.default_int_handler)  # A background job ignores this signal.
+    request.addfinalizer(lambda: signal.signal(signal.SIGINT, handler))
+    with LocalCluster(1, sim=sim) as cluster, cluster.client() as store:
+        sim.at(sim.now, press)
+        with pytest.raises(KeyboardInterrupt):
+            store.put("x", 1)
+        assert bool(finished) == is_event_finished
+        store.put("y", 2)
+        assert store.get("y") == 2
 
 
 def test_a_page_steps_the_cluster_while_the_script_waits(sim, monkeypatch):

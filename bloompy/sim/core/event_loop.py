@@ -166,7 +166,16 @@ class EventLoop(VirtualCluster):
         """Run events until the time `end`, or until `is_done()` is true. Return whether `is_done()` became true."""
         self.check_thread()
         with self.turn, self.audit.running():
-            return self._run_events(end, is_done)
+            if self.machines is None:
+                return self._run_events(end, is_done)
+            home_thread = self.machines.home_thread
+
+            def is_done_unless_interrupted() -> object:
+                home_thread.handle_interrupt()
+                return is_done()
+
+            with home_thread.deferring_interrupts():
+                return self._run_events(end, is_done_unless_interrupted)
 
     def _wait(self, end: float, is_done: Callable[[], object]) -> bool:
         """Run events as `_run` does. Use this method where a timeout makes the run fail.

@@ -114,6 +114,4 @@ def _describe_nodes(sim: SimulationCore) -> str:
     """Return a text with the current time, the number of running nodes, and the addresses of the nodes that are down."""
     hosts = [host for host in sim.hosts.values() if not host.stand_in]
     down = ", ".join(sim.shown_name(host.address) for host in hosts if not host.up)
-    return f"at {time_text(sim.now)} {sum(host.up for host in hosts)} of {len(hosts)} nodes are up" + (
-        f", down: {down}" if down else ""
-    )
+    return f"at {time_text(sim.now)} {sum(host.up for host in hosts)} of {len(hosts)} nodes are up" + (f", down: {down}" if down else "")
