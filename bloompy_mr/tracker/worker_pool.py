@@ -179,9 +179,8 @@ class WorkerPool:
         self._closed = False
         self._loop = machine.new_event_loop()
         self._event_buffer = EventBuffer(self._loop, self._events.put)
-        self._launcher: WorkerLauncher = machine.process_launcher(
-            partial(ForkServerClient, self._loop, launched), partial(ChildWorkerLauncher, self._loop)
-        )
+        new_fork_server: Callable[[], WorkerLauncher] = partial(ForkServerClient, self._loop, launched)
+        self._launcher = machine.process_launcher(new_fork_server, lambda start_child: ChildWorkerLauncher(self._loop, start_child))
         self._loop.call_soon(self._start_fork_server)
         self._loop.call_soon(self._check)
         if self.limits.memory_bytes and not os_compat.LIMITS_MEMORY:

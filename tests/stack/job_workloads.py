@@ -23,6 +23,9 @@ from bloompy_mr import Job, LocalCluster, count
 from bloompy_mr.io.file_systems import TaskFileSystem, files_of
 from tests.stack.searches import Search
 
+Stage = tuple[str, str]
+"""The kind of an attempt, and the state that it has reported."""
+
 LINES = [" ".join(Random(number).choices("abcdefghijklmnop", k=10)) for number in range(24)]
 TEXT = "".join(f"{line}\n" for line in LINES)
 SPLIT_BYTES = 125
@@ -33,6 +36,7 @@ LEASES = {"soft_limit_s": 3.0, "hard_limit_s": 6.0, "unfinished_s": 6.0, "tend_s
 OUTAGES_S = (0.3, 5.0, 9.0)
 """The longest outage outlasts all of `TIMEOUTS` and `LEASES`."""
 STAGES = (("map", "RUNNING"), ("map", "DONE"), ("reduce", "RUNNING"), ("reduce", "DONE"), ("commit", "DONE"))
+COMMIT_STAGES = (("reduce", "COMMITTED"), ("commit", "DONE"), ("commit", "COMMITTED"))
 FAULTS = Faults.mix(crashes=2, power_loss=0.5)
 
 
@@ -84,12 +88,13 @@ def has_ended(sim: Simulation) -> bool:
     return sim["jobtracker"].up and len(sim["jobtracker"].over) > 0
 
 
-def cause_outage(sim: Simulation, cluster: LocalCluster, stage: tuple[str, str], others: list[SimNode]) -> float:
+def cause_outage(sim: Simulation, cluster: LocalCluster, stage: Stage, others: list[SimNode]) -> float:
     """Wait for a stage, and take out the TaskTracker that is there, or one of the other servers. Return when the outage ends."""
     deadline = sim.now + 15
     sim.run_until(lambda: bool(sim.now > deadline or has_ended(sim) or tracker_at(cluster, *stage)))
     tracker = tracker_at(cluster, *stage)
-    sim.run(for_s=sim.integer(0, 12) * sim.choose((0.001, 0.01)))
+    # The report COMMITTED is a promise, which must hold at once.
+    sim.run(for_s=0 if "COMMITTED" in stage else sim.integer(0, 12) * sim.choose((0.001, 0.01)))
     victim = sim.choose(others) if sim.chance(0.25) else tracker
     if victim is None or not victim.up:
         return sim.now
@@ -119,7 +124,7 @@ def check_output(files: TaskFileSystem, output: str, parts: int) -> None:
     assert sorted(lines) == sorted(f"{word}\t{times}" for word, times in Counter(TEXT.split()).items()), "the output is wrong"
 
 
-def run_and_check(sim: Simulation, cluster: LocalCluster, root: str, reduces: int, others: list[SimNode]) -> None:
+def run_and_check(sim: Simulation, cluster: LocalCluster, root: str, reduces: int, others: list[SimNode], aims: tuple[Stage, ...] = STAGES) -> None:
     """Count the words of the file `in` below `root` under outages, and check all that the job leaves there."""
     files = files_of(root, cluster.fs_secret)
     output = f"{root}/out"
@@ -140,7 +145,7 @@ def run_and_check(sim: Simulation, cluster: LocalCluster, root: str, reduces: in
         if not present_at_end and has_ended(sim):
             present_at_end.extend(tracker.served for tracker in cluster.tasktrackers.values() if tracker.up)
 
-    stages = sorted(sim.operations(2, lambda _: sim.choose(STAGES)), key=STAGES.index)
+    stages = sorted(sim.operations(2, lambda _: sim.choose(aims)), key=aims.index)
     ends = [cause_outage(sim, cluster, stage, [sim["jobtracker"], *others]) for stage in stages]
     sim.run(until=max([sim.now, *ends]))
     sim.must(lambda: has_ended(sim), within_s=90, name="the job ends")
@@ -167,22 +172,27 @@ def run_and_check(sim: Simulation, cluster: LocalCluster, root: str, reduces: in
 # -- workloads
 
 
-def a_job_on_local_files(sim: Simulation) -> None:
+def a_job_on_local_files(sim: Simulation, aims: tuple[Stage, ...] = STAGES) -> None:
     root = Path(tempfile.gettempdir(), f"bloompy-job-{os.getpid():010}")  # The path is in the trace, so a replay needs the same one.
     reduces = sim.integer(1, 3)
 
     def success_means_complete() -> None:
         if os.path.exists(f"{root}/out/_SUCCESS"):
-            assert sum(name.startswith("part-") for name in os.listdir(root / "out")) == reduces
+            assert sum(name.startswith("part-") for name in os.listdir(root / "out")) == reduces, "_SUCCESS is there before all parts"
 
+    shutil.rmtree(root, ignore_errors=True)
     root.mkdir()
     try:
         (root / "in").write_text(TEXT)
         sim.always(success_means_complete)
         with tiny_buffers(), LocalCluster(3, map_slots=1, reduce_slots=1, sim=sim, **TIMEOUTS) as cluster:
-            run_and_check(sim, cluster, str(root), reduces, [])
+            run_and_check(sim, cluster, str(root), reduces, [], aims)
     finally:
         shutil.rmtree(root)
+
+
+def a_job_with_outages_in_its_commit(sim: Simulation) -> None:
+    a_job_on_local_files(sim, COMMIT_STAGES)
 
 
 def a_job_on_the_file_system(sim: Simulation) -> None:
@@ -193,7 +203,7 @@ def a_job_on_the_file_system(sim: Simulation) -> None:
             run_and_check(sim, cluster, f"fs://{storage.namenode}", sim.integer(1, 3), [sim["namenode"], sim["datanode0"]])
 
 
-SEARCHES = [Search(a_job_on_local_files, FAULTS, 60), Search(a_job_on_the_file_system, FAULTS, 20)]
+SEARCHES = [Search(a_job_on_local_files, FAULTS, 60), Search(a_job_with_outages_in_its_commit, FAULTS, 30), Search(a_job_on_the_file_system, FAULTS, 20)]
 
 
 def digests(seeds: Iterable[int]) -> list[str]:
