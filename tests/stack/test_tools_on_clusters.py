@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import json
 import signal
 from concurrent.futures import ThreadPoolExecutor
@@ -17,6 +18,7 @@ from bloompy.search.failure_report import report_of
 from bloompy.search.running import run_once
 from bloompy.sim import Simulation
 from bloompy.sim.lineage import lineage_driven
+from bloompy.sim.vacuity.failure_comparison import kind_of
 from bloompy.ui.notebook_requests import answer
 from bloompy_fs.extending import READ, SOMETHING, WRITE, read, write
 from bloompy_paxos import LocalCluster, ReplicatedKeyValueStore
@@ -129,6 +131,15 @@ def test_two_clusters_of_one_class_have_their_own_data(sim):
         assert [store.get("x") for store in stores] == [0, 1]
 
 
+def test_the_computer_of_the_test_cannot_crash(sim):
+    with LocalCluster(1, sim=sim), pytest.raises(UsageError, match="clients runs the test itself"):
+        sim["clients"].power_loss()
+
+
+def test_shrinking_tells_the_errors_of_a_server_apart():
+    assert kind_of(OSError(errno.EIO, "/a")) == kind_of(OSError(errno.EIO, "/b")) != kind_of(OSError(errno.ENOSPC, "/a"))
+
+
 def test_another_thread_is_refused_before_its_call_has_an_effect(sim):
     with LocalCluster(1, sim=sim) as cluster, cluster.client() as store, ThreadPoolExecutor(1) as pool:
         store.put("x", 1)
@@ -159,18 +170,19 @@ def test_only_a_second_ctrl_c_interrupts_an_event(sim, request, presses, is_even
 
 
 def test_a_page_steps_the_cluster_while_the_script_waits(sim, monkeypatch):
-    def order(name, **params):
-        return answer(page._site, {"place": f"run/{name}", "order": params})
+    def order(place, **params):
+        return answer(page._site, {"place": place, "order": params})
 
     def click():
         with page:
-            while "ui().wait()" in json.dumps(order("step")):
+            while "ui().wait()" in json.dumps(order("run/step")):
                 pass
-            return [order("restart", node="replica1"), order("run"), order("cut", node="replica1")]
+            return [order("run/restart", node="replica1"), order("map/heal"), order("run/cut", node="replica1")]
 
     monkeypatch.setattr("bloompy.ui.run_page_serving.has_screen", lambda: False)
-    with LocalCluster(1, sim=sim), sim.ui() as page, ThreadPoolExecutor(1) as pool:
-        assert "ui().wait()" in pool.submit(order, "step").result()["body"]["hint"]
+    with LocalCluster(1, sim=sim) as cluster, sim.ui() as page, ThreadPoolExecutor(1) as pool:
+        cluster.leader()
+        assert "ui().wait()" in pool.submit(order, "run/step").result()["body"]["hint"]
         clicking = pool.submit(click)
         page.wait()
         replies = clicking.result()

@@ -21,6 +21,7 @@ from bloompy.sim.machines.host import MachineHost
 from bloompy.sim.machines.machine import SharedTables, SimulatedMachine
 from bloompy.sim.machines.server import SimulatedServer
 from bloompy.sim.machines.server_host import MakeServer, ServerHost
+from bloompy.sim.node import SimNode
 from bloompy.sim.vacuity.evidence import is_gathering
 from bloompy.user_code.ownership import OUR_PACKAGES
 
@@ -29,6 +30,15 @@ _FIRST_PORT = 17_000
 
 class Clients(Bloom):
     """The program of the test's own computer. It is empty, because clients run no rules."""
+
+
+class _ClientsNode(SimNode):
+    """The node of the test's own computer."""
+
+    def crash(self, *, power_loss: bool = False, down_s: float | None = None) -> None:
+        """Raise UsageError, because the test would wait for its dead clients."""
+        name = self._host.sim.shown_name(self.address)
+        raise UsageError(f"{name} runs the test itself, so it cannot crash", hint=f"cut it off instead: sim.partition({name!r})")
 
 
 class World:
@@ -51,7 +61,7 @@ class World:
         self._numbers = count()
         self._hosts: list[ServerHost] = []
         name = self._free_name("clients")
-        node = sim.place(self.new_address(), Clients, False, stand_in=True, host_class=partial(MachineHost, name))
+        node = sim.place(self.new_address(), Clients, False, stand_in=True, host_class=partial(MachineHost, name), node_class=_ClientsNode)
         self._add_name(name, node.address)
         self.machine = SimulatedMachine(cast(MachineHost, node._host), self._shared, node.address)
         SIMULATED_SERVERS[self.machine] = self.addresses

@@ -77,6 +77,8 @@ def kind_of(error: BaseException) -> Kind:
         return name, error.collection, *sorted(map(without_cell_numbers, error.rules))
     if isinstance(error, DeadLetter) and error.__cause__ is not None:
         return name, *kind_of(error.__cause__)
+    if isinstance(error, OSError):  # A client raises all errors of its server in one line.
+        return name, place_of(error), str(error.errno)
     return name, place_of(error)
 
 

@@ -116,10 +116,14 @@ class SimulationControls:
 
     def obey(self, order: str, params: Mapping[str, Any]) -> None:
         """Execute an order. If it makes the run fail, the page shows the failure, and no error is raised."""
+        self.in_right_thread(lambda: self._execute(order, params))
+
+    def in_right_thread(self, work: Callable[[], object]) -> None:
+        """Call `work` in a thread that can run the simulation. Any other thread must not hold the simulation's lock meanwhile."""
         if self._sim.machines is None:
-            self._execute(order, params)
+            work()
         else:
-            self._sim.machines.home_thread.call(lambda: self._execute(order, params))
+            self._sim.machines.home_thread.call(work)
 
     def _execute(self, order: str, params: Mapping[str, Any]) -> None:
         work = self._orders.get(order)

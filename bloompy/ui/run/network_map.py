@@ -10,6 +10,7 @@ from msgspec import Struct, to_builtins
 from bloompy.engine.provenance.answers import Fact
 from bloompy.engine.provenance.page_json import PageProvenance, cells
 from bloompy.errors import UsageError
+from bloompy.sim.address_names import AddressNames
 from bloompy.sim.core.simulation import SimulationCore
 from bloompy.sim.provenance import SimulationProvenance
 from bloompy.ui.query_params import number
@@ -83,7 +84,8 @@ class MapView:
         work = {"now": self._now, "why": self._why}.get(question)
         if work is None:
             raise UsageError(f"nobody answers map/{question:.40}")
-        return self._worker.answer((question, *sorted(params.items())), lambda: to_builtins(work(params)))
+        answer = self._worker.answer((question, *sorted(params.items())), lambda: to_builtins(work(params)))
+        return answer if self._sim.machines is None else AddressNames.of(self._sim).answer(answer)
 
     def obey(self, order: str, params: Mapping[str, Any]) -> dict[str, Any]:
         """Execute an order, and then run the simulation long enough for the nodes to notice the change.
@@ -97,11 +99,14 @@ class MapView:
             raise UsageError(f"there is no order {order!r:.40}", hint=", ".join(_ORDERS))
         if self._sim.failure is not None:
             raise UsageError("this run has failed, so it cannot go on", hint="the view Run says why")
+        self._controls.in_right_thread(lambda: self._execute(order, params))
+        return {}
+
+    def _execute(self, order: str, params: Mapping[str, Any]) -> None:
         with self._sim.turn:
             if order != "pass":
                 self._controls.obey(order, params)
             self._controls.try_to(lambda: self._sim.run(for_s=self._notice_s()))
-        return {}
 
     def _notice_s(self) -> float:
         """Return how long nodes need to notice a changed link.
