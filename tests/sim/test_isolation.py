@@ -122,8 +122,10 @@ ALLOWED = {
     "sim/coroutines/as_completed_order.py", "sim/vacuity/audit.py", "sim/coroutines/nested_loops.py", "sim/coroutines/anyio_order.py",  # the same
     "sim/coroutines/stdlib/datetime_and_uuid.py", "sim/coroutines/stdlib/escape_warnings.py", "sim/coroutines/stdlib/replacements.py", "sim/coroutines/stdlib/sources.py",  # stand in for the real world
     "sim/machines/disk.py", "sim/machines/files.py",  # keep their bytes in real scratch files
+    "sim/machines/surroundings.py",  # gives a child process its working directory
     "sim/machines/endpoints.py", "sim/machines/loops.py", "sim/machines/machine.py", "sim/machines/server_host.py",  # imitate the real world
     "sim/machines/server_node.py", "sim/machines/sockets.py", "sim/machines/threads.py",  # the same
+    "sim/home_thread.py",  # takes Ctrl-C and the orders of a page between two events
     "std/meter.py",  # measures a real process for `Gather`, whose rules do not import it
     "engine/machine.py",  # a lock for readers of other threads; draws from a seed
     "program/bloom.py", "runtime/counters.py", "runtime/observing/tick_rates.py",  # the default of a clock that a simulation replaces
