@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import time
 from contextlib import suppress
 from pathlib import Path
 from typing import BinaryIO, Literal, NamedTuple, TypeAlias
@@ -60,6 +61,10 @@ class Files:
             count = os.pwrite(file, unwritten, offset)
             unwritten = unwritten[count:]
             offset += count
+
+    def let_writes_finish(self) -> None:
+        """Pause for a moment, because a read may have seen half of another thread's write."""
+        time.sleep(0.001)
 
     def ftruncate(self, file: int, size: int) -> None:
         """Set the size of an open file."""

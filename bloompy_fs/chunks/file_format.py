@@ -103,7 +103,7 @@ def read_head(machine: Machine, file: int) -> tuple[ChunkExtent, ...] | None:
             encoded = sector[_HEAD.size : _HEAD.size + length]
             if value(encoded) == checksum:
                 return _decode(encoded)
-        machine.sleep(0.001)  # A writer may be replacing the header right now, so try again.
+        machine.files.let_writes_finish()  # A writer may be replacing the header right now, so try again.
     raise ChunkDamaged("its header is corrupt")
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 
 from attrs import evolve
 
@@ -20,6 +21,8 @@ SILENT_S = 2.0
 """A NameNode that does not answer within this time gets the role "silent"."""
 REMOVED = "removed"
 """The role of a silent NameNode that the leader no longer lists as a member."""
+_ATTEMPTS = 8
+"""A question or its answer may be lost, so the client asks this often within its time. A late answer fits the next question, too."""
 
 
 async def namenode_statuses(groups: Groups, secret: Secret, timeout_s: float = SILENT_S) -> list[list[Status]]:
@@ -37,10 +40,11 @@ async def namenode_statuses(groups: Groups, secret: Secret, timeout_s: float = S
     async with ProtocolPeer(MESSAGES, transport) as peer:
 
         async def ask(address: str) -> Status:
-            try:
-                row = await peer.call("status_request", (address, peer.address, 0), reply="status", timeout_s=timeout_s)
-            except TimeoutError:
-                row = None
+            row = None
+            for _ in range(_ATTEMPTS):
+                with suppress(TimeoutError):
+                    row = await peer.call("status_request", (address, peer.address, 0), reply="status", timeout_s=timeout_s / _ATTEMPTS)
+                    break
             return status_of(address, row, transport.greeting_of(address), transport.trouble(address))
 
         async def ask_all(group: Sequence[str]) -> list[Status]:

@@ -59,6 +59,7 @@ DEAR = [
     "explaining",
     "replicated_namenode",
     "local_jobs",
+    "simulated_stack",
     "campaign_speed",
     "model_checkers",
     "playground",

@@ -6,11 +6,15 @@ A write that has failed may still take effect, even later. So the models know ea
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import aclosing
 from itertools import pairwise
 
 from bloompy_fs import AsyncClient, Client, LocalCluster
 from bloompy_fs.chunks.store import ChunkDamaged
+
+Interlude = Callable[[], Awaitable[object]]
+"""What other clients do while one is in the middle of an operation."""
 
 
 class ReplacedFile:
@@ -34,10 +38,10 @@ class ReplacedFile:
         self._in_doubt.remove(content)
         self._acknowledged.append(content)
 
-    async def read(self, fs: AsyncClient, offset: int = 0) -> bytes | None:
+    async def read(self, fs: AsyncClient, offset: int = 0, interlude: Interlude | None = None) -> bytes | None:
         """Read the file. It must be one whole version, and not older than the one that was acknowledged before the read."""
         oldest_allowed = len(self._acknowledged) - 1
-        content = await _read_or_none(fs, self.path, offset)
+        content = await _read_or_none(fs, self.path, offset, interlude)
         allowed = [version and version[offset:] for version in (*self._acknowledged[oldest_allowed:], *self._in_doubt)]
         assert content in allowed, f"{self.path} has wrong or outdated bytes"
         return content
@@ -51,8 +55,8 @@ class Log:
         self._attempts: list[tuple[int, bytes]] = []  # (offset, bytes)
         self._promised: list[tuple[int, bytes]] = []  # what was acknowledged to a writer, or shown to a reader
 
-    async def write(self, fs: AsyncClient, parts: Sequence[bytes]) -> None:
-        """Append the parts, with a flush between each two."""
+    async def write(self, fs: AsyncClient, parts: Sequence[bytes], interlude: Interlude | None = None) -> None:
+        """Append the parts, with a flush between each two. The interlude comes before the last part is flushed."""
         *flushed_parts, last_part = parts
         async with fs.writer(self.path, "a") as writer:
             for part in flushed_parts:
@@ -62,16 +66,18 @@ class Log:
                 self._promised.append(record)
             record = self._attempt(writer.position, last_part)
             await writer.write(last_part)
+            if interlude is not None:
+                await interlude()
         self._promised.append(record)
 
     def _attempt(self, offset: int, data: bytes) -> tuple[int, bytes]:
         self._attempts.append((offset, data))
         return offset, data
 
-    async def read(self, fs: AsyncClient, offset: int = 0) -> bytes | None:
+    async def read(self, fs: AsyncClient, offset: int = 0, interlude: Interlude | None = None) -> bytes | None:
         """Read the file. It must have all that was promised before the read, and only bytes that a writer has put at their place."""
         promised = list(self._promised)
-        content = await _read_or_none(fs, self.path, offset)
+        content = await _read_or_none(fs, self.path, offset, interlude)
         record = offset, content or b""
         for start, data in promised:
             skipped = max(offset - start, 0)
@@ -92,15 +98,21 @@ def _contains(record: tuple[int, bytes], offset: int, data: bytes) -> bool:
     return not data or (offset >= start and content.startswith(data, offset - start))
 
 
-async def _read_or_none(fs: AsyncClient, path: str, offset: int) -> bytes | None:
+async def _read_or_none(fs: AsyncClient, path: str, offset: int, interlude: Interlude | None) -> bytes | None:
+    """Return the bytes from an offset on, or None if there is no such file. The interlude comes after the first block."""
     try:
-        return await fs.read(path, offset)
+        if interlude is None:
+            return await fs.read(path, offset)
+        async with aclosing(fs.blocks(path, offset)) as blocks:
+            first_block = await anext(blocks, b"")
+            await interlude()
+            return first_block + b"".join([block async for block in blocks])
     except FileNotFoundError:
         return None
 
 
 def disorder_on_disks(cluster: LocalCluster, fs: Client, contents: Mapping[str, bytes], replication: int) -> str:
-    """Return "" if the running DataNodes have exactly `replication` right replicas of each chunk, and nothing else. Otherwise say why not."""
+    """Return "" if the DataNodes have exactly `replication` right replicas of each chunk, and nothing else. Otherwise say why not."""
     wanted = {
         str(chunk.number): content[chunk.start : chunk.start + chunk.length]
         for path, content in contents.items()

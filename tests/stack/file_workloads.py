@@ -6,6 +6,7 @@ Each adds one kind of trouble to the random faults. At its end, all acknowledged
 from __future__ import annotations
 
 import asyncio
+import errno
 import os
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from contextlib import suppress
@@ -13,6 +14,8 @@ from functools import partial
 from pathlib import Path
 from random import Random
 from typing import Any
+
+import pytest
 
 from bloompy.sim import Faults, SimNode, Simulation
 from bloompy_fs import AsyncClient, FileChanged, FsError, LocalCluster
@@ -49,6 +52,10 @@ class Users:
         sizes: the sizes of writes to choose from.
         tolerated: the errors that an operation may raise while there are faults.
         **options: further options of the clients.
+
+    Attributes:
+        new_client: returns an `AsyncClient` with these options.
+        new_bytes: returns so many bytes, which differ from all earlier ones.
     """
 
     def __init__(
@@ -68,20 +75,20 @@ class Users:
         self._replication = replication
         self._sizes = sizes
         self._tolerated = tolerated
-        self._bytes = Random(0)
+        self.new_bytes = Random(0).randbytes
         options = {"chunk_size": SMALL_CHUNK_BYTES, "replication": replication, **options}
-        self._new_client = partial(AsyncClient, cluster.namenode, cluster.secret, **options)
+        self.new_client = partial(AsyncClient, cluster.namenode, cluster.secret, **options)
 
     async def write(self, file: Log | ReplacedFile, times: int = 1) -> None:
         """Write a file several times with a new client, each time in up to three parts."""
-        async with self._new_client() as fs:
+        async with self.new_client() as fs:
             for _ in self._sim.operations(times, int):
-                parts = [self._bytes.randbytes(self._sim.choose(self._sizes)) for _ in range(self._sim.integer(1, 3))]
+                parts = [self.new_bytes(self._sim.choose(self._sizes)) for _ in range(self._sim.integer(1, 3))]
                 await self._attempt(file.write(fs, parts))
 
     async def read(self, times: int = 1) -> None:
         """Read both files several times with a new client, sometimes from the middle."""
-        async with self._new_client() as fs:
+        async with self.new_client() as fs:
             for _ in self._sim.operations(times, int):
                 for file in self.files:
                     await self._attempt(file.read(fs, self._sim.choose((0, 0, 600))))
@@ -112,7 +119,7 @@ class Users:
                 self._sim.run(for_s=0.5)
 
     async def _contents(self) -> dict[str, bytes]:
-        async with self._new_client(timeout_s=30.0) as fs:
+        async with self.new_client(timeout_s=30.0) as fs:
             return {file.path: content for file in self.files if (content := await file.read(fs)) is not None}
 
     def finish(self) -> None:
@@ -137,6 +144,75 @@ async def soon(sim: Simulation, trouble: Callable[[], object], within_ms: int) -
     trouble()
 
 
+async def after_traffic(datanodes: Iterable[SimNode], counter: str, packets: int = 1) -> SimNode | None:
+    """Wait until "bytes_in" or "bytes_out" of the data ports has grown several times. Return the last DataNode, or None after a second."""
+
+    def counts() -> dict[SimNode, int]:
+        return {datanode: getattr(datanode.served.plane, counter) for datanode in datanodes if datanode.up}
+
+    for _ in range(1_000):
+        before = counts()
+        await asyncio.sleep(0.001)
+        busy = [datanode for datanode, count in counts().items() if count > before.get(datanode, 0)]
+        packets -= bool(busy)
+        if not packets:
+            return busy[0]
+    return None
+
+
+def torn_appends(sim: Simulation) -> None:
+    """The only DataNode loses its power again and again, while it syncs more bytes of a chunk. No operation may fail."""
+
+    async def append() -> None:
+        async with users.new_client() as fs:
+            await users.log.write(fs, [users.new_bytes(sim.choose(SMALL_SIZES)) for _ in range(2)])
+
+    async def cut_power_in_sync() -> None:
+        await after_traffic(datanodes, "bytes_in", packets=sim.choose((2, 2, 1)))
+        await asyncio.sleep(sim.choose((0.0, 0.0, 0.002, 0.004)))
+        cut_power(datanodes, down_s=0.01)
+
+    with LocalCluster(1, sim=sim, **QUICK_REPAIR) as cluster:
+        users = Users(sim, cluster, replication=1, chunk_size=BLOCK_BYTES)
+        datanodes = cluster.datanodes.values()
+        for _ in sim.operations(8, int):
+            users.run(append(), cut_power_in_sync())
+        users.finish()
+
+
+def overtaken_clients(sim: Simulation) -> None:
+    """A writer stalls with unflushed bytes on the DataNodes, and loses its file. A reader stalls until its file is replaced and gone."""
+
+    async def take_over() -> None:
+        await asyncio.sleep(0.1)
+        await users.read()
+        async with users.new_client() as fs:
+            await fs.recover(users.log.path)
+        await users.write(users.log)
+
+    async def stalled_writer() -> None:
+        async with users.new_client() as fs:
+            parts = [users.new_bytes(sim.choose(SMALL_SIZES)), users.new_bytes(BLOCK_BYTES)]
+            with pytest.raises(FsError) as raised:
+                await users.log.write(fs, parts, take_over)
+            assert raised.value.errno == errno.EBADF, raised.value
+
+    async def stalled_reader() -> None:
+        async def replace() -> None:
+            await users.replaced.write(fs, [users.new_bytes(2 * SMALL_CHUNK_BYTES)])
+            await asyncio.sleep(sim.choose((1.5, 0.0)))
+
+        async with users.new_client(chunk_size=SMALL_CHUNK_BYTES) as fs:
+            await users.replaced.write(fs, [users.new_bytes(2 * SMALL_CHUNK_BYTES)])
+            with suppress(FileChanged):
+                await users.replaced.read(fs, interlude=replace)
+
+    with LocalCluster(2, partitions=2, sim=sim, **QUICK_REPAIR) as cluster:
+        users = Users(sim, cluster, replication=sim.integer(1, 2), chunk_size=2 * BLOCK_BYTES)
+        users.run(stalled_writer(), stalled_reader())
+        users.finish()
+
+
 def power_cuts(sim: Simulation) -> None:
     """All machines lose their power at once: during writes, and right after their acknowledgement. No operation may fail."""
     with LocalCluster(2, sim=sim, **QUICK_REPAIR) as cluster:
@@ -157,10 +233,14 @@ def large_files(sim: Simulation) -> None:
         if datanode.up:
             datanode.crash(down_s=0.3)
 
+    async def crash_a_sender() -> None:
+        if (sender := await after_traffic(cluster.datanodes.values(), "bytes_out")) is not None:
+            sender.crash(down_s=0.3)
+
     with LocalCluster(3, sim=sim, **QUICK_REPAIR) as cluster:
         users = Users(sim, cluster, replication=sim.integer(2, 3), sizes=LARGE_SIZES, chunk_size=3 * BLOCK_BYTES)
         users.run(users.write(users.log, 2), users.write(users.replaced), soon(sim, crash_a_datanode, within_ms=150))
-        users.run(users.read(), users.read(), soon(sim, crash_a_datanode, within_ms=60))
+        users.run(users.read(), users.read(), crash_a_sender())
         users.finish()
 
 
@@ -242,7 +322,9 @@ SHORT_FAULTS = Faults.mix(crashes=2, power_loss=0.6, long_tail=())
 """These faults end long before a client gives up."""
 
 SEARCHES = [
+    Search(overtaken_clients, SHORT_FAULTS, runs=5),
     Search(power_cuts, SHORT_FAULTS, runs=20),
+    Search(torn_appends, SHORT_FAULTS, runs=20),
     Search(damaged_disks, SHORT_FAULTS, runs=20),
     Search(large_files, SHORT_FAULTS, runs=20),
     Search(long_outages, Faults.mix(crashes=2, power_loss=0.6), runs=20),

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+
 import pytest
 
 from bloompy.errors import UsageError
@@ -30,6 +32,23 @@ def test_why_explains_a_replica_after_a_power_cut(sim):
         [replica] = namenode.hb_chunk
         assert replica.length == len(b"text")
         assert "local(" in str(sim.why(namenode, "hb_chunk", replica))
+
+
+def test_a_datanode_starts_with_a_chunk_whose_header_is_torn(sim):
+    with LocalCluster(1, sim=sim) as cluster, cluster.client(replication=1) as fs:
+        fs.put(b"text", "/a")
+        [chunk] = fs.chunks("/a")
+        os.truncate(cluster.directory / "datanode0" / str(chunk.number), 100)
+        cluster.datanodes["datanode0"].restart()
+        cluster.wait_for(lambda: fs.health().lost == 1, "the report of the damage")
+
+
+def test_a_lost_question_or_a_slow_answer_does_not_make_a_namenode_silent(sim):
+    with LocalCluster(0, sim=sim) as cluster, cluster.client() as fs:
+        sim.partition("namenode", for_s=0.1)
+        sim.link("namenode", "clients").latency_s = 0.9
+        [[status]] = fs.namenodes()
+        assert status.role == "alone"
 
 
 def test_a_slow_datanode_delays_a_write(sim):

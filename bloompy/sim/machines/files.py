@@ -131,6 +131,9 @@ class SimulatedFiles(Files):
         with self._disk.changing_bytes(self._opened(file).inode, file, offset, len(data)):
             super().write_at(file, data, offset)
 
+    def let_writes_finish(self) -> None:
+        """Do nothing, because no simulated thread is interrupted in a write."""
+
     def ftruncate(self, file: int, size: int) -> None:
         with self._disk.changing_bytes(self._opened(file).inode, file, size, max(0, os.fstat(file).st_size - size)):
             super().ftruncate(file, size)

@@ -14,9 +14,12 @@ from pathlib import Path
 from random import Random
 from typing import Any, TypeAlias
 
+from attrs import evolve
+
 from bloompy.base.limits import Limits
 from bloompy.errors import BloomError, SimulationError, StoreError, UsageError
 from bloompy.program import Bloom
+from bloompy.sim.cluster_invariants import Watchdog
 from bloompy.sim.coroutines.asyncio_loop import SimulatedLoop
 from bloompy.sim.disk import DiskStore
 from bloompy.sim.machines import threads
@@ -146,6 +149,11 @@ class ServerHost(MachineHost):
         return None if self._node.store is None else super()._open_and_restore()
 
     def _limits(self) -> Limits:
+        program = self._node.program
+        # While a node lingers, its tables lack changes that it has already told others about. A cluster invariant would take that for a
+        # mistake, unless it is about replicas of a log, which may lag anyway.
+        if Watchdog.applies(program) and not hasattr(program, "__replica_comparison__"):
+            return evolve(self._node.limits, linger_s=0.0)
         return self._node.limits
 
     def _transmit(self, address: str, frame: bytes, channels: Collection[str]) -> None:
