@@ -40,7 +40,7 @@ class SpaceTime:
         limit: how many events to show at most. By default, 120 in pictures and 60 in text.
         focus: the number of the event to explain. If the run is too long, the diagram keeps the causes of this event.
             By default, the focus is the first failure, or else the last event.
-        without: the channels whose messages are left out.
+        without: the channels and tables whose rows are left out.
         failure: the error that ended the run, if the trace does not have it.
         programs: the compiled program of each node, by address. By default, the programs come from the trace.
         partitions: the partitions to shade. By default, they come from the trace.

@@ -237,7 +237,7 @@ def build_model(
     Args:
         events: the run's trace, or a part of it.
         programs: the program of each node, by address. The programs tell us which columns are addresses and which collections are tables.
-        without: the channels whose messages are left out, such as heartbeats.
+        without: the channels and tables whose rows are left out, such as heartbeats.
         failure: the error that ended the run, if the trace does not have it.
         partitions: the network partitions of the run.
     """
@@ -255,7 +255,7 @@ class DiagramBuilder:
     """Builds a `DiagramModel`. Call `take` for each event in order, and then call `story` once.
 
     Attributes:
-        without: the channels to leave out.
+        without: the channels and tables to leave out.
         lanes: the addresses seen so far, as an ordered set.
         moments: the moments so far. An arrival that was merged into a tick leaves None behind, so that indexes stay valid.
         last: the latest moment of each node.
@@ -363,7 +363,7 @@ class DiagramBuilder:
             return []
 
         def of_interest(name: str) -> bool:
-            return (event.node, name) in self.tables if self.tables else True
+            return name not in self.without and (not self.tables or (event.node, name) in self.tables)
 
         new = [f"+{row_text(name, row)}" for name, rows in event.tick.inserted.items() if of_interest(name) for row in rows]
         return [f"-{row_text(name, row)}" for name, rows in event.tick.deleted.items() if of_interest(name) for row in rows] + new

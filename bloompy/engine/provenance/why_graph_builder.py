@@ -184,8 +184,15 @@ def find_fact(prover: Prover, collection: str, row_or_key: Any, tick: int | None
     schema = schema_of(prover, collection)
     timeline = prover.replay.timeline(collection)
     values = parse_row_or_key(schema, collection, row_or_key)
-    key = schema.key_of(tuple(values.get(i) for i in range(schema.width)))
-    for interval in reversed(timeline.by_key.get(key, ())):
+    if values.keys() >= set(schema.key_indexes):
+        intervals = timeline.by_key.get(schema.key_of(tuple(values.get(i) for i in range(schema.width))), [])
+    else:
+        # A part of the key is `...`, so any key may match. The text of the rows breaks ties alike in every process.
+        intervals = sorted(
+            (interval for of_key in timeline.by_key.values() for interval in of_key),
+            key=lambda interval: (interval.until is None, interval.until, value_text(tuple(interval.row))),
+        )
+    for interval in reversed(intervals):
         if all(interval.row[i] == value for i, value in values.items()):
             last_tick = prover.replay.last if interval.until is None else interval.until
             if tick is None or interval.holds(tick):
