@@ -138,7 +138,8 @@ def main() -> None:
         cells = [cell for cell in notebook["cells"] if cell["cell_type"] == "code"]
         for number, (cell, outputs) in enumerate(zip(cells, outputs_of(path.absolute()), strict=True), 1):
             cell |= {"execution_count": number, "outputs": outputs}
-        path.write_text(json.dumps(notebook, indent=1, ensure_ascii=False, sort_keys=True) + "\n", encoding="utf-8")
+        text = json.dumps(notebook, indent=1, ensure_ascii=False, sort_keys=True) + "\n"
+        path.write_text(text.replace(f" at {ROOT}/", " at "), encoding="utf-8")  # Tooltips say where a rule is in this checkout.
 
 
 if __name__ == "__main__":
