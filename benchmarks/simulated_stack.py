@@ -27,13 +27,14 @@ def put_and_read(sim: Simulation) -> None:
 
 
 def count_words(sim: Simulation) -> None:
-    """Run a job with six map tasks and two reduce tasks. The NameNode's leader is killed during the job."""
+    """Run a job with six map tasks and two reduce tasks. The NameNode's leader crashes during the job."""
     storage = bloompy_fs.LocalCluster(4, namenodes=3, sim=sim)
     with storage, storage.client(chunk_size=2048) as fs, bloompy_mr.LocalCluster(4, fs_secret=storage.secret, sim=sim) as cluster:
         fs.put(b"a rose is a rose\n" * 700, "/in")
         root = f"fs://{storage.namenode}"
         job = cluster.client.submit(wordcount.make(), f"{root}/in", f"{root}/out", split_bytes=2048, reduces=2)
-        storage.kill_namenode(storage.leader())
+        if (leader := sim[storage.leader()]).up:
+            leader.crash(down_s=3)
         cluster.client.wait(job)
         lines = b"".join(fs.read(part.path) for part in fs.ls("/out")).splitlines()
         assert sorted(lines) == [b"a\t1400", b"is\t700", b"rose\t1400"]
