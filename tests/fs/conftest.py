@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Callable, Iterator
+from contextlib import closing
 from typing import Any
 
 import pytest
 from click.testing import CliRunner, Result
 
+from bloompy.sim import Simulation
 from bloompy_fs import Client
 from bloompy_fs.cluster import LocalCluster
 from bloompy_fs.commands import fs as commands
+from tests.fs.rules.ticks import POOL
 
 
 @pytest.fixture(scope="module")
@@ -44,6 +47,13 @@ def run(cluster: LocalCluster, fs: Client) -> Callable[..., Result]:
         return CliRunner().invoke(commands, arguments, **{"env": environment, **options})
 
     return invoke
+
+
+@pytest.fixture
+def plain_sim() -> Iterator[Simulation]:
+    """A quick simulation without faults and trace. Its clusters end with the test."""
+    with closing(Simulation(trace=False, pool=POOL)) as sim:
+        yield sim
 
 
 @pytest.fixture

@@ -16,10 +16,10 @@ from click.testing import CliRunner
 
 from bloompy.sim import Simulation
 from bloompy_fs.blocking import Client
+from bloompy_fs.cluster import LocalCluster
 from bloompy_fs.commands import fs as commands
 from bloompy_fs.filesystem import BloompyFileSystem
 from tests.fs.http import Served, served
-from tests.fs.rules import simulated_cluster
 from tests.fs.rules.model import Model, shown
 from tests.fs.rules.ticks import Stepped
 
@@ -75,19 +75,6 @@ def by_namenode(there: Served, fs: Client) -> Way:
 
     def ask(op: str, path: str, *args: Any) -> tuple[str, Any]:
         code, found = stepped.outcome(op, path, *args)
-        return code, found if code else shown(op, found)
-
-    return by_rules(ask)
-
-
-def by_partitions(there: Served, fs: Client) -> Way:
-    sim = Simulation()
-    client = simulated_cluster.Client(sim, simulated_cluster.start(sim, 2, setup=simulated_cluster.join))
-
-    def ask(op: str, path: str, *args: Any) -> tuple[str, Any]:
-        task = sim.spawn(client.ask(op, path, *args))
-        sim.run_until(task.done, limit_s=60)
-        code, found = task.result()
         return code, found if code else shown(op, found)
 
     return by_rules(ask)
@@ -207,9 +194,18 @@ def by_pyhdfs(there: Served, fs: Client) -> Way:
     return by_calls({name: of_hdfs(call) for name, call in calls.items()}, by_client(there, fs), otherwise=("ls /a/f", "write /none/f x"))
 
 
-@pytest.mark.parametrize("by", [by_model, by_namenode, by_partitions, by_client, by_fsspec, by_commands, by_pyhdfs])
+@pytest.mark.parametrize("by", [by_model, by_namenode, by_client, by_fsspec, by_commands, by_pyhdfs])
 def test_all_ways_into_the_file_system_keep_one_contract(there: Served, fs: Client, by: Callable[[Served, Client], Way]) -> None:
-    way, wrong = by(there, fs), []
+    check_contract(by(there, fs))
+
+
+def test_partitions_keep_the_contract(there: Served, plain_sim: Simulation) -> None:
+    with LocalCluster(1, partitions=2, sim=plain_sim) as cluster, cluster.client(replication=1) as fs:
+        check_contract(by_client(there, fs))
+
+
+def check_contract(way: Way) -> None:
+    wrong = []
     for request, _, outcome in CONTRACT:
         found = way(*request.split())
         if found is not None and (outcome.strip() not in found if isinstance(found, tuple) else outcome.strip() != found):

@@ -6,12 +6,12 @@ import pytest
 
 from bloompy import row, rule, table
 from bloompy.errors import ParameterError
-from bloompy.sim import Simulation
 from bloompy_fs import NameNode
 from bloompy_fs.cluster import LocalCluster
 from bloompy_fs.common.upload_names import temporary_path
 from bloompy_fs.extending import name_of
-from tests.fs.extending.simulated import Cluster
+from tests.fs.extending.directories import mkdir_on
+from tests.fs.rules.simulated_cluster import request
 from tests.fs.rules.ticks import Stepped
 
 pytestmark = pytest.mark.slow
@@ -70,26 +70,25 @@ def test_a_class_that_needs_all_files_refuses_partitions():
 
 
 @pytest.mark.parametrize("partitions", [1, 2])
-def test_outcomes_have_the_added_path_and_tell_uploads_from_other_writes(partitions):
-    sim = Simulation()
-    cluster = Cluster(sim, [Feed] * partitions)
-    root = cluster.root
-    root.mkdir_on(0, "/d")
-    root.mkdir_on(1, "/e")
-    earlier = {event for node in cluster.nodes for event in node.event}
+def test_outcomes_have_the_added_path_and_tell_uploads_from_other_writes(plain_sim, partitions):
+    cluster = LocalCluster(0, partitions=partitions, program=Feed, sim=plain_sim).start()
+    root = cluster.client()
+    mkdir_on(cluster, root, 0, "/d")
+    mkdir_on(cluster, root, 1, "/e")
+    earlier = {event for node in cluster.namenodes.values() for event in node.event}
     temporary = temporary_path("/d/a", TOKEN)
-    root.do("begin", temporary, 1)
-    root.do("rm", temporary, False)
-    root.do("begin", temporary, 1)
-    root.mv(temporary, "/d/a")
-    root.do("rename", "/d/a", "/e", True, False)
-    root.do("rename", "/e", "/d", True, False)
-    root.do("create", temporary, 1)
-    root.do("rm", temporary, False)
+    request(root, "begin", temporary, 1)
+    root.rm(temporary)
+    request(root, "begin", temporary, 1)
+    root.mv(temporary, "/d/a", into=False)
+    root.mv("/d/a", "/e")
+    root.mv("/e", "/d")
+    root.create(temporary, 1)
+    root.rm(temporary)
     with pytest.raises(FileExistsError):
-        root.do("mkdir", "/d")
-    sim.run(for_s=1)
-    events = sorted({event for node in cluster.nodes for event in node.event} - earlier, key=lambda event: event.time)
+        root.mkdir("/d")
+    plain_sim.run(for_s=1)
+    events = sorted({event for node in cluster.namenodes.values() for event in node.event} - earlier, key=lambda event: event.time)
     assert [(event.op, event.path, event.target, event.code) for event in events] == [
         ("begin", "/d/a", "", ""),
         ("cancel_upload", "/d/a", "", ""),

@@ -2,25 +2,40 @@
 
 from __future__ import annotations
 
-import itertools
 from functools import partial
 from typing import Any
 
-from attrs import define, field
-
 from bloompy.testing.histories import INCONSISTENT, Operation, Recorder, linearizable
 from bloompy.testing.histories import Model as Judge
-from tests.fs.rules.disks import Record, Refused
 from tests.fs.rules.model import Model, shown
-from tests.fs.rules.simulated_cluster import NEW, Client, World
+from tests.fs.rules.simulated_cluster import SECONDS, User
+from tests.fs.rules.world import World
 
 # -- names
+
+
+class CheckedUser(User):
+    """A user who compares each answer with that of a model."""
+
+    async def compare(self, model: Model, op: str, path: str, *args: Any, leased_since: float | None = None) -> Any:
+        """Ask for one thing; the answer must be that of a plain Python file system. Returns the result, None for an error.
+
+        `leased_since` is when a writer asked for its lease. Faults may keep it away for so long that the NameNode closes its file.
+        """
+        code, result = await self.ask(op, path, *args)
+        if code == "EBADF" and leased_since is not None and self.sim.now - leased_since > SECONDS["hard_limit_s"]:
+            model.outcome("recover", path, ())
+        new_id = result[op == "append" and result[1] > 0] if not code and op in ("create", "addchunk", "append") else 0
+        expected = model.outcome(op, path, tuple(args), new_id, result, self.identity)
+        assert (code, shown(op, result) if not code else None) == expected, f"{op} {path} {args}: {code} {result}, and not {expected}"
+        return None if code else result
 
 
 async def names(world: World, home: str, count: int = 16) -> None:
     """Whatever a client does below a directory of its own, it is told what a plain Python file system would tell, and so is another user."""
     sim, model = world.sim, Model()
-    client, ann = world.client(f"c{home[1:]}"), world.client(f"a{home[1:]}", "ann", ("lab",))
+    client = CheckedUser(world)
+    ann = CheckedUser(world, "ann", ("lab",))
     for path in (home, f"{home}/a", f"{home}/b"):
         await client.compare(model, "mkdir", path)
     await client.compare(model, "chmod", home, 0o777)
@@ -45,7 +60,7 @@ async def names(world: World, home: str, count: int = 16) -> None:
     world.at_the_end.append(lambda: world.tree(home) == expected)
 
 
-async def put(world: World, client: Client, model: Model, path: str) -> None:
+async def put(world: World, client: CheckedUser, model: Model, path: str) -> None:
     """Write a file of one chunk; it may go elsewhere meanwhile, or be given up."""
     sim = world.sim
     await client.compare(model, "create", path, sim.choose((1, 2, 3)))
@@ -53,7 +68,7 @@ async def put(world: World, client: Client, model: Model, path: str) -> None:
     if answer is None:
         return
     chunk, chain = answer
-    stored = world.disks.store([name for name, _ in chain], chunk, [(chunk, i) for i in range(20)])
+    stored = await client.store(chain, chunk, bytes(range(20)))
     if sim.chance(0.2) and (there := await client.compare(model, "rename", path, path.rpartition("/")[0] + "/e", False, True)):
         path = there[0]
     if stored and sim.chance(0.9):
@@ -62,14 +77,14 @@ async def put(world: World, client: Client, model: Model, path: str) -> None:
         await client.compare(model, "abandon", path, chunk)
 
 
-async def append(world: World, client: Client, model: Model, path: str) -> None:
+async def append(world: World, client: CheckedUser, model: Model, path: str) -> None:
     """Go on at the end of a file."""
     asked = world.sim.now
     answer = await client.compare(model, "append", path, "h", ())
     if answer is None:
         return
     lease, chunk, chain, base, length, _ = answer
-    stored = world.disks.store([name for name, _ in chain], chunk, [(chunk, i) for i in range(5)], base, length) if chunk > 0 else ()
+    stored = await client.store(chain, chunk, bytes(range(5)), base, length) if chunk > 0 else ()
     if stored:
         await client.compare(model, "commit", path, chunk, length + 5, stored, lease, True, leased_since=asked)
     else:
@@ -78,7 +93,7 @@ async def append(world: World, client: Client, model: Model, path: str) -> None:
 
 async def rival(world: World, name: str, recorder: Recorder) -> None:
     """Several work on the same few names: there is an order in which one file system would have told them the same."""
-    sim, client = world.sim, world.client(name)
+    sim, client = world.sim, User(world)
     for _ in sim.operations(6, int):
         path, other = (sim.choose(("/a", "/b", "/a/a", "/a/b")) for _ in range(2))
         op, path, *args = sim.choose((
@@ -113,332 +128,12 @@ def step(before: tuple[Any, ...], operation: Operation) -> Any:
     return after if operation.returned(frozen(expected)) else INCONSISTENT
 
 
-# -- writers of one file
-
-
-@define
-class History:
-    """What writers were told to be safe, what readers saw, and who cut the file.
-
-    Attributes:
-        flushed: since when it was asked for, since when it was safe, where it begins, and the records.
-        seen: from when to when somebody read, and what.
-        cuts: from when to when, and how long the file was then.
-        doubtful: records that a writer of HDFS has sent, and that were never acknowledged. A restarted DataNode may show them.
-        working: writers that have not finished. opened: how often one has begun.
-    """
-
-    flushed: list[tuple[float, float, int, list[Record]]] = field(factory=list)
-    seen: list[tuple[float, float, list[Record]]] = field(factory=list)
-    cuts: list[tuple[float, float, int]] = field(factory=list)
-    doubtful: set[Record] = field(factory=set)
-    working: int = 0
-    opened: int = 0
-
-    def uncut(self, since: float, until: float) -> int:
-        """How many records nobody can have cut off in this time."""
-        return min((size for begun, ended, size in self.cuts if ended >= since and begun <= until), default=10**9)
-
-    def check(self) -> bool:
-        """Nothing flushed is lost, and it is seen at once; readers see one writer after the other, and only ever more, until somebody cuts."""
-        for begun, ended, records in self.seen:
-            writers = [record[0] for record in records]
-            assert writers == sorted(writers), f"writers are mixed: {records}"
-            assert len(set(records)) == len(records), f"something is there twice: {records}"
-            for asked, safe, first, flushed in self.flushed:
-                if safe <= begun:
-                    left = max(0, self.uncut(asked, ended) - first)
-                    assert records[first : first + len(flushed)][:left] == flushed[:left], f"{flushed} at {first} is lost: {records}"
-        for (begun, before, earlier), (after, ended, later) in itertools.combinations(sorted(self.seen), 2):
-            if before <= after:
-                left = min([self.uncut(begun, ended), *(place for place, record in enumerate(earlier) if record in self.doubtful)])
-                assert later[: len(earlier)][:left] == earlier[:left], f"{earlier} was seen, then {later}"
-        return True
-
-
-PATH = "/shared"
-"""The file of all writers."""
-FULL = 12
-"""Records in a chunk after which a writer begins another."""
-
-
-async def read(world: World, client: Client, history: History) -> None:
-    """The file as it was at one moment."""
-    while True:
-        begun = world.sim.now
-        code, chunks = await client.ask("chunks", PATH, 0, 1_000)
-        assert code == ""
-        records = [replicas(world, chunk, length, holders) for _, chunk, length, holders in chunks[-1]]
-        if None not in records:
-            history.seen.append((begun, world.sim.now, [record for one in records for record in one or ()]))
-            return
-        await world.sim.sleep(0.1)  # a DataNode is gone, or the chunk has another number by now
-
-
-def replicas(world: World, chunk: int, length: int, holders: tuple[Any, ...]) -> list[Record] | None:
-    """What all replicas of a chunk have that can be read."""
-    found = []
-    for name, *_ in holders:
-        try:
-            found.append(world.disks.read(name, chunk, length))
-        except Refused:
-            continue
-    assert all(one == found[0] for one in found), f"replicas of {chunk} differ: {found}"
-    return found[0] if found else None
-
-
-async def reader(world: World, history: History) -> None:
-    """Reads again and again as long as somebody writes, and once more."""
-    client = world.client("r")
-    while history.working:
-        await read(world, client, history)
-        await world.sim.sleep(world.sim.choose((0.1, 0.5)))
-    await read(world, client, history)
-    history.check()
-
-
-class Lost(Exception):
-    """The lease has ended."""
-
-
-class Writer:
-    """Writes whenever the file is free, and does not always end as it should."""
-
-    lease = chunk = -1
-    named = 0
-    chain: tuple[str, ...] = ()
-    offered: tuple[str, ...] = ()  # the chain as the NameNode has named it
-    start = safe = written = turn = 0
-
-    def __init__(self, world: World, name: str, history: History) -> None:
-        self.sim, self.disks, self.history, self.client = world.sim, world.disks, history, world.client(name)
-        history.working += 1
-
-    async def work(self, sessions: int = 2) -> None:
-        """Open the file so many times."""
-        for _ in range(sessions):
-            try:
-                if await self._open():
-                    await self._write()
-            except Lost:
-                self.sim.sometimes("a writer lost its lease")
-            if self.sim.chance(0.15):
-                begun, size = self.sim.now, self.sim.integer(0, 10)
-                code, _ = await self.client.ask("truncate", PATH, size)
-                assert code in ("", "ETXTBSY", "EINVAL")
-                self.history.cuts += [(begun, self.sim.now, size)] if not code else []
-            await self.sim.sleep(self.sim.choose((0.0, 0.2, 1.0)))
-        self.history.working -= 1
-
-    async def _open(self) -> bool:
-        for _ in range(40):
-            code, result = await self.client.ask("append", PATH, "h", (), 0, self.named)
-            if not code:
-                self._take(result)
-                self.history.opened += 1
-                self.turn = self.history.opened
-                return True
-            assert code == "ETXTBSY"
-            await self.sim.sleep(0.2)
-        return False
-
-    def _take(self, result: Any) -> None:
-        """The NameNode has said where to go on: from the end of what is committed."""
-        self.lease, self.chunk, chain, base, self.safe, self.start = result
-        self.offered = tuple(name for name, _ in chain)
-        self.chain = self._each(chain, lambda name: self.disks.go_on(name, base, self.safe, self.chunk))
-
-    @staticmethod
-    def _each(chain: Any, do: Any) -> tuple[str, ...]:
-        """Those DataNodes of a chain that can do something."""
-        found = list[str]()
-        for name, _ in chain:
-            try:
-                do(name)
-                found.append(name)
-            except Refused:
-                continue
-        return tuple(found)
-
-    async def _write(self) -> None:
-        for _ in range(self.sim.integer(1, 4)):
-            self.written += 1
-            await self._flush([(self.turn, self.written, i) for i in range(self.sim.integer(1, 4))])
-            fate = self.sim.choose(("on", "on", "on", "on", "late", "dead"))
-            if fate == "dead":  # nobody hears of its last words
-                self.sim.sometimes("a writer died")
-                for name in self._send([(self.turn, self.written + 1, 0)], lasting=False):
-                    if self.sim.chance(0.3):
-                        self.sim[name].crash(down_s=0.5)
-                return
-            await self.sim.sleep(2.5 if fate == "late" else self.sim.choose((0.0, 0.2, 0.6)))
-        await self._close()
-
-    async def _close(self) -> None:
-        await self._say("close", self.lease)
-
-    async def _flush(self, records: list[Record]) -> None:
-        """Come back when the records are safe; whatever happens to DataNodes, somewhere they will be."""
-        asked, failed = self.sim.now, set[str]()
-        while True:
-            if (self.chunk == -1 or self.safe >= FULL) and not await self._begin_chunk(failed):
-                failed.clear()
-                continue
-            stored = self._send(records, lasting=True)
-            if stored and (set(stored) == set(self.chain) or self.sim.chance(0.3)):
-                await self._say("commit", self.chunk, self.safe + len(records), stored, self.lease, False)
-                self.history.flushed.append((asked, self.sim.now, self.start + self.safe, records))
-                self.safe, self.chain = self.safe + len(records), stored
-                return
-            failed |= set(self.chain) - set(stored)
-            self.sim.sometimes("a pipeline was mended")
-            self._take(await self._say("append", "h", tuple(sorted(failed)), self.lease))
-
-    async def _begin_chunk(self, failed: set[str]) -> bool:
-        code, result = await self.client.ask("addchunk", PATH, "h", tuple(sorted(failed)), self.lease)
-        if code in ("EAGAIN", "ENOSPC", "EROFS"):
-            await self.sim.sleep(0.2)
-            return False
-        if code:
-            raise Lost
-        self.start, self.safe, self.chunk = self.start + self.safe, 0, result[0]
-        self.offered = tuple(name for name, _ in result[1])
-        self.chain = self._each(result[1], lambda name: self.disks.begin(name, self.chunk))
-        return True
-
-    async def _say(self, op: str, *args: Any, path: str = PATH) -> Any:
-        code, result = await self.client.ask(op, path, *args)
-        if code:
-            assert code == "EBADF", f"{op} {args}: {code}"
-            raise Lost
-        return result
-
-    def _send(self, records: list[Record], lasting: bool) -> tuple[str, ...]:
-        chain = [(name, "") for name in self.chain if not self.sim.chance(0.05)]
-        return self._each(chain, lambda name: self.disks.write(name, self.chunk, self.safe, records, lasting))
-
-
-class HadoopWriter(Writer):
-    """One of HDFS' kind. Its lease has a number of its own, DataNodes acknowledge its flushes, and it commits a chunk when that is complete.
-
-    It syncs each flush where a crash may be a power cut.
-    """
-
-    def __init__(self, world: World, name: str, history: History) -> None:
-        super().__init__(world, name, history)
-        self.named = -34 - history.working
-        self.unsaid = 0  # records of the chunk that are acknowledged, and not committed
-
-    async def _open(self) -> bool:
-        self.unsaid = 0
-        if not await super()._open():
-            return False
-        if self.chunk != -1:
-            self._each([(name, "") for name in self.chain], lambda name: self.disks.acknowledge(name, self.chunk, self.safe))
-            if self.chain != self.offered or self.sim.chance(0.5):  # Java always asks for one more number, Rust only after a failure
-                await self._go_on()
-        return True
-
-    async def _flush(self, records: list[Record]) -> None:
-        if self.chunk == -1 or self.safe + self.unsaid >= FULL:
-            await self._complete(ends=False)
-            await self._begin_pipeline()
-        asked, first = self.sim.now, self.start + self.safe + self.unsaid
-        self.history.doubtful.update(records)
-        await self._acknowledged(records, lasting=self.disks.loses_power or self.sim.chance(0.3))
-        self.history.doubtful.difference_update(records)
-        self.history.flushed.append((asked, self.sim.now, first, records))
-        self.unsaid += len(records)
-        assert all(self.safe + self.unsaid <= length for length in self.disks.stopped.get(self.chunk, ())), "a stopped writer has written"
-        if self.unsaid == len(records) or self.sim.chance(0.2):
-            await self._say("announce", self.safe + self.unsaid, self.lease)
-
-    async def _begin_pipeline(self) -> None:
-        """A new chunk, at all DataNodes that the NameNode has named for it."""
-        failed = set[str]()
-        while True:
-            if not await self._begin_chunk(failed):
-                failed.clear()
-            elif self.chain == self.offered:
-                self._each([(name, "") for name in self.chain], lambda name: self.disks.acknowledge(name, self.chunk, 0))
-                return
-            else:
-                failed |= set(self.offered) - set(self.chain)
-                await self._say("abandon", self.chunk, self.lease)
-
-    async def _acknowledged(self, records: list[Record], lasting: bool) -> None:
-        """Return when a whole pipeline has acknowledged a packet."""
-        while failed := await self._pipe(records, lasting):
-            self.chain = tuple(name for name in self.chain if name != failed)
-            await self._go_on()
-
-    async def _pipe(self, records: list[Record], lasting: bool) -> str:
-        """A packet goes down the pipeline, and its acknowledgement comes back. Returns the DataNode that has failed, or ""."""
-        offset = self.safe + self.unsaid
-        steps = [(name, partial(self.disks.write, name, self.chunk, offset, records, lasting)) for name in self.chain]
-        steps += [(name, partial(self.disks.acknowledge, name, self.chunk, offset + len(records))) for name in reversed(self.chain)]
-        for name, step in steps:
-            await self.sim.sleep(self.sim.choose((0.0, 0.01, 0.05)))
-            try:
-                step()
-            except Refused:
-                return name
-            if self.sim.chance(0.01):  # the connection breaks
-                return name
-        return ""
-
-    def _send(self, records: list[Record], lasting: bool) -> tuple[str, ...]:
-        self.history.doubtful.update(records)
-        chain = [(name, "") for name in self.chain[: self.sim.integer(0, len(self.chain))]]
-        return self._each(chain, lambda name: self.disks.write(name, self.chunk, self.safe + self.unsaid, records, lasting))
-
-    async def _go_on(self) -> None:
-        """The DataNodes that are left continue what they have, under another number."""
-        number, _ = await self._say("reserve", self.chunk, self.lease, path="/")
-        length = self.safe + self.unsaid
-
-        def go_on(name: str) -> None:
-            seen = self.disks.acknowledged[name].get(self.chunk, 0)
-            self.disks.go_on(name, self.chunk, length, number, keeps=True)
-            self.disks.acknowledge(name, number, max(seen, length))
-
-        self.chain = self._each([(name, "") for name in self.chain], go_on)
-        if not self.chain:
-            raise Lost
-        await self._say("renumber", self.chunk, number, self.lease, self.chain, path="/")
-        self.chunk = number
-        self.sim.sometimes("a pipeline went on under another number")
-
-    async def _complete(self, ends: bool) -> None:
-        """The file has all of the chunk."""
-        if self.unsaid:
-            await self._acknowledged([], lasting=True)
-            await self._say("commit", self.chunk, self.safe + self.unsaid, self.chain, self.lease, ends)
-            self.safe, self.unsaid = self.safe + self.unsaid, 0
-        elif ends:
-            await self._say("close", self.lease)
-
-    async def _close(self) -> None:
-        await self._complete(ends=True)
-
-
-async def recoverer(world: World) -> None:
-    """Takes the file away now and then, whether its writer is alive or not."""
-    client = world.client("v")
-    for _ in range(3):
-        await world.sim.sleep(world.sim.integer(1, 20) / 10)
-        code, recovery = await client.ask("recover", PATH)
-        assert code == ""
-        if recovery:
-            world.sim.sometimes("a recovery began at once")
-
-
 # -- operators
 
 
 async def operator(world: World) -> None:
     """Disks are balanced, a DataNode comes, all changes stop for a while, and another DataNode leaves."""
-    sim, client = world.sim, world.client("o")
+    sim, client = world.sim, User(world)
 
     async def say(op: str, *args: Any) -> None:
         for where in sim.choose((range(len(world.groups)), range(len(world.groups))[::-1])):
@@ -447,7 +142,7 @@ async def operator(world: World) -> None:
 
     await sim.sleep(1.0)
     await say("balance", 0.05)
-    world.disks.come("d4")
+    sim.at(sim.now, partial(world.start_datanode, "d4", rack="/a"))
     for _ in range(2):
         await say("safemode", "enter")
         await say("safemode", "leave")
@@ -458,7 +153,7 @@ async def operator(world: World) -> None:
 
 async def fill(world: World) -> None:
     """The disks of NameNodes fill up and are cleared, each of them on its own; one that is nearly full takes nothing in."""
-    nodes = [node for i in range(len(world.groups)) for node in world.namenodes(i)]
+    nodes = [node for i in range(len(world.groups)) for node in world.running(i)]
     for _ in range(8):
         for node in nodes:
             if node.up:
@@ -478,15 +173,15 @@ async def damage(world: World) -> None:
     """Disks forget; a whole replica is left somewhere."""
     for _ in range(3):
         await world.sim.sleep(1.0)
-        world.disks.damage()
+        world.sim.at(world.sim.now, world.damage)  # A coroutine may not touch real files.
 
 
-async def replace(world: World) -> None:
+async def replace(world: World, spare: str) -> None:
     """Another NameNode takes the place of the first one."""
-    client, gone = world.client("m"), world.groups[0][0]
-    for change in (("add", NEW), ("remove", gone)):
+    client, gone = User(world), world.groups[0][0]
+    for change in (("add", spare), ("remove", gone)):
         assert (await client.ask("members", "/", *change))[0] == ""
-    world.groups = ((*world.groups[0][1:], NEW),)
+    world.groups = ((*world.groups[0][1:], spare),)
 
 
 async def topple(world: World) -> None:

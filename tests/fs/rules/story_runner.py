@@ -25,7 +25,7 @@ from bloompy_fs.placement import partition_of
 from bloompy_fs.rules.core import CoreNameNode
 from bloompy_fs.rules.datanode import DataNode
 from tests import stories as texts
-from tests.fs.rules.simulated_cluster import Replica
+from tests.fs.rules.namenode_checks import Replica
 from tests.fs.rules.ticks import LENGTH, Stepped, lent
 
 WORD = re.compile(r'[();]|"[^"]*"|[^\s();]+')

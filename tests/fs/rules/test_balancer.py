@@ -5,17 +5,18 @@ from __future__ import annotations
 from bloompy.sim import Simulation
 from bloompy_fs.namenode import NameNode
 from bloompy_fs.rules.wings.balancer import FEW
-from tests.fs.rules.simulated_cluster import World
+from tests.fs.rules.simulated_cluster import User
 from tests.fs.rules.ticks import Stepped
+from tests.fs.rules.world import World
 
 
-def test_a_new_disk_is_filled_until_all_are_within_the_threshold() -> None:
-    world = World(Simulation())
+def test_a_new_disk_is_filled_until_all_are_within_the_threshold(plain_sim: Simulation) -> None:
+    world = World(plain_sim)
     world.furnish({f"/f{i}": (1, 10) for i in range(8)})
-    world.disks.come("d4")
+    world.start_datanode("d4", rack="/a")
     world.sim.run(for_s=3)
-    assert not world.disks.replicas["d4"]
-    client = world.client("c")
+    assert not world.chunks_on("d4")
+    client = User(world)
     assert world.done(client.ask("balance", "/", 0.1)) == ("", ())
     told = [(0.0, 1.0, 0)]
     while told[-1][0] >= 0:

@@ -1,6 +1,6 @@
 """Lease recovery under faults: no acknowledged byte is lost, readers see it at once, and a writer that was stopped writes no more.
 
-The random search runs the real rules of NameNodes and DataNodes over simulated disks. The exhaustive search runs the real NameNode, with a
+The random search runs real NameNodes and DataNodes on simulated machines. The exhaustive search runs the real NameNode, with a
 pipeline in a few rules. Each search also gets mistakes, and must find them.
 """
 # ruff: noqa: B015  # a rule such as `a <= b` looks like a comparison whose result is dropped
@@ -10,37 +10,41 @@ from __future__ import annotations
 from functools import partial
 
 import pytest
+from attrs import evolve
 
 from bloompy import Bloom, bootstrap, channel, interface, param, rule, scratch, table
 from bloompy.sim import Faults, Simulation
 from bloompy.sim.exploring import Model
+from bloompy_fs.chunks.open_replicas import PipelineReplicas, ReplicaState
 from bloompy_fs.common import open_chunk_length
 from bloompy_fs.common.open_chunk_queries import PipelineMessages
 from bloompy_fs.namenode import NameNode
 from tests.campaigns.seeds import Seeds
-from tests.fs.rules import actors
-from tests.fs.rules.disks import Disks
+from tests.fs.rules import actors, writers
+from tests.fs.rules.hadoop_writer import HadoopWriter
 from tests.fs.rules.searching import check_under_faults
-from tests.fs.rules.simulated_cluster import World
+from tests.fs.rules.simulated_cluster import User, polled
+from tests.fs.rules.world import World
 
 # -- random runs
 
 FAULTY_S = 6.0
-FAULTS = Faults.mix(drop=0.05, duplicate=0.05, crashes=4, partitions=2, pauses=1, spare={"s", "w0", "w1", "r", "v"}, until_s=FAULTY_S)
+FAULTS = Faults.mix(drop=0.05, duplicate=0.05, crashes=4, partitions=2, pauses=1, power_loss=0.5, spare="clients", until_s=FAULTY_S)
+KILLS = evolve(FAULTS, power_loss=0.0)
+"""Without power cuts, DataNodes must also keep the bytes that a writer has flushed but not synced."""
 
 
-def two_writers_of_a_log(members: int, sim: Simulation) -> None:
+def two_writers_of_a_log(members: int, loses_power: bool, sim: Simulation) -> None:
     """Writers of HDFS flush, die, and take over from each other. Somebody else recovers their file, and somebody reads it."""
-    world, history = World(sim, 1, members), actors.History()
-    world.disks.loses_power = sim.chance(0.5)
-    world.done(world.client("s").ask("create", actors.PATH, sim.choose((1, 2, 3))))
-    work = [actors.HadoopWriter(world, name, history).work() for name in ("w0", "w1")]
-    work += [actors.reader(world, history), actors.recoverer(world), *([actors.topple(world)] if members > 1 else [])]
+    world, history = World(sim, 1, members), writers.History()
+    writers.create_file(world, sim.choose((1, 2, 3)))
+    work = [HadoopWriter(world, history, survives_power_cuts=loses_power).work() for _ in range(2)]
+    work += [writers.reader(world, history), writers.recoverer(world), *([actors.topple(world)] if members > 1 else [])]
     tasks = [sim.spawn(one) for one in work]
     sim.run(until=max(sim.now, FAULTY_S))  # faults may have delayed the first request
     sim.must(lambda: all(task.done() for task in tasks), within_s=120)
-    sim.must(lambda: not any(len(node.lease) for node in world.namenodes(0)) and world.is_in_order(), within_s=60, name="the file is closed")
-    world.done(actors.read(world, world.client("last"), history))
+    sim.must(polled(sim, world.is_closed_and_in_order), within_s=60)
+    world.done(writers.read(world, User(world), history))
     history.check()
 
 
@@ -48,31 +52,35 @@ def two_writers_of_a_log(members: int, sim: Simulation) -> None:
 @pytest.mark.parametrize(
     "members",
     [
-        pytest.param(1, marks=pytest.mark.campaign(size=5)),
-        pytest.param(3, marks=[pytest.mark.campaign(size=2), pytest.mark.slow]),
+        pytest.param(1, marks=pytest.mark.campaign(size=3)),
+        pytest.param(3, marks=pytest.mark.campaign(size=1)),
     ],
 )
-def test_no_acknowledged_byte_is_lost_or_hidden(members: int, seeds: Seeds) -> None:
-    check_under_faults(partial(two_writers_of_a_log, members), FAULTS, seeds, allow="unknown nodes")
+@pytest.mark.parametrize("loses_power", [True, False])
+def test_no_acknowledged_byte_is_lost_or_hidden(members: int, loses_power: bool, seeds: Seeds) -> None:
+    check_under_faults(partial(two_writers_of_a_log, members, loses_power), FAULTS if loses_power else KILLS, seeds)
 
 
 def close_at_what_is_committed(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Disks, "_recover", lambda disks, node, nn, chunk, generation: node.recovered.insert((nn, generation, 0, True)))
+    monkeypatch.setattr(PipelineReplicas, "recover", lambda replicas, chunk, generation: ReplicaState(0, True))
 
 
 def leave_the_writer_running(monkeypatch: pytest.MonkeyPatch) -> None:
-    recover = Disks._recover
+    recover = PipelineReplicas.recover
 
-    def without_stopping(disks, node, nn, chunk, generation):
-        was_open = chunk in disks._open[node.address]
-        recover(disks, node, nn, chunk, generation)
-        disks._open[node.address] |= {chunk} if was_open else set()
+    def recover_a_copy(replicas, chunk, generation):
+        store = replicas._store
+        if store.has(chunk) and not store.has(generation):
+            with store.open(chunk) as reader, store.write(generation) as writer:
+                writer.write(b"".join(map(reader.block, range(reader.blocks))))
+                writer.flush()
+        return recover(replicas, chunk, generation)
 
-    monkeypatch.setattr(Disks, "_recover", without_stopping)
+    monkeypatch.setattr(PipelineReplicas, "recover", recover_a_copy)
 
 
 def show_readers_what_is_committed(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Disks, "_tell_length", lambda disks, node, nn, chunk, probe: node.measured.insert((nn, chunk, probe, 0, True)))
+    monkeypatch.setattr(PipelineReplicas, "visible", lambda replicas, chunk: ReplicaState(0, True))
 
 
 @pytest.mark.slow
@@ -80,7 +88,7 @@ def show_readers_what_is_committed(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_the_random_search_finds_mistakes(mistake, monkeypatch: pytest.MonkeyPatch) -> None:
     mistake(monkeypatch)
     with pytest.raises(AssertionError, match=r"is lost|a stopped writer has written"):
-        check_under_faults(partial(two_writers_of_a_log, 1), FAULTS, Seeds(first=0, size=200), allow="unknown nodes")
+        check_under_faults(partial(two_writers_of_a_log, 1, False), KILLS, Seeds(first=0, size=200))
 
 
 # -- every order of events

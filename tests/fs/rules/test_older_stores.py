@@ -11,42 +11,44 @@ import shutil
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from random import Random
 from typing import Any
 
 import pytest
 
 from bloompy.sim import Faults, SimNode, Simulation
 from bloompy.sim.cluster_invariants import Watchdog
-from bloompy_fs import Client as RealClient
+from bloompy_fs import Client
 from bloompy_fs.cluster import LocalCluster
-from bloompy_fs.namenode import NameNode
-from bloompy_fs.partitioned import PartitionedNameNode
 from bloompy_fs.placement import is_given, partition_of
-from bloompy_fs.replicated import ReplicatedNameNode
 from bloompy_paxos.status import Status
 from tests.campaigns.seeds import Seeds
-from tests.fs.rules.disks import Disks
+from tests.fs.rules.namenode_checks import Replica
 from tests.fs.rules.searching import check_under_faults
-from tests.fs.rules.simulated_cluster import Client, Replica, addresses
+from tests.fs.rules.simulated_cluster import InspectedCluster, User, polled
 
 DATANODES = ("d0", "d1", "d2")
 SECONDS = {
     "retention_s": 1.5, "sweep_s": 0.3, "repair_s": 0.2, "propagation_s": 0.4, "order_timeout_s": 1.5, "safe_timeout_s": 2.0,
     "claim_s": 1.0,
 }  # fmt: skip
-FAULTS = Faults.mix(drop=0.05, duplicate=0.05, spare="c", long_tail=("down_s", "partition_s", "pause_s"))
+FAULTS = Faults.mix(drop=0.05, duplicate=0.05, spare="clients", long_tail=("down_s", "partition_s", "pause_s"))
 """The client is spared, since it remembers what each file should have. No frame is later than `STOPPED_S`."""
 STOPPED_S = 2.0
 """So long NameNodes are down for a restore. No message of the history that is given up may arrive afterwards; with TCP none can."""
 STEPS = ("write", "write", "write", "remove", "begin", "end", "go", "come", "back up", "put back", "wait")
 
 
-class World:
+class World(InspectedCluster):
     """NameNodes whose stores are copied and put back, and one client that knows which data each file should have: its path."""
 
     def __init__(self, sim: Simulation, partitions: int, members: int) -> None:
-        self.sim, self.groups = sim, addresses(partitions, members)
+        params = dict(SECONDS)
+        if members > 1:
+            params |= {"pulse_s": 0.2, "election_s": 1.0}
+        if partitions > 1:
+            params["retry_s"] = 0.1
+        super().__init__(sim, dict.fromkeys(DATANODES, "/rack"), partitions=partitions, namenodes=members, **params)
+        self.stored: dict[int, tuple[str, ...]] = {}  # the DataNodes that have acknowledged each chunk
         self.data: dict[int, str] = {}  # by chunk: there is one for each, for ever
         self.given: set[int] = set()  # the numbers that this history has given
         self.files: dict[str, int] = {}  # the chunk of each file that there should be
@@ -56,40 +58,28 @@ class World:
         self.backup: tuple[dict[str, Any], dict[str, int], set[int]] | None = None
         self.paths = (f"/{i}" for i in itertools.count())
         self.orphans = 0
-        self.random = Random(sim.choose(range(10**6)))
-        for number, group in enumerate(self.groups):
-            for address in group:
-                sim.add(self._namenode(number, group), address, store=True)
-        self.disks = Disks(sim, DATANODES, self.groups, dict.fromkeys(DATANODES, "/rack"))
-        self.session = Client(sim, self.groups)
-        sim.always(self.mixed)
+        self.user = User(self)
+        sim.always(polled(sim, self.mixed))
 
-    def _namenode(self, number: int, group: tuple[str, ...]) -> Callable[..., NameNode]:
-        kind: type[NameNode] = NameNode
-        options: dict[str, Any] = {**SECONDS, "reserve_bytes": 0}
-        if len(group) > 1:
-            kind, options = ReplicatedNameNode, {**options, "members": group, "pulse_s": 0.2, "election_s": 1.0}
-        if len(self.groups) > 1:
-            kind, options = PartitionedNameNode, {**options, "partition": number, "partitions": self.groups, "retry_s": 0.1}
-        return lambda me, seed, clock: kind(me, seed=seed, clock=clock, leap=self.random.randrange(1, 2**40), **options)
+    def ask(self, *request: Any) -> tuple[str, Any]:
+        return self.done(self.user.ask(*request))
 
-    def holders(self, chunk: int) -> tuple[str, ...]:
-        """The DataNodes that have a chunk on their disks."""
-        return tuple(name for name, replicas in self.disks.replicas.items() if chunk in replicas)
+    def ask_at(self, partition: int, *request: Any) -> tuple[str, Any]:
+        return self.done(self.user.at(partition, *request))
 
     def mixed(self) -> list[Any]:
         """Chunks that are not what was written under their number; and those deleted that a file has, or had in another history."""
-        held = [(chunk, replica.records) for replicas in self.disks.replicas.values() for chunk, replica in replicas.items()]
-        wrong = [chunk for chunk, records in held if records != [self.data[chunk]]]
+        held = [(chunk, self.content(name, chunk)) for name in DATANODES for chunk in self.chunks_on(name)]
+        wrong = [chunk for chunk, content in held if content != self.data[chunk].encode()]
         return wrong or [chunk for chunk in (*self.files.values(), *self.left.values()) if chunk not in {*dict(held), *self.removed}]
 
     # -- what happens
 
-    async def begin(self) -> tuple[str, int] | None:
+    def begin(self) -> tuple[str, int] | None:
         """Make a file and have a number for its data."""
         path = next(self.paths)
-        assert (await self.session.ask("create", path, self.sim.choose((1, 2))))[0] == ""
-        code, result = await self.session.ask("addchunk", path, "h", ())
+        assert self.ask("create", path, self.sim.choose((1, 2)))[0] == ""
+        code, result = self.ask("addchunk", path, "h", ())
         if code:
             return None
         chunk, chain = result
@@ -97,26 +87,28 @@ class World:
         self.data[chunk] = path
         self.given.add(chunk)
         self.open.append((path, chunk))
-        return (path, chunk) if self.disks.store([name for name, _ in chain], chunk, [path]) else None
+        self.stored[chunk] = self.done(self.user.store(chain, chunk, path.encode()))
+        return (path, chunk) if self.stored[chunk] else None
 
-    async def end(self, path: str, chunk: int) -> None:
+    def end(self, path: str, chunk: int) -> None:
         """Say that the data is stored, maybe to a NameNode that knows nothing of it."""
-        if (holders := self.holders(chunk)) and (await self.session.ask("commit", path, chunk, 1, holders))[0] == "":
+        holders = tuple(name for name in self.holders(chunk) if name in self.stored[chunk])
+        if holders and self.ask("commit", path, chunk, len(path), holders)[0] == "":
             self.files[path] = chunk
 
-    async def step(self, what: str) -> None:
+    def step(self, what: str) -> None:
         """One thing that happens."""
         up = [name for name in DATANODES if self.sim[name].up]
         if what == "begin":
-            await self.begin()
-        elif what == "write" and (begun := await self.begin()):
-            await self.end(*begun)
+            self.begin()
+        elif what == "write" and (begun := self.begin()):
+            self.end(*begun)
         elif what == "end" and self.open:
-            await self.end(*self.sim.choose(self.open))
+            self.end(*self.sim.choose(self.open))
         elif what == "remove" and self.files:
             path = self.sim.choose(sorted(self.files))
             self.removed.add(self.files.pop(path))
-            assert (await self.session.ask("rm", path, False))[0] == ""
+            assert self.ask("rm", path, False)[0] == ""
         elif what == "go" and len(up) > 1:
             self.sim[self.sim.choose(up)].crash()
         elif what == "come" and (down := [name for name in DATANODES if name not in up]):
@@ -126,9 +118,9 @@ class World:
             while what == "put back" and (running := [self.sim[address] for address in namenodes if self.sim[address].up]):
                 for node in running:
                     node.crash()
-                await self.sim.sleep(STOPPED_S)
+                self.sim.run(for_s=STOPPED_S)
             self.copy_stores(namenodes, back=what == "put back")
-        await self.sim.sleep(self.sim.choose((0.1, 0.5, 3.0)))
+        self.sim.run(for_s=self.sim.choose((0.1, 0.5, 3.0)))
 
     def copy_stores(self, addresses: tuple[str, ...] | list[str], back: bool) -> None:
         """Stop these NameNodes, copy their stores away or back, and start them."""
@@ -148,26 +140,26 @@ class World:
         for node in namenodes:
             node.restart()
 
-    async def work(self, steps: list[str]) -> None:
+    def work(self, steps: list[str]) -> None:
         """The steps; then all DataNodes are there, what is not lost is right, and in the end what no history needs is given up."""
         for what in steps:
-            await self.step(what)
+            self.step(what)
         self.sim.calm()  # it restarts all nodes
-        await self.sim.sleep(8.0)
+        self.sim.run(for_s=8.0)
         for path, chunk in self.files.items():
-            code, (*_, chunks) = await self.session.ask("chunks", path, 0, 10)
+            code, (*_, chunks) = self.ask("chunks", path, 0, 10)
             assert (code, [one[1] for one in chunks]) == ("", [chunk])
         newer = set(self.left.values()) - self.removed - self.given
         for where in range(len(self.groups)):
-            self.orphans += (await self.session.at(where, "health", "/"))[1][5]
+            self.orphans += self.ask_at(where, "health", "/")[1][5]
         assert self.orphans >= len(newer)
         self.left.clear()
         for where in range(len(self.groups)):
-            assert (await self.session.at(where, "disown", "/"))[0] == ""
+            assert self.ask_at(where, "disown", "/")[0] == ""
 
     def is_in_order(self) -> bool:
         """Whether only chunks of files are kept, each that was not removed in another history as often as it should be."""
-        kept = {chunk for replicas in self.disks.replicas.values() for chunk in replicas}
+        kept = {chunk for name in DATANODES for chunk in self.chunks_on(name)}
         return set(self.files.values()) - self.removed <= kept <= set(self.files.values()) | {chunk for _, chunk in self.open}
 
 
@@ -176,15 +168,13 @@ def put_back(partitions: int, members: int, sim: Simulation) -> None:
     world = World(sim, partitions, members)
     steps = [sim.choose(STEPS) for _ in sim.operations(8, int)]
     sim.run(for_s=2.0)
-    work = sim.spawn(world.work(["write", "back up", "write", *steps, "back up", "write", "put back", "write"]))
-    sim.run_until(work.done, limit_s=600)
-    work.result()
-    sim.must(world.is_in_order, within_s=60)
+    world.work(["write", "back up", "write", *steps, "back up", "write", "put back", "write"])
+    sim.must(polled(sim, world.is_in_order), within_s=60)
     sim.sometimes("chunks were newer than the names", world.orphans > 0)
 
 
 @pytest.mark.slow
-@pytest.mark.bloompy(faults=FAULTS, trace=False, seed=5)
+@pytest.mark.bloompy(faults=FAULTS, trace=False)
 def test_an_older_store_costs_nothing_that_was_not_given_up(sim: Simulation) -> None:
     put_back(1, 1, sim)
 
@@ -212,36 +202,30 @@ def test_what_is_decided_together_with_a_leap_has_no_number_of_another_history()
 
 
 @pytest.mark.slow
-def test_a_partition_put_back_alone_deletes_nothing_that_another_one_has(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_partition_put_back_alone_deletes_nothing_that_another_one_has(plain_sim: Simulation, monkeypatch: pytest.MonkeyPatch) -> None:
     """A file goes to another partition; the store of its home, put back alone, has it still, and somebody removes it there."""
     monkeypatch.setattr(Watchdog, "applies", lambda program: False)  # that a file is in one place does not hold then
-    sim = Simulation(seed=1)
+    sim = plain_sim
     world = World(sim, partitions=2, members=1)
-    ask = world.session.ask
-
-    async def lend() -> int:
-        homes = {partition_of((await ask("mkdir", f"/{name}"))[1][0], 2): f"/{name}" for name in "abcdef"}
-        world.paths = iter([f"{homes[1]}/file"])
-        path, chunk = await world.begin()  # type: ignore[misc]
-        await world.end(path, chunk)
-        world.copy_stores(world.groups[1], back=False)
-        assert (await ask("rename", path, f"{homes[0]}/file", False, False))[0] == ""
-        world.copy_stores(world.groups[1], back=True)
-        assert (await world.session.at(1, "rm", path, False))[0] == ""
-        await sim.sleep(10)
-        assert world.holders(chunk)
-        assert (await ask("rm", f"{homes[0]}/file", False))[0] == ""
-        world.files.clear()
-        return chunk
-
+    ask = world.ask
     sim.run(for_s=2.0)
-    lent = sim.spawn(lend())
-    sim.run_until(lent.done, limit_s=60)
-    sim.must(lambda: not world.holders(lent.result()), within_s=30)
+    homes = {partition_of(ask("mkdir", f"/{name}")[1][0], 2): f"/{name}" for name in range(20)}
+    world.paths = iter([f"{homes[1]}/file"])
+    path, chunk = world.begin()  # type: ignore[misc]
+    world.end(path, chunk)
+    world.copy_stores(world.groups[1], back=False)
+    assert ask("rename", path, f"{homes[0]}/file", False, False)[0] == ""
+    world.copy_stores(world.groups[1], back=True)
+    assert world.ask_at(1, "rm", path, False)[0] == ""
+    sim.run(for_s=10)
+    assert world.holders(chunk)
+    world.files.clear()
+    assert ask("rm", f"{homes[0]}/file", False)[0] == ""
+    sim.must(lambda: not world.holders(chunk), within_s=30)
 
 
 @pytest.mark.slow
-def test_an_administrator_is_told_and_decides(cluster: LocalCluster, fs: RealClient, run: Callable[..., Any], tmp_path: Path) -> None:
+def test_an_administrator_is_told_and_decides(cluster: LocalCluster, fs: Client, run: Callable[..., Any], tmp_path: Path) -> None:
     def copied(source: Path, target: Path) -> None:
         """The store, without the NameNode."""
         cluster.stop_namenode()
@@ -263,7 +247,7 @@ def test_an_administrator_is_told_and_decides(cluster: LocalCluster, fs: RealCli
         assert "delete" not in said  # they may be the only copy
     for other in (Status("b:1"), Status("b:1", "follower", version="0.1.0")):
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(RealClient, "namenodes", lambda client, other=other: [[Status("a:1", "leader", version="0.2.0"), other]])
+            patch.setattr(Client, "namenodes", lambda client, other=other: [[Status("a:1", "leader", version="0.2.0"), other]])
             refused = run("orphans", "--delete")
         assert (refused.exit_code, "nothing was deleted" in refused.stderr, fs.orphans()) == (1, True, 1)
     assert run("orphans", "--delete").output == f"{told}; the NameNode is deleting them\n"

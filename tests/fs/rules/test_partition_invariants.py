@@ -16,7 +16,8 @@ import pytest
 
 from bloompy.errors import InvariantViolation
 from bloompy.sim import Simulation
-from tests.fs.rules.simulated_cluster import join, start
+from bloompy_fs import LocalCluster
+from tests.fs.rules.bare_partitions import join, start
 from tests.fs.rules.story_runner import directory
 
 LOCK = (1_000, 1, "mkdir", "/", ())
@@ -64,3 +65,10 @@ def test_partitions_with_the_same_directories_are_well() -> None:
 def test_others_are_noticed(states: list[tuple[str, Any]], invariant: str) -> None:
     with pytest.raises(InvariantViolation, match=invariant):
         hold(*states)
+
+
+def test_servers_that_would_put_off_their_next_tick_raise_no_false_alarm(plain_sim: Simulation) -> None:
+    with LocalCluster(0, partitions=2, sim=plain_sim) as cluster, cluster.client() as fs:
+        for number in range(20):
+            fs.mkdir(f"/{number}")
+        assert len(fs.ls("/")) == 20

@@ -14,7 +14,8 @@ from bloompy_fs.common.operation_catalog import catalog_of
 from bloompy_fs.common.two_phase_messages import DECIDE, arrival_fault, cargo_fault, share_fault
 from bloompy_fs.partitioned import PartitionedNameNode, ReplicatedPartition
 from bloompy_fs.rules.several.lending import Lending
-from tests.fs.rules.simulated_cluster import Client, addresses, at_rest, tree
+from tests.fs.rules.bare_partitions import RequestSender, addresses
+from tests.fs.rules.namenode_checks import at_rest, tree
 from tests.fs.rules.test_partitions_crash import furnish
 from tests.fs.rules.ticks import POOL
 
@@ -80,7 +81,7 @@ class Partitions:
         for number, group in enumerate(groups):
             place = {"partition": number, "partitions": groups} | ({"members": group} if members > 1 else {})
             self.nodes += [sim.add(programs[number], address, setup=furnish, **place, **params) for address in group]
-        self.client = Client(sim, groups)
+        self.client = RequestSender(sim, groups)
         sim.run(for_s=1)
 
     def ask(self, *request: Any) -> str:

@@ -15,7 +15,8 @@ from bloompy.sim import Decision, Schedule, SimNode, Simulation
 from bloompy_fs.common.two_phase_messages import UNREACHED
 from bloompy_fs.placement import partition_of
 from tests.campaigns.seeds import Seeds
-from tests.fs.rules.simulated_cluster import Client, at_rest, join, start, tree
+from tests.fs.rules.bare_partitions import RequestSender, join, start
+from tests.fs.rules.namenode_checks import at_rest, tree
 from tests.fs.rules.story_runner import parse
 from tests.fs.rules.ticks import POOL
 
@@ -65,7 +66,7 @@ def begin(case: Case, schedule: Schedule, **options: Any) -> tuple[Simulation, A
     partitions, _, request = case
     sim = Simulation(schedule=schedule, trace=False, pool=POOL)
     groups = start(sim, partitions, setup=furnish, **options)
-    return sim, sim.spawn(Client(sim, groups, "c0").ask_once(*request))
+    return sim, sim.spawn(RequestSender(sim, groups, "c0").ask_once(*request))
 
 
 def partitions(sim: Simulation) -> list[SimNode]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
 import pytest
 
@@ -11,48 +11,57 @@ from bloompy.sim import Faults, Simulation
 from bloompy.testing.histories import Recorder
 from bloompy_fs.rules import pieces
 from tests.campaigns.seeds import Seeds
-from tests.fs.rules import actors
+from tests.fs.rules import actors, writers
+from tests.fs.rules.hadoop_writer import HadoopWriter
 from tests.fs.rules.searching import check_under_faults
-from tests.fs.rules.simulated_cluster import World
+from tests.fs.rules.simulated_cluster import polled
+from tests.fs.rules.world import World
 
-CLIENTS = frozenset({"s", "c1", "a1", "x", "y", "w0", "w1", "r", "o", "m"})
 FAULTY_S = 5.0
 FAULTS = Faults.mix(
-    drop=0.05, duplicate=0.05, crashes=4, power_loss=0.5, partitions=2, pauses=2, pause_s=(0.1, 1.0), spare=CLIENTS, until_s=FAULTY_S
+    drop=0.05, duplicate=0.05, crashes=4, power_loss=0.5, partitions=2, pauses=2, pause_s=(0.1, 1.0), spare="clients", until_s=FAULTY_S
 )
 
 
-def cast(world: World) -> list[Any]:
-    """Who is there in this run: some work on names, some write to one file, some operate, and leaders fall."""
-    sim, several = world.sim, world.shape[1] > 1
+class Cast(NamedTuple):
+    """Says who takes part in a run, besides those who work on names, damage disks and topple leaders."""
+
+    has_writers: bool  # Otherwise it has rivals.
+    has_operator: bool  # Otherwise the disks of NameNodes fill up.
+    replaces_member: bool
+
+
+def work_of(world: World, cast: Cast) -> list[Any]:
+    """Return the coroutines of all actors."""
     work = [actors.names(world, "/1"), actors.damage(world)]
-    if sim.chance(0.5):
-        history = actors.History()
-        other = actors.HadoopWriter if world.shape[0] == 1 else actors.Writer
-        work += [actors.Writer(world, "w0", history).work(), other(world, "w1", history).work(), actors.reader(world, history)]
+    if cast.has_writers:
+        history = writers.History()
+        other = HadoopWriter if world.shape[0] == 1 else writers.NativeWriter
+        work += [writers.NativeWriter(world, history).work(), other(world, history).work(), writers.reader(world, history)]
     else:
-        recorder = Recorder(lambda: sim.now)
+        recorder = Recorder(lambda: world.sim.now)
         work += [actors.rival(world, name, recorder) for name in ("x", "y")]
         world.at_the_end.append(partial(actors.as_one, recorder))
-    work += [actors.operator(world)] if sim.chance(0.5) else [actors.fill(world)]
-    work += [actors.topple(world)] if several else []
-    work += [actors.replace(world)] if world.may_change and sim.chance(0.5) else []
+    work += [actors.operator(world)] if cast.has_operator else [actors.fill(world)]
+    work += [actors.topple(world)] if world.shape[1] > 1 else []
+    work += [actors.replace(world, world.start_spare_namenode())] if world.may_change and cast.replaces_member else []
     return work
 
 
-def all_at_once(partitions: int, members: int, sim: Simulation) -> None:
-    """One run."""
+def all_at_once(partitions: int, members: int, sim: Simulation, cast: Cast | None = None) -> None:
+    """Make one run. By default, its cast is random."""
+    cast = cast or Cast(*(sim.chance(0.5) for _ in Cast._fields))
     world = World(sim, partitions, members)
-    world.done(world.client("s").ask("create", actors.PATH, 2))
-    tasks = [sim.spawn(one) for one in cast(world)]
+    writers.create_file(world, 2)
+    tasks = [sim.spawn(one) for one in work_of(world, cast)]
     sim.run(until=max(sim.now, FAULTY_S))  # faults may have delayed the first request
     sim.must(lambda: all(task.done() for task in tasks), within_s=120)
     for task in tasks:
         task.result()
     if world.left:
         sim.must(world.free_to_go, within_s=60)
-        world.throw_away()
-    sim.must(world.is_in_order, within_s=60)
+        world.kill_datanode(world.left)
+    sim.must(polled(sim, world.is_in_order), within_s=60)
     assert all(check() for check in world.at_the_end)
 
 
@@ -67,24 +76,22 @@ SHAPES = [(1, 1), (2, 1), (3, 1), (1, 3), (2, 3)]
 
 
 @pytest.mark.slow
-@pytest.mark.bloompy(faults=FAULTS, trace=False, allow="unknown nodes")  # a run has only some of the clients
+@pytest.mark.bloompy(faults=FAULTS, trace=False)
 @pytest.mark.parametrize(
-    ("partitions", "members", "sim"),
+    ("partitions", "members", "cast"),
     [
-        (1, 1, {"seed": 4}),
-        pytest.param(2, 1, {"seed": 3}, marks=pytest.mark.slow),
-        pytest.param(1, 3, {"seed": 5}, marks=pytest.mark.slow),
+        (1, 1, Cast(has_writers=True, has_operator=True, replaces_member=False)),
+        (2, 1, Cast(has_writers=False, has_operator=True, replaces_member=False)),
+        (1, 3, Cast(has_writers=True, has_operator=False, replaces_member=True)),
     ],
-    indirect=["sim"],
 )
-def test_all_at_once(partitions: int, members: int, sim: Simulation) -> None:
+def test_all_at_once(partitions: int, members: int, cast: Cast, sim: Simulation) -> None:
     """Together these runs have every actor."""
-    all_at_once(partitions, members, sim)
+    all_at_once(partitions, members, sim, cast)
 
 
 @pytest.mark.slow
 @pytest.mark.campaign(size=1)
 @pytest.mark.parametrize(("partitions", "members"), SHAPES)
 def test_all_at_once_under_random_faults(partitions: int, members: int, seeds: Seeds) -> None:
-    # Only some shapes have the client that replaces a member.
-    check_under_faults(partial(all_at_once, partitions, members), FAULTS, seeds, allow="unknown nodes")
+    check_under_faults(partial(all_at_once, partitions, members), FAULTS, seeds)

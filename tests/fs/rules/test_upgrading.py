@@ -5,18 +5,22 @@ from __future__ import annotations
 import pytest
 
 from bloompy.errors import IncompatibleVersion
-from bloompy.sim import Faults, Simulation
+from bloompy.sim import Simulation
 from bloompy_fs.common.internal_proposals import OWN_OPERATIONS
 from bloompy_fs.common.log_entry_compatibility import FEATURES
 from bloompy_fs.common.operation_catalog import catalog_of
 from bloompy_fs.partitioned import ReplicatedPartition
 from bloompy_fs.replicated import ReplicatedNameNode
 from bloompy_paxos.batches import commands_of
+from bloompy_paxos.class_features import CLASS
 from tests.campaigns.seeds import Seeds
-from tests.fs.rules import actors
+from tests.fs.rules import actors, writers
+from tests.fs.rules.hadoop_writer import HadoopWriter
+from tests.fs.rules.hidden_features import HiddenFeatures
 from tests.fs.rules.searching import check_under_faults
-from tests.fs.rules.simulated_cluster import World
+from tests.fs.rules.simulated_cluster import User, polled
 from tests.fs.rules.test_lease_recovery import FAULTS, FAULTY_S
+from tests.fs.rules.world import World
 
 ARGUMENTS_OF_0_1 = {
     "mkdir": 2, "create": 6, "begin": 4, "rm": 2, "rename": 4, "addchunk": 4, "commit": 5, "abandon": 2, "append": 7, "close": 1,
@@ -36,62 +40,61 @@ def test_every_new_kind_of_entry_belongs_to_a_feature():
     assert all(catalog.is_known(op, tuple(range(1_000))) for op in OWN_OPERATIONS), "they have any number of arguments"
 
 
-class Versions:
-    """What the NameNodes know of each other. All run today's rules, but two count as earlier until `finish`."""
-
-    def __init__(self):
-        self.features = {"p0a": FEATURES, "p0b": (), "p0c": ()}  # so that each of the three sees another one that is earlier
-
-    def greet(self, node):
-        node.adoption.greeting.upsert(*(self.features | {node.address: FEATURES}).items())
-
-    def finish(self, world):
-        self.features = dict.fromkeys(self.features, FEATURES)
-        for node in world.namenodes(0):
-            self.greet(node)
+def before_the_upgrade(sim: Simulation, patch: pytest.MonkeyPatch) -> tuple[World, HiddenFeatures]:
+    """Return three NameNodes that run today's rules, but take each other for version 0.1.0."""
+    features = HiddenFeatures(patch, lambda address, feature: feature in FEATURES)
+    return World(sim, 1, 3, leap=0), features
 
 
 def entries_in(node):
-    return [command for row in node.log.decided for _, _, command in commands_of(row.value)]
+    """Return the entries of a log, without the adoptions of the classes that hold the invariants of these tests."""
+    return [command for row in node.log.decided for session, _, command in commands_of(row.value) if CLASS not in session]
 
 
-def upgraded_while_hdfs_writes(sim: Simulation) -> None:
-    versions, history = Versions(), actors.History()
-    world = World(sim, 1, 3, versions.greet)
-    world.done(world.client("s").ask("create", actors.PATH, sim.choose((1, 2, 3))))
-    work = [actors.HadoopWriter(world, name, history).work() for name in ("w0", "w1")]
-    tasks = [sim.spawn(one) for one in (*work, actors.reader(world, history), actors.recoverer(world), actors.topple(world))]
-    sim.run(for_s=sim.integer(5, 50) / 10)
-    for node in world.namenodes(0):
-        assert not node.pipeline.rows() | node.block_id.rows()
-        assert all(op in OWN_OF_0_1 or len(args) == ARGUMENTS_OF_0_1[op] for _, op, _, args in entries_in(node))
-    sim.sometimes("a chunk is open at the end of the upgrade", any(len(node.open_chunk) for node in world.namenodes(0)))
-
-    versions.finish(world)
+def upgraded_while_hdfs_writes(sim: Simulation, with_open_chunk: bool = False) -> None:
+    """End the upgrade at a random time, or else while a chunk with flushed bytes is open."""
+    history = writers.History()
+    with pytest.MonkeyPatch.context() as patch:
+        world, features = before_the_upgrade(sim, patch)
+        writers.create_file(world, sim.choose((1, 2, 3)))
+        work = [HadoopWriter(world, history).work() for _ in range(2)]
+        tasks = [sim.spawn(one) for one in (*work, writers.reader(world, history), writers.recoverer(world), actors.topple(world))]
+        if with_open_chunk:
+            sim.run_until(lambda: bool(history.flushed) and any(len(node.open_chunk) for node in world.running(0)), limit_s=60)
+        else:
+            sim.run(for_s=sim.integer(5, 50) / 10)
+        for node in world.running(0):
+            assert not node.pipeline.rows() | node.block_id.rows()
+            assert all(op in OWN_OF_0_1 or len(args) == ARGUMENTS_OF_0_1[op] for _, op, _, args in entries_in(node))
+        features.reveal(world.namenodes.values())
     sim.run(until=max(sim.now, FAULTY_S))
     sim.must(lambda: all(task.done() for task in tasks), within_s=120)
-    sim.must(lambda: not any(len(node.lease) for node in world.namenodes(0)) and world.is_in_order(), within_s=60, name="the file is closed")
-    sim.must(lambda: all(len(node.adoption.adopted) for node in world.namenodes(0)), within_s=60, name="the feature is adopted")
-    world.done(actors.read(world, world.client("last"), history))
+    sim.must(polled(sim, world.is_closed_and_in_order), within_s=60)
+    sim.must(lambda: all(feature in node.adoption.adopted for node in world.running(0) for feature in FEATURES), within_s=60, name="adopted")
+    world.done(writers.read(world, User(world), history))
     history.check()
 
 
 @pytest.mark.slow
 @pytest.mark.campaign(size=2)
 def test_no_acknowledged_byte_is_lost_and_replicas_agree_across_the_adoption(seeds: Seeds):
-    check_under_faults(upgraded_while_hdfs_writes, FAULTS, seeds, allow="unknown nodes")
+    check_under_faults(upgraded_while_hdfs_writes, FAULTS, seeds)
 
 
 @pytest.mark.slow
-def test_a_quota_that_the_earlier_version_would_misread_waits():
-    sim, versions = Simulation(faults=Faults(), allow="unknown nodes"), Versions()
-    world = World(sim, 1, 3, versions.greet)
-    client = world.client("c")
+def test_a_chunk_may_be_open_at_the_adoption(plain_sim):
+    upgraded_while_hdfs_writes(plain_sim, with_open_chunk=True)
+
+
+@pytest.mark.slow
+def test_a_quota_that_the_earlier_version_would_misread_waits(plain_sim, monkeypatch):
+    world, features = before_the_upgrade(plain_sim, monkeypatch)
+    client = User(world)
     code, (words,) = world.done(client.ask_once("quota", "/", 100, -2))
     assert code == "EAGAIN"
     assert "until all NameNodes run bloompy 0.2.0" in words
     assert world.done(client.ask_once("quota", "/", 100, -1)) == ("", ())
-    versions.finish(world)
+    features.reveal(world.namenodes.values())
     assert world.done(client.ask("quota", "/", -2, 500)) == ("", ())
 
 
@@ -107,7 +110,8 @@ def test_a_namenode_stops_at_an_entry_that_it_does_not_understand(command):
 
 def test_a_namenode_stops_beside_a_member_that_would_pass_over_its_leap():
     sim = Simulation(allow="unknown nodes")
-    upgraded = sim.add(ReplicatedNameNode, "p0a", members=("p0a", "p0b", "p0c"), leap=5, setup=Versions().greet)
+    upgraded = sim.add(ReplicatedNameNode, "p0a", members=("p0a", "p0b", "p0c"), leap=5)
+    upgraded.adoption.greeting.upsert(("p0a", FEATURES), ("p0b", ()), ("p0c", ()))
     upgraded.cluster.insert(("founded by a version without leaps",))
     with pytest.raises(IncompatibleVersion, match="the NameNode at p0[bc] has an early bloompy 0.1.0"):
         sim.run(for_s=1)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator, Mapping
+from contextlib import closing
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -23,7 +24,8 @@ from bloompy.web.server import WebServer
 from bloompy_fs.ui import directory_sizes
 from bloompy_fs.ui import files_and_replicas_view as seen
 from bloompy_fs.ui.files_and_replicas_view import files
-from tests.fs.rules.simulated_cluster import CHUNK, World
+from tests.fs.rules.simulated_cluster import CHUNK, User
+from tests.fs.rules.world import World
 from tests.ui.browser import Page, browser, expect
 
 FILES = {"/logs/a": (3, 3), "/logs/b": (2, 1), "/logs/old/c": (1, 1), "/odd <b>\"'\x07": (3, 1)}
@@ -32,27 +34,31 @@ FILES = {"/logs/a": (3, 3), "/logs/b": (2, 1), "/logs/old/c": (1, 1), "/odd <b>\
 class Shown(World):
     """A NameNode, files, and what the page asks for."""
 
-    def __init__(self, files: Mapping[str, tuple[int, int]], partitions: int = 1) -> None:
-        super().__init__(Simulation(), partitions)
+    def __init__(self, sim: Simulation, files: Mapping[str, tuple[int, int]], partitions: int = 1) -> None:
+        super().__init__(sim, partitions, leap=0)  # The numbers of chunks decide their places.
         self.furnish(files)
         self.sim.run(for_s=4)
-        self.namenode = self.sim["p0"]
+        self.first = sim[self.groups[0][0]]
+
+    def servers(self, **facts: dict[str, Any]) -> dict[str, Any]:
+        """Return the DataNodes by address, as the view Nodes has them. `facts` adds to those of some."""
+        return {node.address: {"name": name, **facts.get(name, {})} for name, node in self.datanodes.items()}
 
     def read(self, name: str) -> Any:
         """The rows of a collection of the NameNode, as of now."""
-        return machine_of(self.namenode.program).evaluator.read(name)
+        return machine_of(self.first.program).evaluator.read(name)
 
 
 @pytest.fixture(scope="module")
-def cluster() -> Shown:
+def cluster() -> Iterator[Shown]:
     """Its DataNode d1 went; d0, d2 and d3 are left, and copying has begun."""
-    found = Shown(FILES)
-    found.before = files(found.read, {})
-    assert found.before["short"] == 0
-    found.disks.work_s = 1e6
-    found.sim["d1"].crash()
-    found.sim.run_until(lambda: len(found.namenode.inflight), limit_s=30)
-    return found
+    with closing(Simulation(trace=False)) as sim:
+        found = Shown(sim, FILES)
+        found.before = files(found.read, {})
+        assert found.before["short"] == 0
+        found.sim["d1"].crash()
+        found.sim.run_until(lambda: len(found.first.inflight), limit_s=30)
+        yield found
 
 
 def held_by(answer: dict[str, Any], node: str) -> set[int]:
@@ -99,7 +105,7 @@ def test_why_a_chunk_is_short_are_rules_and_rows(cluster: Shown) -> None:
     assert facts["wanted"] == [chunk, wanted]
     assert sum(one["c"] == "hold" for one in why["facts"]) == int(copies) < int(wanted)
     assert "self.short <= " in why["rules"][why["facts"][why["root"]]["d"]["u"]][2]
-    whole = next(chunk for row in files(cluster.read, {})["rows"] for chunk, *_ in row["shown"] if chunk not in cluster.namenode.short)
+    whole = next(chunk for row in files(cluster.read, {})["rows"] for chunk, *_ in row["shown"] if chunk not in cluster.first.short)
     assert files(cluster.read, {"chunk": str(whole)})["why"] is None
 
 
@@ -142,8 +148,9 @@ def test_the_page_shows_them_in_a_browser(cluster: Shown, shown: Page, tmp_path:
     second |= {"in": "/", "rows": [{**row, "path": f"/other{row['path']}"} for row in second["rows"]]}
     about = {"title": "t", "state": "saved", "live": False, "views": {"files": True}}
     saved = tmp_path / "page.html"
-    servers = {"d0": {"name": "d0", "down_s": 3, "mute": True}, "d1": {"name": "d1", "down_s": 77, "mute": False}}  # as Nodes has them
-    answers = [{"node": "n1", "answer": convert_view(first), "down": ["d0", "d1"], "servers": servers}, {"node": "n2", "answer": convert_view(second)}]
+    servers = cluster.servers(d0={"down_s": 3, "mute": True}, d1={"down_s": 77, "mute": False})
+    down = [cluster.sim[name].address for name in ("d0", "d1")]
+    answers = [{"node": "n1", "answer": convert_view(first), "down": down, "servers": servers}, {"node": "n2", "answer": convert_view(second)}]
     saved.write_text(page({"about": about, "files/now": answers}))
     shown.goto(saved.as_uri())
     expect(shown.locator("h1")).to_contain_text(f"of {2 * first['chunks']} chunks")
@@ -185,7 +192,7 @@ def test_the_page_adds_up_the_parts_and_shows_the_disks(cluster: Shown, shown: P
     def view(name: str, question: str, given: Mapping[str, str]) -> Any:
         answer = files(cluster.read, given)
         answer["nodes"] = [one | {"used": 1 << 30, "free": 3 << 30} for one in answer["nodes"]]
-        return [{"node": "nn", "answer": answer, "servers": {"d1": {"name": "datanode7"}}}] if question == "now" else []
+        return [{"node": "nn", "answer": answer, "servers": cluster.servers(d1={"name": "datanode7"})}] if question == "now" else []
 
     monkeypatch.setattr(directory_sizes, "PART", 2)
     source: Any = SimpleNamespace(view=view)
@@ -208,30 +215,32 @@ def test_the_page_adds_up_the_parts_and_shows_the_disks(cluster: Shown, shown: P
 def test_a_datanode_that_is_back_is_up(cluster: Shown) -> None:
     cluster.sim["d1"].restart()
     # After some other tests of this file, no chunk is short any more, even without d1.
-    cluster.sim.run_until(lambda: "d1" in cluster.namenode.datanode and not len(cluster.namenode.short), limit_s=30)
+    cluster.sim.run_until(lambda: "d1" in cluster.first.datanode and not len(cluster.first.short), limit_s=30)
     answer = files(cluster.read, {})
     assert all(one["up"] for one in answer["nodes"])
     assert (answer["short"], answer["lost"], answer["why"]) == (0, 0, None)
 
 
-def test_the_page_shows_racks_and_who_goes_and_who_writes(shown: Page, tmp_path: Path) -> None:
-    found = Shown({"/home/a": (2, 4), "/b": (1, 1)})
-    found.disks.work_s = 1e6
-    operator, ann = found.client("o"), found.client("a", "ann <b>", ("staff",))
+def test_the_page_shows_racks_and_who_goes_and_who_writes(plain_sim: Simulation, shown: Page, tmp_path: Path) -> None:
+    found = Shown(plain_sim, {"/home/a": (2, 4), "/b": (1, 1)})
+    for datanode in found.datanodes.values():
+        datanode.slow_down(1e6)  # No copy ends.
+    operator, ann = User(found), User(found, "ann <b>", ("staff",))
     found.done(operator.ask("chmod", "/home", 0o777))
     found.done(ann.ask("create", "/home/new", 1, -1, 0, True))
     found.done(ann.ask("begin", "/home/.part", 1))  # it has no name yet
     found.done(operator.ask("decommission", "/", "d1", True))
     found.done(operator.ask("safemode", "/", "enter"))
+    plain_sim.run(for_s=0.05)  # A server answers before its tables show the change.
     answer = files(found.read, {})
     [going] = [one for one in answer["nodes"] if "leaves" in one]
-    assert (going["id"], going["left"], going["needed"]) == ("d1", False, len(found.disks.replicas["d1"]))
+    assert (going["id"], going["left"], going["needed"]) == ("d1", False, len(found.chunks_on("d1")))
     assert {row["path"] for row in answer["rows"]} == {"/home/a", "/b", "/home/new"}
     assert answer["writers"][-1] == {"path": "/home/new", "by": "ann <b>", "absent": False}
     assert {one["by"] for one in answer["clients"]} == {"", "ann <b>"}
     about = {"title": "t", "state": "saved", "live": False, "views": {"files": True}}
     saved = tmp_path / "page.html"
-    saved.write_text(page({"about": about, "files/now": [{"node": "nn", "answer": convert_view(answer)}]}))
+    saved.write_text(page({"about": about, "files/now": [{"node": "nn", "answer": convert_view(answer), "servers": found.servers()}]}))
     shown.goto(saved.as_uri())
     expect(shown.locator(".heads .group")).to_have_text(["/a", "/b"])
     expect(shown.locator(".head.goes")).to_have_text(["d1"])
@@ -241,9 +250,9 @@ def test_the_page_shows_racks_and_who_goes_and_who_writes(shown: Page, tmp_path:
 
 
 @pytest.mark.slow
-def test_partitions_tell_all_files_together() -> None:
-    wanted = {f"/{name}/file": (1, 0) for name in "abc"}
-    found = Shown(wanted, partitions=2)
-    answers = [files(machine_of(found.sim[name].program).evaluator.read, {}) for name in ("p0", "p1")]
+def test_partitions_tell_all_files_together(plain_sim: Simulation) -> None:
+    wanted = {f"/{name}/file": (1, 0) for name in "abcdefgh"}
+    found = Shown(plain_sim, wanted, partitions=2)
+    answers = [files(machine_of(found.sim[name].program).evaluator.read, {}) for name in found.namenodes]
     assert all(one["leads"] and one["rows"] for one in answers)
     assert sorted(row["path"] for one in answers for row in one["rows"]) == sorted(wanted)
