@@ -2,20 +2,21 @@
 
 from __future__ import annotations
 
-from functools import partial
+from contextlib import closing
 from typing import Any
 
 import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from bloompy.search.campaign import campaign
-from bloompy.sim import Faults, Simulation
+from bloompy.sim import EvaluatorPool, Faults, Simulation
+from bloompy_mr import LocalCluster
 from bloompy_mr.rules.matching import SPECULATIVE
 from tests.campaigns.seeds import Seeds
 from tests.mr.rules.late_statement import Choice, late_choices
-from tests.mr.rules.simulated import run_job, search_with_faults
+from tests.mr.rules.searching import search_with_faults
 from tests.mr.rules.story_runner import Stage, called
+from tests.mr.rules.timed_jobs import TimedWordCount, finish_job, run_job, start_cluster, submit
 
 
 def proposed(stage: Stage) -> Choice:
@@ -104,46 +105,66 @@ def test_the_streams_do_make_late_choose(kind: str) -> None:
 
 # -- whole jobs, in virtual time
 
+POOL = EvaluatorPool()
 JOBS = [{"maps": 12, "reduces": 1}, {"maps": 12, "reduces": 4}, {"maps": 30, "reduces": 3}, {"maps": 6, "reduces": 2}]
 
 
 @pytest.mark.parametrize(("slow", "job"), [
-    pytest.param(slow, job, marks=() if (slow, job) == ("t1", JOBS[0]) else pytest.mark.slow) for slow in ("t1", "t3") for job in JOBS
+    pytest.param(slow, job, marks=() if (slow, job) == (0, JOBS[0]) else pytest.mark.slow) for slow in (0, 2) for job in JOBS
 ])  # fmt: skip
-def test_a_slow_tracker_costs_a_job_at_most_half_of_its_time(job: dict[str, int], slow: str) -> None:
+def test_a_slow_tracker_costs_a_job_at_most_half_of_its_time(job: dict[str, int], slow: int) -> None:
     """Of three trackers one is fifty times slower; compared with the job on the other two."""
-    speeds = dict.fromkeys(("t1", "t2", "t3"), 1.0)
-    without, _ = run_job({name: speed for name, speed in speeds.items() if name != slow}, **job, map_s=2.0, reduce_s=2.0)
-    assert run_job({**speeds, slow: 50.0}, **job, map_s=2.0, reduce_s=2.0)[0] <= 1.5 * without
+
+    def seconds_with(slowness: list[int]) -> float:
+        with closing(Simulation(trace=False, pool=POOL)) as sim:
+            return run_job(sim, slowness, TimedWordCount(**job, map_s=2.0, reduce_s=2.0))
+
+    assert seconds_with([50 if tracker == slow else 1 for tracker in range(3)]) <= 1.5 * seconds_with([1, 1])
 
 
 LOSSES = Faults(drop=0.1, duplicate=0.1, delay=0.2, partitions=1, partition_s=(1.0, 5.0))
 
 
 @pytest.mark.slow
-def test_whatever_is_lost_there_are_early_answers_and_the_job_succeeds() -> None:
-    answers_early(Simulation(faults=LOSSES, trace=False))
-
-
-@pytest.mark.slow
 @pytest.mark.campaign(size=1)
 def test_there_are_early_answers_wherever_the_search_puts_faults(seeds: Seeds) -> None:
     for _ in seeds:
-        search_with_faults(partial(answers_early, reduces=2 if seeds.are_fixed else 1), LOSSES, seeds, runs=8, every_kind=True)
+        search_with_faults(both_reduces_answer_early, LOSSES, seeds, runs=8, every_kind=True)
+
+
+def both_reduces_answer_early(sim: Simulation) -> None:
+    """A TaskTracker dies after the first answer. A reduce that dies with it starts again, and may have to ask where the outputs are."""
+    cluster = start_job_with_early_answers(sim)
+    sim.run_until(lambda: len(sim["jobtracker"].answered), limit_s=1_000)
+    cluster.kill_tasktracker("tasktracker2")
+    finish_job(sim)
+    assert len(early_reduces(sim)) == 2
 
 
 @pytest.mark.slow
 def test_one_reduce_answers_early_although_the_other_misses_where_the_outputs_are() -> None:
-    campaign(partial(answers_early, reduces=1), first_seed=481263361 * 8, runs=8, faults=LOSSES).check(every_kind=False)
+    with closing(Simulation(trace=False, pool=POOL)) as sim:
+        start_job_with_early_answers(sim, reduce_slots=1)
+        jobtracker = sim["jobtracker"]
+        sim.run_until(lambda: len(jobtracker.live(kind="reduce")) == 2, limit_s=1_000)
+        cut_off, other = sorted(jobtracker.live(kind="reduce"))
+        sim.link(jobtracker.address, cut_off.tracker).drop = 1.0
+        sim.run_until(lambda: len(jobtracker.answered), limit_s=1_000)
+        assert {answer.taskid for answer in jobtracker.answered} == {other.taskid}
+        sim.calm()
+        finish_job(sim)
+        assert other.taskid in early_reduces(sim)
 
 
-def answers_early(sim: Simulation, reduces: int = 2) -> None:
-    """Assert that so many of two reduces answer before the last map ends.
+def start_job_with_early_answers(sim: Simulation, **options: Any) -> LocalCluster:
+    """Start a job whose maps take so many rounds that lost messages are repeated before the last one."""
+    cluster = start_cluster(sim, (1, 1, 1), slow_start=1.0, heartbeat_s=1.0, **options)
+    submit(cluster, TimedWordCount(maps=18, reduces=2, map_s=10, reduce_s=5), early=(3, 6, 9))
+    return cluster
 
-    Only one is sure to. The other may be lost with its tracker, and its next attempt may miss the message that says where the maps'
-    outputs are. That attempt asks again, but perhaps only after the last map has ended.
-    """
-    speeds, job = {"t1": 1.0, "t2": 1.0, "t3": 1.0}, {"maps": 12, "reduces": 2, "map_s": 10, "reduce_s": 5}
-    _, tracker = run_job(speeds, **job, early=(3, 6, 9), sim=sim, lost="t2", slow_start=1.0)
-    last_map = max(tracker.ended[one.jobid, one.taskid, one.n].finish for one in tracker.done if one.kind == "map")
-    assert len({one.taskid for one in tracker.answered if one.time < last_map}) >= reduces
+
+def early_reduces(sim: Simulation) -> set[int]:
+    """Return the reduces that have answered before the last map ended."""
+    jobtracker = sim["jobtracker"]
+    last_map = max(jobtracker.ended[one.jobid, one.taskid, one.n].finish for one in jobtracker.done if one.kind == "map")
+    return {one.taskid for one in jobtracker.answered if one.time < last_map}

@@ -3,26 +3,20 @@
 from __future__ import annotations
 
 from collections import Counter
+from contextlib import closing
 from functools import partial
-from itertools import count, product
+from itertools import product
 from typing import Any
 
 import pytest
-from attrs import evolve
 
 from bloompy.sim import Faults, Simulation
 from bloompy.tools.rule_count_command import count_target
-from bloompy_mr.examples.wordcount import make
-from bloompy_mr.io.splits import Split
-from bloompy_mr.jobs import jobfile
-from bloompy_mr.policies import POLICIES, SPECULATIONS, Queue, jobtracker_class
-from bloompy_mr.rules.messages import Messages
-from bloompy_mr.rules.slots import Slots
+from bloompy_mr.policies import POLICIES, SPECULATIONS, Queue
 from tests.campaigns.seeds import Seeds
-from tests.mr.common import SECRET
 from tests.mr.rules.policy_streams import USERS, Stream
-from tests.mr.rules.simulated import search_with_faults
-from tests.mr.rules.test_restart import Life
+from tests.mr.rules.searching import search_with_faults
+from tests.mr.rules.timed_jobs import TimedWordCount, start_cluster, submit
 
 Choice = tuple[str, float, str]
 """Policy, locality wait, speculation."""
@@ -87,43 +81,13 @@ def test_the_reference_evaluator_chooses_the_same(seeds: Seeds) -> None:
 
 FAULTS = Faults(
     drop=0.1, duplicate=0.1, delay=0.2, corrupt=0.02, partitions=2, partition_s=(0.1, 8.0), crashes=3, down_s=(0.1, 8.0), power_loss=0.5,
-    pauses=2, skew_s=5.0, drift=0.01, until_s=30.0, spare="client",
+    pauses=2, skew_s=5.0, drift=0.01, until_s=30.0, spare="clients",
 )  # fmt: skip
-TRACKERS = ("t1", "t2", "t3")
+HOSTS = ("tasktracker1", "tasktracker2", "tasktracker3", "a host without a TaskTracker")
 TERMS = {
     "fcfs": {}, "fair": {"shares": {"ann": (3, 1.0), "bob": (0, 2.0)}},
     "capacity": {"queues": {"small": Queue(0.2, 0.3, ("ann",)), "large": Queue(0.8, 1.0, ("bob",))}},
 }  # fmt: skip
-
-
-class Unreliable(Life):
-    """Workers whose attempts sometimes fail at the end."""
-
-    def say(self, attempt: tuple[int, int, int], state: str, progress: float, phase: str = "") -> None:
-        super().say(attempt, "FAILED" if state == "DONE" and self.sim.chance(0.1) else state, progress, phase)
-
-
-def add_trackers(sim: Simulation) -> None:
-    """The first one is five times slower than the others."""
-    lives = count()
-
-    def begin(node: Any) -> None:
-        task_s = 5.0 if node.address == "t1" else 1.0
-        Unreliable(sim, node, task_s, task_s, 1.0, ()).begin()
-
-    for name in TRACKERS:
-        sim.add(lambda me, **more: Slots(me=me, jobtracker="jt", incarnation=str(next(lives)), host=me, data_address=me, **more), name, setup=begin)
-
-
-def submit(sim: Simulation, client: Any, user: str) -> None:
-    """A job whose input is on random hosts; t4 has no TaskTracker."""
-    maps, reduces = sim.integer(1, 8), sim.integer(0, 2)
-    file = jobfile.make(evolve(make(), reduces=reduces), tuple(Split(f"/in/{i}", 0, 10) for i in range(maps)), f"/out/{user}", SECRET)
-    hosts = tuple((sim.choose([*TRACKERS, "t4"]),) for _ in range(maps))
-    row = ("jt", "client", USERS.index(user), "a job", user, 0, maps, reduces, hosts, file.code, file.settings, file.signature)
-    while not (sim["jt"].up and sim["jt"].job(user=user)):
-        client.call("submit", row, reply="submitted")
-        sim.run(for_s=0.5)
 
 
 def keeps_to_the_limit(jt: Any) -> bool:
@@ -134,7 +98,8 @@ def keeps_to_the_limit(jt: Any) -> bool:
 @pytest.mark.slow
 @pytest.mark.parametrize("choice", QUICK, ids=str)
 def test_all_jobs_succeed_under_faults_and_nothing_is_left_of_them(choice: Choice) -> None:
-    all_jobs_succeed(choice, Simulation(0, faults=FAULTS, trace=False))
+    with closing(Simulation(0, faults=FAULTS, trace=False)) as sim:
+        all_jobs_succeed(choice, sim)
 
 
 CHOICES = [(policy, wait_s, speculation) for wait_s in (2.0, 0.0) for speculation in SPECULATIONS for policy in POLICIES]
@@ -150,13 +115,15 @@ def test_all_jobs_succeed_with_any_scheduling(seeds: Seeds) -> None:
 
 def all_jobs_succeed(choice: Choice, sim: Simulation) -> None:
     lag = {"speculative_lag_s": 2.0} if choice[2] in ("native", "late-published") else {}
-    jt = sim.add(jobtracker_class(*choice), "jt", secret=SECRET, expiry_s=4.0, max_attempts=20, retire_s=1.0, **TERMS[choice[0]], **lag)
-    add_trackers(sim)
+    scheduling = dict(zip(("policy", "locality_wait_s", "speculation"), choice, strict=True)) | TERMS[choice[0]] | lag
+    cluster = start_cluster(sim, (5, 1, 1), heartbeat_s=1.0, expiry_s=4.0, max_attempts=20, retire_s=1.0, **scheduling)
+    jt = sim["jobtracker"]
     if choice[0] == "capacity":
         sim.always(lambda: keeps_to_the_limit(jt))
-    client = sim.add(Messages, "client")
     for user in USERS:
-        submit(sim, client, user)
+        work = TimedWordCount(maps=sim.integer(1, 8), reduces=sim.integer(0, 2), map_s=1, reduce_s=1, failure_rate=0.1)
+        submit(cluster, work, output=user, user=user, hosts=[sim.choose(HOSTS) for _ in range(work.maps)])
+        sim.run(for_s=0.5)
     sim.run_until(lambda: jt.up and len(jt.job) and not jt.task, limit_s=300)
     assert [one.status for one in jt.over] == ["SUCCEEDED"] * len(USERS)
     assert not choice[1] or not jt.skipped

@@ -10,14 +10,11 @@ import time
 from collections import Counter
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from functools import partial
-from itertools import count
 from pathlib import Path
-from typing import Any
 
 import pytest
-from attrs import evolve
 
 from bloompy import Node
 from bloompy.errors import CallTimeout
@@ -25,90 +22,67 @@ from bloompy.sim import Faults, Simulation
 from bloompy_mr import Client, Job, JobTracker, TaskTracker
 from bloompy_mr.errors import UnknownJob
 from bloompy_mr.examples.wordcount import make
-from bloompy_mr.io.splits import Split
-from bloompy_mr.jobs import jobfile
-from bloompy_mr.policies import jobtracker_class
-from bloompy_mr.rules.messages import Messages
 from bloompy_mr.rules.slots import Slots
 from tests.campaigns.seeds import Seeds
 from tests.mr.common import MR, SECRET, counts_of, until
-from tests.mr.rules.simulated import Workers, search_with_faults
+from tests.mr.rules.searching import search_with_faults
+from tests.mr.rules.timed_jobs import TimedWordCount, start_cluster, submit
 
 MAPS, REDUCES, JOBS = 8, 2, 2
 SCHEDULING = [("fcfs", 0, "late"), ("fair", 1, "native"), ("capacity", 0, "late-published"), ("fcfs", 0, "none")]
 FAULTS = Faults(
     drop=0.1, duplicate=0.1, delay=0.2, corrupt=0.02, partitions=2, crashes=3, pauses=2, power_loss=0.5, disk_errors=1, skew_s=5.0, drift=0.01,
-    partition_s=(0.1, 1.0), pause_s=(0.1, 1.0), until_s=60.0, spare="client",
+    partition_s=(0.1, 1.0), pause_s=(0.1, 1.0), until_s=60.0, spare="clients",
 )  # fmt: skip
 """Partitions and pauses are too short to lose a TaskTracker. So only its own crash is a reason to repeat its work."""
 
 
-class Life(Workers):
-    """The workers of a TaskTracker from one start to its crash. They note what they were told."""
+class Orders:
+    """The attempts that a TaskTracker's rules tell its workers to start and to commit, from one start of it to its crash."""
 
-    def begin(self) -> None:
-        self.incarnation, self.started, self.committed = self.node.incarnation, set[tuple[int, int, int]](), set[tuple[int, int, int]]()
-        self.node.start.on_insert(lambda row: self.started.add(tuple(row[:3])))
-        self.node.commit.on_insert(lambda row: self.committed.add(tuple(row[1:4])))
-        self.connect()
-
-    @property
-    def lasts(self) -> bool:
-        return self.node.up and self.node.incarnation == self.incarnation
-
-    def say(self, attempt: tuple[int, int, int], state: str, progress: float, phase: str = "") -> None:
-        if self.lasts:
-            self.seq += 1
-            self.node.says.insert((*attempt, self.seq, state, phase, progress, (("tasks", 1),), ""))
+    def __init__(self, program: Slots) -> None:
+        self.started = set[tuple[int, int, int]]()
+        self.committed = set[tuple[int, int, int]]()
+        program.start.on_insert(lambda row: self.started.add((row.jobid, row.taskid, row.n)))
+        program.commit.on_insert(lambda row: self.committed.add((row.jobid, row.taskid, row.n)))
 
 
-def add_trackers(sim: Simulation) -> list[Life]:
-    lives, numbers = list[Life](), count()
+@pytest.fixture
+def orders(monkeypatch: pytest.MonkeyPatch) -> dict[str, Orders]:
+    """The orders of each TaskTracker since its latest start, by its host."""
+    noted = {}
+    enter = TaskTracker.__enter__
 
-    def slots(me: str, **options: Any) -> Slots:
-        return Slots(me=me, jobtracker="jt", incarnation=str(next(numbers)), host=me, data_address=me, heartbeat_s=0.5, **options)
+    def enter_and_listen(tracker: TaskTracker) -> TaskTracker:
+        enter(tracker)
+        noted[tracker.host] = Orders(tracker.program)
+        return tracker
 
-    def begin(node: Any) -> None:
-        lives.append(Life(sim, node, sim.integer(1, 3), 2.0, 1.0, ()))
-        lives[-1].begin()
-
-    for name in ("t1", "t2", "t3"):
-        sim.add(slots, name, setup=begin)
-    return lives
-
-
-def submitted(sim: Simulation, client: Any, request: int) -> int:
-    """The number of a new job. The client repeats its request until it has an answer."""
-    splits = tuple(Split(f"/in/{i}", 0, 10) for i in range(MAPS))
-    file = jobfile.make(evolve(make(), reduces=REDUCES), splits, f"/out/{request}", SECRET)
-    answers = list[Any]()
-    client.submitted.on_insert(lambda row: row.reqid == request and answers.append(row))
-    while not answers:
-        row = ("jt", "client", request, "a job", "me", 0, MAPS, REDUCES, ((),) * MAPS, file.code, file.settings, file.signature)
-        client.call("submit", row, reply="submitted")
-        sim.run(for_s=1)
-    assert not answers[0].error
-    return int(answers[0].jobid)
+    monkeypatch.setattr(TaskTracker, "__enter__", enter_and_listen)
+    return noted
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", [0, 4])
-def test_no_task_runs_again_because_the_jobtracker_has_crashed(seed: int) -> None:
-    no_task_runs_again(SCHEDULING[0], Simulation(seed, faults=FAULTS, trace=False))
+def test_no_task_runs_again_because_the_jobtracker_has_crashed(seed: int, orders: dict[str, Orders]) -> None:
+    with closing(Simulation(seed, faults=FAULTS, trace=False)) as sim:
+        no_task_runs_again(SCHEDULING[0], orders, sim)
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=len(SCHEDULING), regressions=[711336363])
-def test_no_task_runs_again_with_any_scheduling(seeds: Seeds) -> None:
+@pytest.mark.campaign(size=len(SCHEDULING))
+def test_no_task_runs_again_with_any_scheduling(seeds: Seeds, orders: dict[str, Orders]) -> None:
     for seed in seeds:
-        search_with_faults(partial(no_task_runs_again, SCHEDULING[seed % len(SCHEDULING)]), FAULTS, seeds, runs=6)
+        search_with_faults(partial(no_task_runs_again, SCHEDULING[seed % len(SCHEDULING)], orders), FAULTS, seeds, runs=6)
 
 
-def no_task_runs_again(scheduling: tuple[str, float, str], sim: Simulation) -> None:
-    jobtracker = sim.add(jobtracker_class(*scheduling), "jt", secret=SECRET)
-    lives, client, jobs = add_trackers(sim), sim.add(Messages, "client"), []
-    for request in range(JOBS):
-        jobs.append(submitted(sim, client, request))
+def no_task_runs_again(scheduling: tuple[str, float, str], orders: dict[str, Orders], sim: Simulation) -> None:
+    policy, wait_s, speculation = scheduling
+    cluster = start_cluster(sim, [sim.integer(1, 3) for _ in range(3)], policy=policy, locality_wait_s=wait_s, speculation=speculation)
+    jobtracker = sim["jobtracker"]
+    jobs = []
+    for number in range(JOBS):
+        jobs.append(submit(cluster, TimedWordCount(MAPS, REDUCES, map_s=1, reduce_s=1), output=f"output{number}"))
         sim.run(for_s=sim.integer(0, 600) / 100)
         if jobtracker.up:  # besides the random crashes: one in each job, perhaps for longer than a TaskTracker may be silent
             jobtracker.crash(power_loss=sim.chance(0.5), down_s=sim.choose([0.1, 2.0, 12.0]))
@@ -118,19 +92,22 @@ def no_task_runs_again(scheduling: tuple[str, float, str], sim: Simulation) -> N
 
     assert jobs == [1, 2] == sorted(one.jobid for one in jobtracker.job)
     assert {one.status for one in jobtracker.over} == {"SUCCEEDED"}
-    living = {life.node.program.incarnation for life in lives}  # a launch for a TaskTracker that has crashed may reach its successor
+    # A launch for a TaskTracker that has crashed may reach its successor.
+    living = {tracker.program.incarnation for tracker in cluster.trackers}
     of_crashed = {tuple(one[:3]) for one in jobtracker.attempt if one.incarnation not in living}
     extra = of_crashed | {tuple(one[:3]) for one in jobtracker.attempt if one.speculative}
     lost = {one[:2] for one in jobtracker.attempt if one.speculative and one.incarnation not in living}
     outrun = {tuple(one[:3]) for one in jobtracker.ended if one.error == "another attempt finished first"}
     extra |= {attempt for attempt in outrun if attempt[:2] in lost}  # the output of the faster attempt was lost with its TaskTracker
-    started = Counter(attempt for life in lives for attempt in life.started if life.lasts)
+    started = Counter(attempt for life in orders.values() for attempt in life.started)
     assert set(started.values()) <= {1}, "two attempts have one number"
     assert set(Counter(one[:2] for one in started if one not in extra).values()) <= {1}, "a task ran again"
     # The JobTracker takes such an attempt for lost when it hears of the crash, even if the successor has been told to commit it.
-    committed = [attempt for life in lives if life.lasts for attempt in life.committed if attempt not in of_crashed]
+    committed = [attempt for life in orders.values() for attempt in life.committed if attempt not in of_crashed]
     assert set(Counter(one[:2] for one in committed).values()) <= {1}, "two attempts have committed"
-    assert {tuple(one) for one in jobtracker.total} == {(jobid, "tasks", MAPS + REDUCES + 1) for jobid in jobs}
+    assert {tuple(one) for one in jobtracker.total if one[1] == "tasks"} == {(jobid, "tasks", MAPS + REDUCES) for jobid in jobs}
+    for number in range(JOBS):
+        assert counts_of(cluster.directory / f"output{number}") == {"a": 2 * MAPS, "is": MAPS, "rose": 2 * MAPS}
 
 
 @contextmanager

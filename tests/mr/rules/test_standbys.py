@@ -35,8 +35,9 @@ from bloompy_paxos.replication.errors import NotReplicable
 from tests.campaigns.seeds import Seeds
 from tests.certificates.issuing import Certificates
 from tests.mr.common import MR, SECRET, TEXT, counts_of, until
-from tests.mr.rules.simulated import search_with_faults
-from tests.mr.rules.test_restart import MAPS, REDUCES, SCHEDULING, Life, add_trackers, submitted
+from tests.mr.rules.bare_trackers import Workers, add_trackers, submitted
+from tests.mr.rules.searching import search_with_faults
+from tests.mr.rules.test_restart import MAPS, REDUCES, SCHEDULING
 
 TASKS = MAPS + REDUCES + 1
 FAULTS = Faults(
@@ -55,12 +56,12 @@ def with_standbys(scheduling: tuple[str, float, str]) -> Any:
     return replicated(jobtracker_class(*scheduling))
 
 
-def start_cluster(sim: Simulation, scheduling: tuple[str, float, str] = SCHEDULING[0]) -> tuple[Any, list[Life], Any]:
+def start_cluster(sim: Simulation, scheduling: tuple[str, float, str] = SCHEDULING[0]) -> tuple[Any, list[Workers], Any]:
     """Return the JobTracker's group, the workers of the TaskTrackers, and a client."""
     return sim.add(with_standbys(scheduling), "jt", secret=SECRET), add_trackers(sim), sim.add(Messages, "client")
 
 
-def repeated_tasks(jobtracker: Any, lives: list[Life]) -> set[tuple[int, int]]:
+def repeated_tasks(jobtracker: Any, lives: list[Workers]) -> set[tuple[int, int]]:
     """Return the tasks that the TaskTrackers have started more than once. Speculative attempts do not count."""
     speculative = {tuple(attempt[:3]) for attempt in jobtracker.attempt if attempt.speculative}
     starts = Counter(attempt[:2] for life in lives for attempt in life.started if attempt not in speculative)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from contextlib import closing
 from itertools import accumulate, product
 from random import Random
 from typing import Any
@@ -10,6 +11,7 @@ from typing import Any
 import pytest
 
 from bloompy.errors import UsageError
+from bloompy.sim import Simulation
 from bloompy_mr.jobtracker import FcfsJobTracker, JobTracker
 from bloompy_mr.policies import POLICIES, SPECULATIONS, jobtracker_class
 from bloompy_mr.simulation import JobResult, SimulatedCluster, SimulatedJob, Simulator, simulate
@@ -18,7 +20,7 @@ from bloompy_mr.simulation.event_queue import SimulatedEventQueue
 from bloompy_mr.simulation.job_tasks import SimulatedTasks
 from bloompy_mr.simulation.trackers import SimulatedTracker
 from tests.campaigns.seeds import Seeds
-from tests.mr.rules.simulated import run_job
+from tests.mr.rules.timed_jobs import TimedWordCount, run_job
 
 EVEN: dict[str, Any] = {"spread": 1.0, "heartbeat_s": 5.0}
 
@@ -30,14 +32,16 @@ def test_times_are_those_of_arithmetic() -> None:
         assert (result.status, result.took_s) == ("SUCCEEDED", expected_s)
 
 
-def test_a_job_takes_as_long_as_with_the_rules_of_tasktrackers() -> None:
-    real_s, real = run_job({"t0": 1, "t1": 1, "t2": 6, "t3": 1}, maps=8, reduces=4, map_s=10, reduce_s=12, heartbeat_s=1.0)
+def test_a_job_takes_as_long_as_with_real_tasktrackers() -> None:
+    with closing(Simulation(trace=False)) as sim:
+        real_s = run_job(sim, (1, 1, 6, 1), TimedWordCount(maps=8, reduces=4, map_s=10, reduce_s=12), heartbeat_s=1.0)
+        real_attempts = list(sim["jobtracker"].attempt)
     job = SimulatedJob(maps=8, map_s=10, reduces=4, reduce_s=12)
     simulator = Simulator(JobTracker, [job], SimulatedCluster(trackers=4, spread=1.0, heartbeat_s=1.0))
     simulator.trackers["t2"].slowdown = 6
     (result,) = simulator.run()
     assert result.took_s == pytest.approx(real_s, abs=3)
-    assert {one.task for one in result.attempts if one.speculative} == {one.taskid for one in real.attempt if one.speculative}
+    assert {one.task for one in result.attempts if one.speculative} == {one.taskid for one in real_attempts if one.speculative}
 
 
 def test_a_map_far_from_its_input_takes_longer() -> None:

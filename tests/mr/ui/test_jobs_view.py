@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +13,7 @@ import msgspec
 import pytest
 
 from bloompy.program import machine_of
+from bloompy.sim import Simulation
 from bloompy.ui.page import page
 from bloompy_mr.io.splits import Split
 from bloompy_mr.jobs.jobfile import JobSettings
@@ -19,18 +21,26 @@ from bloompy_mr.jobtracker import FcfsJobTracker, JobTracker
 from bloompy_mr.simulation import SimulatedCluster, SimulatedJob, Simulator, simulate
 from bloompy_mr.ui import jobs_view as seen
 from bloompy_mr.ui.jobs_view import jobs
-from tests.mr.rules.simulated import run_job
+from tests.mr.rules.timed_jobs import TimedWordCount, run_job
 from tests.ui.browser import browser, expect
 
 
 @pytest.fixture(scope="module")
-def read() -> Callable[[str], Any]:
-    """Of a JobTracker on which a job ran with one tracker six times slower than the others."""
-    _, tracker = run_job({"t1": 1, "t2": 1, "t3": 6, "t4": 1}, maps=8, reduces=4, map_s=30, reduce_s=40)
-    return machine_of(tracker.program).evaluator.read
+def finished() -> Iterator[Simulation]:
+    """A simulation in which a job ran with one tracker six times slower than the others."""
+    with closing(Simulation(trace=False)) as sim:
+        run_job(sim, (1, 1, 6, 1), TimedWordCount(maps=8, reduces=4, map_s=30, reduce_s=40))
+        yield sim
 
 
-def test_a_slow_tracker_is_seen_with_what_overtook_it(read: Callable[[str], Any]) -> None:
+@pytest.fixture
+def read(finished: Simulation) -> Callable[[str], Any]:
+    """Reads the collections of its JobTracker."""
+    return machine_of(finished["jobtracker"].program).evaluator.read
+
+
+def test_a_slow_tracker_is_seen_with_what_overtook_it(finished: Simulation, read: Callable[[str], Any]) -> None:
+    slow = finished["tasktracker3"].address
     answer = jobs(read, {})
     json.dumps(answer, allow_nan=False)
     assert (answer["job"]["status"], answer["job"]["done"], answer["total"]) == ("SUCCEEDED", 12, 1)
@@ -43,13 +53,13 @@ def test_a_slow_tracker_is_seen_with_what_overtook_it(read: Callable[[str], Any]
     for one in second:
         n, done, left_s = one["slow"]
         first = attempts[one["task"], n]
-        assert first["tracker"] == "t3" != one["tracker"]
+        assert first["tracker"] == slow != one["tracker"]
         assert first["start"] < one["start"]
         if one["kind"] == "map":  # these go on evenly
             so_far_s = one["start"] - first["start"]
             assert so_far_s + left_s == pytest.approx(180, rel=0.05)
             assert done == pytest.approx(so_far_s / 180, abs=0.05)
-    assert [(tracker, round(times)) for tracker, times in answer["slower"]] == [("t3", 6)]
+    assert [(tracker, round(times)) for tracker, times in answer["slower"]] == [(slow, 6)]
 
 
 @pytest.mark.slow
@@ -73,8 +83,10 @@ def test_there_is_no_estimate_without_speculation_or_without_progress(slowdown: 
 
 
 def test_steps_of_a_flow_and_early_answers_are_seen() -> None:
-    _, tracker = run_job({"t1": 1, "t2": 1}, maps=12, reduces=2, map_s=30, reduce_s=40, early=(4, 8), heartbeat_s=2.0)
-    answer = jobs(machine_of(tracker.program).evaluator.read, {})
+    with closing(Simulation(trace=False)) as sim:
+        work = TimedWordCount(maps=12, reduces=2, map_s=30, reduce_s=40)
+        run_job(sim, (1, 1), work, heartbeat_s=2.0, early=(4, 8), run="/run", fills=("hits", "top"))
+        answer = jobs(machine_of(sim["jobtracker"].program).evaluator.read, {})
     json.dumps(answer, allow_nan=False)
     ((step),) = answer["steps"]
     assert (step["id"], step["fills"], step["status"]) == (1, ("hits", "top"), "SUCCEEDED")
@@ -109,7 +121,7 @@ HEADLINES: list[tuple[dict[str, Any], str]] = [
 ]
 
 
-def test_the_page_shows_them_in_a_browser(read: Callable[[str], Any], tmp_path: Path) -> None:
+def test_the_page_shows_them_in_a_browser(finished: Simulation, read: Callable[[str], Any], tmp_path: Path) -> None:
     answer = jobs(read, {})
     answer["job"]["name"], answer["input"] = "<b>a job", {"path": "fs://nn:1/logs/", "files": 2, "bytes": 3 << 20}
     answer["steps"] = [{**answer["job"], "fills": ["<b>hits"]}, {**answer["job"], "id": 2, "status": "RUNNING", "end": None, "fills": ["top"]}]
@@ -118,7 +130,8 @@ def test_the_page_shows_them_in_a_browser(read: Callable[[str], Any], tmp_path: 
     second = [one for one in answer["attempts"] if one["second"]]
     about = {"title": "t", "state": "saved", "live": False, "views": {"jobs": True}}
     saved = tmp_path / "page.html"
-    saved.write_text(page({"about": about, "jobs/now": [{"node": "jt", "answer": answer, "servers": {"t1": {"name": "tall"}}}]}))
+    servers = {finished[f"tasktracker{number}"].address: {"name": f"t{number}"} for number in (1, 2, 3, 4)}
+    saved.write_text(page({"about": about, "jobs/now": [{"node": "jt", "answer": answer, "servers": servers}]}))
     with browser() as shown:
         for change, headline in HEADLINES:
             other = {**answer, "job": {**answer["job"], "start": 0.0, **change}, "time": 61.0}
@@ -131,7 +144,7 @@ def test_the_page_shows_them_in_a_browser(read: Callable[[str], Any], tmp_path: 
         expect(shown.locator(".said p")).to_contain_text(re.compile(r"it would have taken about \d+\smin\s\d+\ss \(an estimate\)\. t3"))
         expect(shown.locator("svg .bar.again[data-key]")).to_have_count(len(second))
         expect(shown.locator("svg .bar.beaten[data-key]")).to_have_count(len(second))
-        expect(shown.locator(".head")).to_have_text(["tall", "t2", "t3", "t4"])  # as the view Nodes calls them
+        expect(shown.locator(".head")).to_have_text(["t1", "t2", "t3", "t4"])  # as the view Nodes calls them
         expect(shown.locator(".jump")).to_have_count(len(second))
         expect(shown.locator(".steps button")).to_have_text([re.compile(r"^1 <b>hits\d+ "), re.compile(r"^2 top\d+ %$")])
         expect(shown.locator("svg .answer title")).to_have_text([re.compile(rf"^from {maps} of 8 maps at \d") for maps in (4, 6)])
