@@ -324,7 +324,7 @@ SHORT_FAULTS = Faults.mix(crashes=2, power_loss=0.6, long_tail=())
 SEARCHES = [
     Search(overtaken_clients, SHORT_FAULTS, runs=5),
     Search(power_cuts, SHORT_FAULTS, runs=20),
-    Search(torn_appends, SHORT_FAULTS, runs=20),
+    Search(torn_appends, SHORT_FAULTS, runs=60),
     Search(damaged_disks, SHORT_FAULTS, runs=20),
     Search(large_files, SHORT_FAULTS, runs=20),
     Search(long_outages, Faults.mix(crashes=2, power_loss=0.6), runs=20),
