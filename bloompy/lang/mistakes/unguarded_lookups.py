@@ -342,5 +342,8 @@ def _hint(source: nodes.Collection, node: ast.Subscript | ast.Attribute | ast.Ca
         # The call is `min(…)` or `max(…)` over a query, which is compiled to a lookup in a hidden temporary, or it is `self.c.get(k)`.
         return "give it a default=" if source.form else "test the row with `is not None` first"
     row_test = ast.Compare(node.slice, [ast.In()], [node.value]) if isinstance(node, ast.Subscript) else node.value
-    hint = "put the part that needs no row first" if way == "or" else f"also check `{ast.unparse(row_test)}`"
+    hint = f"also check `{ast.unparse(row_test)}`"
+    if way == "or":
+        # The parts of a condition can swap places, but those of a default value cannot, as in `row.name or "unknown"`.
+        hint += ", or, in a condition, put the part that needs no row first"
     return f"{hint}, or declare {shown(source.name)} with a default=" if source.kind in ("table", "scratch") else hint
