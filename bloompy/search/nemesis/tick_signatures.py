@@ -7,7 +7,7 @@ The *signature* of a tick lists all its features.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from itertools import compress
+from itertools import compress, count
 from operator import gt
 from typing import NamedTuple
 from weakref import WeakKeyDictionary, WeakValueDictionary
@@ -17,7 +17,7 @@ from attrs import define
 from bloompy.analysis.timer_reads import reads_clock
 from bloompy.base.human_readable_text import short_place
 from bloompy.engine.evaluator_protocols import tally_of
-from bloompy.engine.rows.rule_tally import is_listed
+from bloompy.engine.rows.rule_tally import RuleCounts, is_listed
 from bloompy.engine.rows.tick_types import TickBatch
 from bloompy.ir.nodes import Program, Rule
 from bloompy.program import Bloom
@@ -106,12 +106,12 @@ class TickSignatureTable:
         self._volatile = frozenset(table.name for table in tables if table.delayed or not table.durable)
         self.forgets = bool(self._volatile) or program.forgets or any(rule.kind == "bootstrap" for rule in program.rules)
 
-    def signature_of(self, batch: TickBatch, fired: bytes, start: str, is_server: bool = False) -> TickSignature:
+    def signature_of(self, batch: TickBatch, fired: tuple[int, ...], start: str, is_server: bool = False) -> TickSignature:
         """Return the signature of a tick.
 
         Args:
             batch: the input of the tick.
-            fired: a byte for each rule, which is 1 if the rule fired. Empty if no rule fired.
+            fired: the positions of the rules that fired, in ascending order.
             start: `START` or `RESTART` if the tick starts its node. Otherwise empty.
             is_server: whether the node is a server of a `LocalCluster`.
         """
@@ -121,9 +121,10 @@ class TickSignatureTable:
             signature = self._cache[key] = self._new_signature(batch, fired, start, is_server)
         return signature
 
-    def _new_signature(self, batch: TickBatch, fired: bytes, start: str, is_server: bool) -> TickSignature:
+    def _new_signature(self, batch: TickBatch, fired: tuple[int, ...], start: str, is_server: bool) -> TickSignature:
+        fired = tuple(position for position in fired if position < len(self.rules))  # The evaluator adds rules of its own.
         features = tuple(dict.fromkeys(self._features(batch, fired, start)))
-        if is_server and not start and any(compress(self._are_users, fired)):
+        if is_server and not start and any(self._are_users[position] for position in fired):
             features += (TickFeature(self._name, "", EXTENSION),)
         stores = any(feature.operator in ("<=", "<+", "<+-") and feature.collection in self._volatile for feature in features)
         receives = any(channel in batch.events for channel in self.channels)
@@ -136,9 +137,9 @@ class TickSignatureTable:
         content = features, idle_start, self.forgets, remembers, is_fed, sends, acts, reacts
         return _BY_CONTENT.setdefault(content, TickSignature(*content))
 
-    def _features(self, batch: TickBatch, fired: bytes, start: str) -> Iterator[TickFeature]:
+    def _features(self, batch: TickBatch, fired: tuple[int, ...], start: str) -> Iterator[TickFeature]:
         """Yield the features of a tick: first the rules that fired, then the collections that got rows, and then the start."""
-        yield from filter(None, compress(self.rules, fired))
+        yield from filter(None, (self.rules[position] for position in fired))
         yield from (TickFeature(self._name, collection) for collection in sorted({*batch.events, *batch.changes}))
         if start:
             yield TickFeature(self._name, "", start)
@@ -161,7 +162,8 @@ class TickSignatureReader:
         evaluator = node.machine.evaluator
         program_class = type(node.program)
         self._tally = tally_of(evaluator) if hasattr(evaluator, "tally") else None
-        self._counts = self._tally.totals if self._tally is not None else []
+        self._counts = self._tally.totals.copy() if self._tally is not None else []
+        self._likely_rules: dict[tuple[str, ...], list[int]] = {}  # by the names of a tick's inputs, the rules that such ticks have fired
         self._start = START if node.incarnation == 1 else RESTART
         self._is_server = node.sim.is_server(node.address)
         if program_class not in _SIGNATURES:
@@ -171,12 +173,30 @@ class TickSignatureReader:
 
     def read(self, batch: TickBatch) -> TickSignature:
         """Return the signature of the tick that the node has just computed. `batch` is the input of this tick."""
-        previous_counts = self._counts
         start = self._start
-        self._counts = self._tally.totals if self._tally is not None else []
         self._start = ""  # Only the first tick is a start.
-        fired = b"" if self._counts == previous_counts else bytes(map(gt, self._counts, previous_counts))
+        fired = () if self._tally is None else self._take_fired(self._tally.totals, tuple(batch.events))
         return self.signatures.signature_of(batch, fired, start, self._is_server)
+
+    def _take_fired(self, totals: RuleCounts, inputs: tuple[str, ...]) -> tuple[int, ...]:
+        """Bring `_counts` up to date, and return the positions of those that have grown.
+
+        A server has a thousand rules, and a heartbeat fires ten. So we look at the likely ones first.
+        Comparing the two lists then shows whether that was all, and is much faster than finding where they differ.
+        """
+        counts = self._counts
+        likely = self._likely_rules.get(inputs, ())
+        fired = []
+        for position in likely:
+            if totals[position] > counts[position]:
+                counts[position] = totals[position]
+                fired.append(position)
+        if counts != totals:
+            fired += compress(count(), map(gt, totals, counts))
+            fired.sort()
+            self._counts = totals.copy()
+            self._likely_rules[inputs] = sorted({*likely, *fired})
+        return tuple(fired)
 
 
 def _is_user_statement(rule: Rule, program: Program) -> bool:

@@ -17,6 +17,7 @@ from bloompy.base.human_readable_text import counted, time_text
 from bloompy.errors import SimulationError, UsageError
 from bloompy.sim.clock import Call, ClientClock
 from bloompy.sim.core.cluster_state import VirtualCluster
+from bloompy.sim.coroutines.stdlib.replacements import REPLACEMENTS
 from bloompy.sim.network import ArrivalCallback, SimFrame
 from bloompy.sim.node_host import Crashed, SimHost
 from bloompy.sim.tasks import Answer, Task
@@ -174,7 +175,8 @@ class EventLoop(VirtualCluster):
                 home_thread.handle_interrupt()
                 return is_done()
 
-            with home_thread.deferring_interrupts():
+            # Each callback of a process would otherwise install the replacements anew. Between callbacks, they give the real results.
+            with home_thread.deferring_interrupts(), REPLACEMENTS:
                 return self._run_events(end, is_done_unless_interrupted)
 
     def _wait(self, end: float, is_done: Callable[[], object]) -> bool:

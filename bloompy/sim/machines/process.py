@@ -14,7 +14,6 @@ from typing import TypeAlias
 
 from bloompy.sim.clock import Call, MonotonicNodeClock
 from bloompy.sim.coroutines.asyncio_loop import SimulatedLoop
-from bloompy.sim.coroutines.stdlib.replacements import REPLACEMENTS
 from bloompy.sim.machines.host import MachineHost
 
 Callbacks: TypeAlias = dict[Callable[[], object], None]
@@ -64,11 +63,10 @@ class Process:
     def _take_turn(self) -> None:
         """Run the work that is ready now. New work waits for the next event, so that the simulation notices an endless loop."""
         try:
-            with REPLACEMENTS:  # Each callback would otherwise install them anew.
-                for _ in range(len(self._ready)):
-                    if self._ready:
-                        _, callback = self._ready.popleft()
-                        callback()
+            for _ in range(len(self._ready)):
+                if self._ready:
+                    _, callback = self._ready.popleft()
+                    callback()
         finally:
             self._has_turn = False
             self._ask_for_turn()
