@@ -139,6 +139,45 @@ def test_a_main_pauses_and_drifts_with_its_node_but_does_not_jump(sim):
     assert woke == [pytest.approx(times) for times in [(0.5, 1), (2, 4), (2.5, 5), (3, 6)]]
 
 
+@pytest.mark.parametrize("waits_at", ["entry", "exit", "error"])
+def test_a_task_that_waits_inside_context_managers_ends_in_its_own_loop(sim, unraisable, waits_at):
+    log = []
+
+    async def wait(place):
+        if place == waits_at:
+            with anyio.move_on_after(100):
+                try:
+                    await asyncio.sleep(50)
+                finally:
+                    log.append(asyncio.current_task().get_name())
+
+    @asynccontextmanager
+    async def inner():
+        await wait("entry")
+        try:
+            yield
+        except KeyError:
+            await wait("error")
+        await wait("exit")
+
+    @asynccontextmanager
+    async def outer():
+        async with inner():
+            yield
+
+    async def client():
+        async with outer():
+            if waits_at == "error":
+                raise KeyError
+
+    sim.spawn(client())
+    sim.run(for_s=1)
+    sim.close()
+    assert log == ["client"]
+    gc.collect()
+    assert unraisable == []
+
+
 def test_a_crash_runs_no_finally_and_a_restart_begins_again(unraisable):
     log = []
 
