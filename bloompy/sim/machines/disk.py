@@ -11,7 +11,6 @@ import shutil
 import stat
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
-from itertools import count
 from pathlib import Path
 from random import Random
 from typing import NamedTuple
@@ -65,6 +64,7 @@ class MachineDisk:
     Attributes:
         capacity_bytes: the size that the disk reports.
         on_power_cut: ends the file access of each running process.
+        last_serial: grows with each change that a process makes.
     """
 
     def __init__(self, name: str, time: Callable[[], float]) -> None:
@@ -72,13 +72,14 @@ class MachineDisk:
         self.capacity_bytes = 1 << 40
         self.on_power_cut: list[Callable[[], None]] = []
         self._time = time
-        self._serials = count(1)
+        self.last_serial = 0
         self._inodes: dict[str, Inode] = {}  # by path
         self._unsynced_names: list[_NameChange] = []
 
     def next_serial(self) -> int:
         """Return a number that is greater than those of all changes so far."""
-        return next(self._serials)
+        self.last_serial += 1
+        return self.last_serial
 
     # -- what processes see
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import errno
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
@@ -13,6 +14,7 @@ from bloompy import row, rule
 from bloompy.errors import IncompatibleVersion
 from bloompy.sim import Faults, Simulation
 from bloompy_fs import FsError, LocalCluster, NameNode, namenode_class
+from bloompy_fs.client.partition_router import PartitionRouter
 from bloompy_fs.extending import ANYONE, EVERYWHERE, per_file, read
 from bloompy_paxos.class_features import CLASS, class_feature
 from tests.campaigns.seeds import Seeds
@@ -27,7 +29,7 @@ FAULTS = Faults(drop=0.05, duplicate=0.05, crashes=3, partitions=1, spare="clien
 SHAPES = [(1, 1), (1, 3), (2, 1), (2, 3)]
 """Partitions, and members of each."""
 PATIENCE_S = 120.0
-"""No fault lasts this long, so neither a client nor a transaction gives up."""
+"""No fault lasts this long, so no client gives up."""
 
 
 @contextmanager
@@ -44,12 +46,29 @@ def sim() -> Iterator[Simulation]:
     simulation.close()
 
 
+@pytest.fixture
+def retrying_clients(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let clients send a new request after EHOSTDOWN, which promises that the transaction has changed nothing."""
+    answer_of = PartitionRouter._answer_of
+
+    async def answer_after_retries(*request: Any, **options: Any) -> tuple[str, Any]:
+        while True:
+            try:
+                code, result = await answer_of(*request, **options)
+                if code != "EHOSTDOWN":
+                    return code, result
+            except FsError as error:
+                if error.errno != errno.EHOSTDOWN:
+                    raise
+            await asyncio.sleep(0.1)
+
+    monkeypatch.setattr(PartitionRouter, "_answer_of", answer_after_retries)
+
+
 def cluster_of(sim: Simulation, program: type[NameNode] | None, partitions: int, members: int = 1, **params: Any) -> LocalCluster:
     """Return a cluster without DataNodes, which has not started. Its logs are so short that a replica that lags needs a snapshot."""
     if members > 1:
         params |= {"keep": 5, "pulse_s": 0.2, "election_s": 0.5}
-    if partitions > 1:
-        params["transaction_timeout_s"] = PATIENCE_S
     return LocalCluster(0, partitions=partitions, namenodes=members, program=program, sim=sim, sweep_s=1.0, repair_s=3.0, **params)
 
 
@@ -94,7 +113,7 @@ def use_everything(sim: Simulation, cluster: LocalCluster) -> None:
     sim.must(lambda: all(node.up and len(node.tag) == len(node.file_note) == 1 for node in cluster.namenodes.values()), within_s=60)
     assert not ann.exists(in_trash)
 
-    trail = [(op, path, code) for op, path, code, _ in root.call(Audit.to_trail, of_user="ann")]
+    trail = [(op, path, code) for op, path, code, _ in root.call(Audit.to_trail, of_user="ann") if code != "EHOSTDOWN"]
     assert [entry for entry in trail if entry[0] in ("mkdir", "rename", "tag")] == [
         ("mkdir", "/a/d", ""),
         ("mkdir", "/a/d!", "EPERM"),
@@ -110,6 +129,7 @@ def use_everything(sim: Simulation, cluster: LocalCluster) -> None:
 
 @pytest.mark.campaign(size=1)
 @pytest.mark.parametrize(("partitions", "members"), SHAPES)
+@pytest.mark.usefixtures("retrying_clients")
 def test_eight_extensions_work_together_under_faults(partitions: int, members: int, seeds: Seeds) -> None:
     for seed in seeds:
         with closing(Simulation(seed=seed, faults=FAULTS, trace=False, pool=POOL)) as sim:

@@ -24,7 +24,7 @@ from bloompy_paxos.status import Status
 from tests.campaigns.seeds import Seeds
 from tests.fs.rules.namenode_checks import Replica
 from tests.fs.rules.searching import check_under_faults
-from tests.fs.rules.simulated_cluster import InspectedCluster, User, polled
+from tests.fs.rules.simulated_cluster import InspectedCluster, User
 
 DATANODES = ("d0", "d1", "d2")
 SECONDS = {
@@ -59,7 +59,8 @@ class World(InspectedCluster):
         self.paths = (f"/{i}" for i in itertools.count())
         self.orphans = 0
         self.user = User(self)
-        sim.always(polled(sim, self.mixed))
+        self._last_reads: dict[str, tuple[object, list[tuple[int, bytes | None]]]] = {}
+        sim.always(self.mixed)
 
     def ask(self, *request: Any) -> tuple[str, Any]:
         return self.done(self.user.ask(*request))
@@ -67,9 +68,19 @@ class World(InspectedCluster):
     def ask_at(self, partition: int, *request: Any) -> tuple[str, Any]:
         return self.done(self.user.at(partition, *request))
 
+    def replicas_on(self, name: str) -> list[tuple[int, bytes | None]]:
+        """Return a DataNode's chunks with their bytes. Read them again after each change of its disk, and after each crash."""
+        node = self.sim[name]
+        version = node._host.file_disk.last_serial, node.incarnation, node.up
+        read_version, replicas = self._last_reads.get(name, (None, []))
+        if version != read_version:
+            replicas = [(chunk, self.content(name, chunk)) for chunk in self.chunks_on(name)]
+            self._last_reads[name] = version, replicas
+        return replicas
+
     def mixed(self) -> list[Any]:
         """Chunks that are not what was written under their number; and those deleted that a file has, or had in another history."""
-        held = [(chunk, self.content(name, chunk)) for name in DATANODES for chunk in self.chunks_on(name)]
+        held = [replica for name in DATANODES for replica in self.replicas_on(name)]
         wrong = [chunk for chunk, content in held if content != self.data[chunk].encode()]
         return wrong or [chunk for chunk in (*self.files.values(), *self.left.values()) if chunk not in {*dict(held), *self.removed}]
 
@@ -159,7 +170,7 @@ class World(InspectedCluster):
 
     def is_in_order(self) -> bool:
         """Whether only chunks of files are kept, each that was not removed in another history as often as it should be."""
-        kept = {chunk for name in DATANODES for chunk in self.chunks_on(name)}
+        kept = {chunk for name in DATANODES for chunk, _ in self.replicas_on(name)}
         return set(self.files.values()) - self.removed <= kept <= set(self.files.values()) | {chunk for _, chunk in self.open}
 
 
@@ -169,7 +180,7 @@ def put_back(partitions: int, members: int, sim: Simulation) -> None:
     steps = [sim.choose(STEPS) for _ in sim.operations(8, int)]
     sim.run(for_s=2.0)
     world.work(["write", "back up", "write", *steps, "back up", "write", "put back", "write"])
-    sim.must(polled(sim, world.is_in_order), within_s=60)
+    sim.must(world.is_in_order, within_s=60)
     sim.sometimes("chunks were newer than the names", world.orphans > 0)
 
 

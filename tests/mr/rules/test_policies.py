@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import random
 from collections import Counter
 from contextlib import closing
 from functools import partial
@@ -12,7 +13,9 @@ import pytest
 
 from bloompy.sim import Faults, Simulation
 from bloompy.tools.rule_count_command import count_target
+from bloompy_mr.jobs.jobfile import JobSettings
 from bloompy_mr.policies import POLICIES, SPECULATIONS, Queue
+from bloompy_mr.worker.__main__ import TaskWorker
 from tests.campaigns.seeds import Seeds
 from tests.mr.rules.policy_streams import USERS, Stream
 from tests.mr.rules.searching import search_with_faults
@@ -83,11 +86,25 @@ FAULTS = Faults(
     drop=0.1, duplicate=0.1, delay=0.2, corrupt=0.02, partitions=2, partition_s=(0.1, 8.0), crashes=3, down_s=(0.1, 8.0), power_loss=0.5,
     pauses=2, skew_s=5.0, drift=0.01, until_s=30.0, spare="clients",
 )  # fmt: skip
+FAILURE_RATE = 0.1
 HOSTS = ("tasktracker1", "tasktracker2", "tasktracker3", "a host without a TaskTracker")
 TERMS = {
     "fcfs": {}, "fair": {"shares": {"ann": (3, 1.0), "bob": (0, 2.0)}},
     "capacity": {"queues": {"small": Queue(0.2, 0.3, ("ann",)), "large": Queue(0.8, 1.0, ("bob",))}},
 }  # fmt: skip
+
+
+@pytest.fixture
+def unreliable_commit_tasks(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let commit tasks fail as often as the others. They run no code of the job, so the job cannot do that."""
+    publish = TaskWorker._publish
+
+    def publish_or_fail(worker: TaskWorker, settings: JobSettings) -> None:
+        if random.random() < FAILURE_RATE:
+            raise RuntimeError("this commit is unlucky")
+        publish(worker, settings)
+
+    monkeypatch.setattr(TaskWorker, "_publish", publish_or_fail)
 
 
 def keeps_to_the_limit(jt: Any) -> bool:
@@ -97,6 +114,7 @@ def keeps_to_the_limit(jt: Any) -> bool:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("choice", QUICK, ids=str)
+@pytest.mark.usefixtures("unreliable_commit_tasks")
 def test_all_jobs_succeed_under_faults_and_nothing_is_left_of_them(choice: Choice) -> None:
     with closing(Simulation(0, faults=FAULTS, trace=False)) as sim:
         all_jobs_succeed(choice, sim)
@@ -108,6 +126,7 @@ CHOICES = [(policy, wait_s, speculation) for wait_s in (2.0, 0.0) for speculatio
 
 @pytest.mark.slow
 @pytest.mark.campaign(size=6)
+@pytest.mark.usefixtures("unreliable_commit_tasks")
 def test_all_jobs_succeed_with_any_scheduling(seeds: Seeds) -> None:
     for seed in seeds:
         search_with_faults(partial(all_jobs_succeed, CHOICES[seed % len(CHOICES)]), FAULTS, seeds, runs=3)
@@ -121,7 +140,7 @@ def all_jobs_succeed(choice: Choice, sim: Simulation) -> None:
     if choice[0] == "capacity":
         sim.always(lambda: keeps_to_the_limit(jt))
     for user in USERS:
-        work = TimedWordCount(maps=sim.integer(1, 8), reduces=sim.integer(0, 2), map_s=1, reduce_s=1, failure_rate=0.1)
+        work = TimedWordCount(maps=sim.integer(1, 8), reduces=sim.integer(0, 2), map_s=1, reduce_s=1, failure_rate=FAILURE_RATE)
         submit(cluster, work, output=user, user=user, hosts=[sim.choose(HOSTS) for _ in range(work.maps)])
         sim.run(for_s=0.5)
     sim.run_until(lambda: jt.up and len(jt.job) and not jt.task, limit_s=300)

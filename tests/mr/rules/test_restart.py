@@ -23,6 +23,8 @@ from bloompy_mr import Client, Job, JobTracker, TaskTracker
 from bloompy_mr.errors import UnknownJob
 from bloompy_mr.examples.wordcount import make
 from bloompy_mr.rules.slots import Slots
+from bloompy_mr.worker.__main__ import TaskWorker
+from bloompy_mr.worker.tracker_protocol import Committed, Done, Failed
 from tests.campaigns.seeds import Seeds
 from tests.mr.common import MR, SECRET, counts_of, until
 from tests.mr.rules.searching import search_with_faults
@@ -48,6 +50,20 @@ class Orders:
 
 
 @pytest.fixture
+def counted_commit_tasks(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let commit tasks add 1 to the counter "tasks", as the others do. They run no code of the job, so the job cannot do that."""
+    end = TaskWorker._end
+
+    def count_and_end(worker: TaskWorker, message: Done | Committed | Failed) -> None:
+        _, taskid, _ = worker._attempt
+        if taskid == MAPS + REDUCES and not isinstance(message, Failed):
+            message.counters["tasks"] = 1
+        end(worker, message)
+
+    monkeypatch.setattr(TaskWorker, "_end", count_and_end)
+
+
+@pytest.fixture
 def orders(monkeypatch: pytest.MonkeyPatch) -> dict[str, Orders]:
     """The orders of each TaskTracker since its latest start, by its host."""
     noted = {}
@@ -64,6 +80,7 @@ def orders(monkeypatch: pytest.MonkeyPatch) -> dict[str, Orders]:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", [0, 4])
+@pytest.mark.usefixtures("counted_commit_tasks")
 def test_no_task_runs_again_because_the_jobtracker_has_crashed(seed: int, orders: dict[str, Orders]) -> None:
     with closing(Simulation(seed, faults=FAULTS, trace=False)) as sim:
         no_task_runs_again(SCHEDULING[0], orders, sim)
@@ -71,6 +88,7 @@ def test_no_task_runs_again_because_the_jobtracker_has_crashed(seed: int, orders
 
 @pytest.mark.slow
 @pytest.mark.campaign(size=len(SCHEDULING))
+@pytest.mark.usefixtures("counted_commit_tasks")
 def test_no_task_runs_again_with_any_scheduling(seeds: Seeds, orders: dict[str, Orders]) -> None:
     for seed in seeds:
         search_with_faults(partial(no_task_runs_again, SCHEDULING[seed % len(SCHEDULING)], orders), FAULTS, seeds, runs=6)
@@ -105,7 +123,7 @@ def no_task_runs_again(scheduling: tuple[str, float, str], orders: dict[str, Ord
     # The JobTracker takes such an attempt for lost when it hears of the crash, even if the successor has been told to commit it.
     committed = [attempt for life in orders.values() for attempt in life.committed if attempt not in of_crashed]
     assert set(Counter(one[:2] for one in committed).values()) <= {1}, "two attempts have committed"
-    assert {tuple(one) for one in jobtracker.total if one[1] == "tasks"} == {(jobid, "tasks", MAPS + REDUCES) for jobid in jobs}
+    assert {tuple(one) for one in jobtracker.total if one[1] == "tasks"} == {(jobid, "tasks", MAPS + REDUCES + 1) for jobid in jobs}
     for number in range(JOBS):
         assert counts_of(cluster.directory / f"output{number}") == {"a": 2 * MAPS, "is": MAPS, "rose": 2 * MAPS}
 

@@ -130,7 +130,8 @@ def test_the_page_shows_them_in_a_browser(finished: Simulation, read: Callable[[
     second = [one for one in answer["attempts"] if one["second"]]
     about = {"title": "t", "state": "saved", "live": False, "views": {"jobs": True}}
     saved = tmp_path / "page.html"
-    servers = {finished[f"tasktracker{number}"].address: {"name": f"t{number}"} for number in (1, 2, 3, 4)}
+    servers = {finished[f"tasktracker{number}"].address: {"name": f"t{number}"} for number in (1, 2, 3)}
+    nameless_host = finished["tasktracker4"].address.partition(":")[0]
     saved.write_text(page({"about": about, "jobs/now": [{"node": "jt", "answer": answer, "servers": servers}]}))
     with browser() as shown:
         for change, headline in HEADLINES:
@@ -144,7 +145,8 @@ def test_the_page_shows_them_in_a_browser(finished: Simulation, read: Callable[[
         expect(shown.locator(".said p")).to_contain_text(re.compile(r"it would have taken about \d+\smin\s\d+\ss \(an estimate\)\. t3"))
         expect(shown.locator("svg .bar.again[data-key]")).to_have_count(len(second))
         expect(shown.locator("svg .bar.beaten[data-key]")).to_have_count(len(second))
-        expect(shown.locator(".head")).to_have_text(["t1", "t2", "t3", "t4"])  # as the view Nodes calls them
+        # A TaskTracker has its name from the view Nodes, or else the part of its address that tells it from the others.
+        expect(shown.locator(".head")).to_have_text(["t1", "t2", "t3", nameless_host.rpartition(".")[2]])
         expect(shown.locator(".jump")).to_have_count(len(second))
         expect(shown.locator(".steps button")).to_have_text([re.compile(r"^1 <b>hits\d+ "), re.compile(r"^2 top\d+ %$")])
         expect(shown.locator("svg .answer title")).to_have_text([re.compile(rf"^from {maps} of 8 maps at \d") for maps in (4, 6)])
