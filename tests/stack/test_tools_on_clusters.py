@@ -19,9 +19,12 @@ from bloompy.search.running import run_once
 from bloompy.sim import Simulation
 from bloompy.sim.lineage import lineage_driven
 from bloompy.sim.vacuity.failure_comparison import kind_of
+from bloompy.ui import save
+from bloompy.ui.cluster.simulation_source import SimulationSource
 from bloompy.ui.notebook_requests import answer
 from bloompy_fs.extending import READ, SOMETHING, WRITE, read, write
 from bloompy_paxos import LocalCluster, ReplicatedKeyValueStore
+from tests.ui.browser import browser, expect
 
 
 class ForgetfulTags(bloompy_fs.NameNode):
@@ -80,6 +83,34 @@ def test_a_report_shows_names_and_the_tables_of_the_subclass():
     assert "inputs:" not in report
 
 
+@pytest.mark.slow
+def test_the_page_of_a_failure_opens_on_a_server(tmp_path):
+    def test(sim):
+        assert is_tag_kept(sim, lambda: sim["namenode"].restart())
+
+    saved = tmp_path / "failure.html"
+    save(run_once(test), saved)
+    with browser() as shown:
+        shown.goto(saved.as_uri())
+        expect(shown.locator("#panel h2").first).to_contain_text("namenode")
+
+
+@pytest.mark.slow
+def test_a_view_that_still_loads_ignores_keys_and_a_new_size(sim, monkeypatch):
+    monkeypatch.setattr("bloompy.ui.run_page_serving.has_screen", lambda: False)
+    with bloompy_fs.LocalCluster(1, sim=sim) as cluster, cluster.client(replication=1) as fs:
+        fs.put(b"text", "/letter")
+        with sim.ui() as page, browser() as shown:
+            shown.route("**/files/**", lambda route: route.abort())
+            shown.goto(page.url)
+            with shown.expect_request("**/files/**"):
+                shown.get_by_role("link", name="Files").click()
+            shown.evaluate("dispatchEvent(new Event('resize'))")
+            shown.keyboard.press("ArrowRight")
+            shown.unroute("**/files/**")
+            expect(shown.locator("#stage .row")).to_contain_text("/letter", timeout=60_000)
+
+
 def test_answers_and_errors_name_the_servers(sim):
     with LocalCluster(1, sim=sim) as cluster, cluster.client() as store:
         store.put("x", 1)
@@ -134,6 +165,13 @@ def test_two_clusters_of_one_class_have_their_own_data(sim):
 def test_the_computer_of_the_test_cannot_crash(sim):
     with LocalCluster(1, sim=sim), pytest.raises(UsageError, match="clients runs the test itself"):
         sim["clients"].power_loss()
+
+
+def test_the_view_nodes_counts_the_computer_of_the_test_among_the_clients(sim):
+    with LocalCluster(1, sim=sim) as cluster, cluster.client() as store:
+        store.put("x", 1)
+        servers = SimulationSource(sim)._current_history().servers(sim.now)
+        assert [server["name"] for server in servers.values()] == ["replica1"]
 
 
 def test_shrinking_tells_the_errors_of_a_server_apart():

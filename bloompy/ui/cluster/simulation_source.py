@@ -196,6 +196,8 @@ def _history(sim: SimulationCore, events: list[Event]) -> ClusterHistory:
     history.last = max(history.first, math.ceil(sim.now / moment_s) - 1)
     leaders = {}
     for address, node in sim.nodes.items():
+        if sim.machines is not None and node._host.stand_in:
+            continue  # The test's own computer has only clients.
         server = history.add(address)
         if sim.machines is not None:
             server.name = sim.shown_name(address)

@@ -29,6 +29,9 @@ let about = { views: {}, state: "", live: false };
 let view = null;
 let viewName = "";
 
+/** The views that have data. Until then, a view cannot draw or take keys. One that draws during its `load` adds itself first. */
+const loadedViews = new WeakSet();
+
 /** Whether the server refused the last load, so that a placeholder shows the refusal. */
 let hasLoadFailed = false;
 
@@ -42,6 +45,7 @@ let isRedrawPending = false;
 
 /** Draw the view again. Keep the focus, the scroll positions, and what is unfolded. */
 function redraw() {
+  if (!loadedViews.has(view)) return;
   // A browser drops a click if its element is replaced between the press and the release. An answer can arrive at just that moment.
   // The slider and the scroll bars are not replaced, so the view follows them while the user drags.
   isRedrawPending = Boolean(pressedElement?.matches("#said *, #panel *, #stage *"));
@@ -199,6 +203,7 @@ async function loadView(isFirst) {
   const loadingView = view;
   try {
     const hasNews = (await loadingView.load(isFirst)) !== false;
+    if (hasNews) loadedViews.add(loadingView);
     if (loadingView !== view || !hasNews) return;
     // The server reports each piece of news only once, so a redraw that has to wait must not be forgotten.
     isRedrawPending = true;
@@ -210,6 +215,7 @@ async function loadView(isFirst) {
     rethrowBug(error);
     if (loadingView !== view) return;
     view = placeholderView(error.text, error.hint);
+    loadedViews.add(view);
     hasLoadFailed = true;
     redraw();
   }
@@ -280,14 +286,20 @@ function showHelp() {
 
 /** Do what a key means, and return whether it means anything. The view may take over the keys that move the selection. */
 function handleKey(key) {
-  const columns = view.columns();
-  const columnIndex = columns.indexOf(view.selectedColumn());
-  const goToNearest = (index) => view.goToMoment(Math.max(0, Math.min(view.momentCount() - 1, index)));
   if (/^[1-9]$/.test(key) && tabNames()[key - 1]) location.hash = tabNames()[key - 1];
   else if (key === "?") showHelp();
   else if (key === "t") toggleTheme();
-  else if (view.onKey?.(key)) return true;
-  else if (key === "ArrowDown") goToNearest(view.momentIndex() + 1);
+  else return loadedViews.has(view) && handleSelectionKey(key);
+  return true;
+}
+
+/** Move the selection as a key says, and return whether the key means anything. */
+function handleSelectionKey(key) {
+  const columns = view.columns();
+  const columnIndex = columns.indexOf(view.selectedColumn());
+  const goToNearest = (index) => view.goToMoment(Math.max(0, Math.min(view.momentCount() - 1, index)));
+  if (view.onKey?.(key)) return true;
+  if (key === "ArrowDown") goToNearest(view.momentIndex() + 1);
   else if (key === "ArrowUp") goToNearest(view.momentIndex() - 1);
   else if (key === "Home") goToNearest(0);
   else if (key === "End") goToNearest(Infinity);
@@ -314,7 +326,7 @@ function addListeners() {
   $("theme").onclick = toggleTheme;
   $("back").onclick = () => handleKey("ArrowUp");
   $("on").onclick = () => handleKey("ArrowDown");
-  $("slider").oninput = (event) => view.goToMoment(+event.target.value);
+  $("slider").oninput = (event) => loadedViews.has(view) && view.goToMoment(+event.target.value);
   document.addEventListener("keydown", onKeyDown);
   addEventListener("pointerdown", (event) => (pressedElement = event.button === 0 ? event.target : null));
   for (const type of ["pointerup", "pointercancel"]) addEventListener(type, endPress);
@@ -322,7 +334,7 @@ function addListeners() {
   addEventListener("pointermove", (event) => pressedElement && !event.buttons && endPress());
   document.addEventListener("selectionchange", redrawIfPending);
   addEventListener("hashchange", enterView);
-  addEventListener("resize", () => view && redraw());
+  addEventListener("resize", redraw);
 }
 
 /** Ask "about" once a second until the server answers, and return the answer. */

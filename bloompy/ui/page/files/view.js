@@ -88,7 +88,7 @@ async function learnFormerHolders(moment) {
   await askSnapshot({ at: healthyMoment.time });
 }
 
-/** Load the snapshot for the selection, and begin to load its explanation. */
+/** Load the snapshot for the selection, and begin to load its explanation. Return false if the snapshot came too late. */
 async function loadFiles() {
   const followsSimulation = isSimulated && !pastMoment && loadedSnapshot;
   if (isSimulated === undefined || (followsSimulation && (await hasSimulationContinued()))) await loadSimulatedMoments();
@@ -96,8 +96,8 @@ async function loadFiles() {
     const moment = pastMoment || moments.at(-1);
     await learnFormerHolders(moment);
     const snapshot = await loadSnapshot(pastMoment ? moment.time : undefined);
-    // The user may have selected another moment meanwhile.
-    if (moment !== (pastMoment || moments.at(-1))) return;
+    // The user may have selected another moment meanwhile, or an overlapping load may have replaced the moments.
+    if (moment !== (pastMoment || moments.at(-1))) return false;
     loadedSnapshot = snapshot;
   } else {
     loadedSnapshot = await loadSnapshot();

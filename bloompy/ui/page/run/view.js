@@ -154,10 +154,17 @@ function openingIndex() {
   return notableIndex >= 0 ? notableIndex : run.moments.findLastIndex((moment) => moment.changes);
 }
 
+/** Return the node to show if the opening moment names none: the first, or if its tables never change, the last that changed. */
+function openingNode() {
+  const changedNodes = run.moments.filter((moment) => changesOf(moment).length).map((moment) => moment.node);
+  const [firstNode = ""] = run.nodes;
+  return changedNodes.includes(firstNode) ? firstNode : (changedNodes.at(-1) ?? firstNode);
+}
+
 /** Show the run as it first appears. */
 function goToOpeningMoment() {
   showsAllColumns = false;
-  selectedNode = run.nodes[0] || "";
+  selectedNode = openingNode();
   $("stage").scrollTop = 0;
   setMoment(openingIndex());
   redraw();
@@ -274,6 +281,7 @@ function continueRun(story) {
 /** Load the run, and open it at the tick of an event. Select the row with these `cells`, if the node has it then. */
 async function openAtRow({ event, collection, cells }) {
   originalRun = run = await ask("run/story", { focus: event });
+  loadedViews.add(VIEWS.run);
   forkName = "";
   showsAllColumns = false;
   // The moment of a tick has the event number of the last message that the tick sent, which may be higher than its own.
@@ -298,6 +306,7 @@ async function loadRun(isFirst) {
   const isIncident = Boolean(story.recording_gaps);
   if (isFirst || !originalRun || isIncident) {
     originalRun = run = story;
+    loadedViews.add(VIEWS.run);
     forkName = "";
     goToOpeningMoment();
   } else if (!forkName) {
