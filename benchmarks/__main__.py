@@ -24,6 +24,7 @@ NAMES = [
     "deploys",
     "silent_links",
     "call_costs",
+    "data_path",
     "own_classes",
     "instructions",
     "slow_links",

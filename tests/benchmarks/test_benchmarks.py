@@ -52,6 +52,7 @@ DEAR = [
     "deploys",
     "silent_links",
     "call_costs",
+    "data_path",
     "own_classes",
     "instructions",
     "servers",
@@ -83,7 +84,7 @@ def skip_if_something_is_missing(name: str) -> None:
     """Skip the test if this machine lacks what a benchmark needs."""
     for package in PEERS.get(name, []):
         pytest.importorskip(package)
-    if name in ("campaign_speed", "deploys", "instructions", "own_classes", "servers") and not has_earlier_commit():
+    if name in ("campaign_speed", "data_path", "deploys", "instructions", "own_classes", "servers") and not has_earlier_commit():
         pytest.skip("it takes the history of the project")
     if name == "playground" and not has_node():
         pytest.skip("it takes Node.js")
