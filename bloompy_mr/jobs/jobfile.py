@@ -295,7 +295,17 @@ def by_value(modules: Iterable[ModuleType]) -> Iterator[None]:
 def _with_file(code: CodeType) -> tuple[Callable[..., CodeType], tuple[Any, ...]]:
     """Tell pickle how to rebuild a code object: as cloudpickle does, but with its file name."""
     make, arguments = cloudpickle.Pickler.dispatch_table[CodeType](code)
-    return _made, (make, arguments, code.co_filename)
+    return _made, (make, arguments, _own_copy(code.co_filename))
+
+
+@lru_cache(maxsize=1024)
+def _own_copy(file: str) -> str:
+    """Return a copy of a file name, which all its code objects share.
+
+    A pickle shows which strings are one object. Code shares its file name with `__file__` only if Python had no cached bytecode.
+    So without the copy, the first simulation after an edit would have another trace than its replay.
+    """
+    return "".join(list(file))
 
 
 def _made(make: Callable[..., CodeType], arguments: tuple[Any, ...], file: str) -> CodeType:

@@ -7,6 +7,7 @@ import re
 import sys
 from collections import Counter
 from collections.abc import Callable, Iterator
+from importlib import import_module
 from pathlib import Path
 from threading import Thread
 from typing import Any
@@ -265,6 +266,20 @@ def test_functions_of_another_python_are_refused_and_not_loaded(monkeypatch: pyt
     for job, refused in ((own, True), (imported, False)):
         why = refusal(False, job.settings, 1, jobfile.settings_of(job.settings).reduces, ((),))
         assert bool(re.search(both, why)) == refused
+
+
+def test_a_job_has_the_same_pickle_with_and_without_cached_bytecode(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "just_edited.py").write_text("def map(key, line):\n    yield from ((word, 'a b') for word in line.split())\n")
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setattr(sys, "dont_write_bytecode", False)
+
+    def import_and_pickle() -> bytes:
+        try:
+            return jobfile.pickled(Job(map=import_module("just_edited").map))
+        finally:
+            del sys.modules["just_edited"]
+
+    assert import_and_pickle() == import_and_pickle()
 
 
 def test_a_job_brings_functions_with_a_cache(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
