@@ -16,6 +16,7 @@ import anyio
 import fsspec
 import pytest
 
+from bloompy.machine import current_machine
 from bloompy.tools.serving.launchers import ThreadServer
 from bloompy_fs import Client
 from bloompy_fs.client import backoff, reads
@@ -131,7 +132,8 @@ def test_a_write_asks_for_a_datanode_until_its_time_is_over(monkeypatch: pytest.
         raise error_of(next(answers, "EAGAIN"), path)
 
     async def write(timeout_s: float) -> None:
-        client: Any = SimpleNamespace(_metadata=SimpleNamespace(ask=ask), host="h", _secret=None, _timeout_s=timeout_s)
+        metadata = SimpleNamespace(ask=ask)
+        client: Any = SimpleNamespace(_metadata=metadata, _machine=current_machine(), host="h", _secret=None, _timeout_s=timeout_s)
         await ChunkAppender(client, "/f", 1, 100, ResendBuffer()).write(b"some words")
 
     with pytest.raises(FsError) as last:
