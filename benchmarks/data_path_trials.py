@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-import bloompy_fs
+import bloompy_fs.cluster
 import bloompy_mr
 from benchmarks.inputs import text
 from benchmarks.measure import WrongResult
@@ -29,7 +29,7 @@ _SETTLE_S = 0.1
 def large_file(directory: Path, megabytes: int) -> Iterator[Callable[[], None]]:
     """Yield a function that writes a file to three DataNodes, reads it, and removes it."""
     data = os.urandom(1_000_000) * megabytes
-    with bloompy_fs.LocalCluster(3, directory, processes=True) as cluster, cluster.client() as fs:
+    with bloompy_fs.cluster.LocalCluster(3, directory, processes=True) as cluster, cluster.client() as fs:
 
         def write_and_read() -> None:
             fs.put(data, "/large", replication=3)
