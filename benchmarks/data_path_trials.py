@@ -50,7 +50,7 @@ def word_count(directory: Path, megabytes: int) -> Iterator[Callable[[], None]]:
     with bloompy_mr.LocalCluster(2, map_slots=1, reduce_slots=1, speculation="none") as cluster:
 
         def count_words() -> None:
-            cluster.client.run(wordcount.make(), source, output, split_bytes=1 << 20, reduces=2)
+            cluster.client.run(wordcount.make(), str(source), str(output), split_bytes=1 << 20, reduces=2)
             lines = (line for part in output.glob("part-*") for line in part.read_bytes().splitlines())
             if sum(int(line.split()[-1]) for line in lines) != words:
                 raise WrongResult("the job has counted other words")
