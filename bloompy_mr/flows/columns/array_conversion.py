@@ -7,7 +7,8 @@ pyarrow has its own conversion functions, but they import pandas, which takes lo
 from __future__ import annotations
 
 import warnings
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from datetime import date, datetime
 from decimal import Decimal, DecimalException
 from functools import cache
@@ -17,11 +18,14 @@ import numpy as np
 import pyarrow as pa
 
 from bloompy.errors import BloomError
+from bloompy_mr.errors import DataError
 from bloompy_mr.flows.columns import decimals, epochs
+from bloompy_mr.flows.columns.mixed_arrays import PACKED, Piece, assembled, packed, unpacked, variants_of
+from bloompy_mr.flows.columns.mixed_arrays import is_mixed as is_mixed
 from bloompy_mr.flows.formats import arrow_compute as pc
 
 Array: TypeAlias = Any
-"""A pyarrow array of one of the `ARROW_TYPES`. It may be dictionary-encoded."""
+"""A pyarrow array of one of the `ARROW_TYPES`. It may be dictionary-encoded. Where a docstring says so, it may be mixed."""
 NumpyArray: TypeAlias = Any
 """A numpy array of numbers or bools."""
 
@@ -59,6 +63,7 @@ def warn_if_unexpected(error: Exception) -> None:
 
 def as_numpy(array: Array) -> NumpyArray:
     """Return the values of a pyarrow array as a numpy array, with bools as 0 and 1. Raises `RowFallback` if a value is None."""
+    array = uniform(array)
     if array.null_count:
         raise RowFallback("None among numbers")
     if array.type == pa.bool_():
@@ -99,7 +104,9 @@ def from_mask(mask: NumpyArray) -> Array:
 
 
 def python_type_of(type_: Any) -> Any:
-    """Return the Python type that corresponds to a pyarrow type."""
+    """Return the Python type that corresponds to a pyarrow type. For a mixed array, this is the type of its first ordinary variant."""
+    if pa.types.is_union(type_):
+        return next((python_type_of(variant.type) for variant in type_ if variant.type != PACKED), None)
     return next(kind for kind, arrow_type in ARROW_TYPES.items() if arrow_type.id == type_.id)
 
 
@@ -112,11 +119,12 @@ def from_python(values: Sequence[Any], kind: Any = None) -> Array:
     Raises:
         RowFallback: a value has the wrong type, the values have several types, or no array can hold them exactly.
     """
-    kinds = set(map(type, values)) - {type(None)}
+    types = set(map(type, values))
+    kinds = types - {type(None)}
     if len(kinds) > 1 or not kinds <= (ARROW_TYPES.keys() if kind is None else {kind}):
         raise RowFallback("values of other types")
     kind = kind or (kinds.pop() if kinds else str)
-    validity_bitmap = None if None not in values else pa.py_buffer(np.packbits([value is not None for value in values], bitorder="little"))
+    validity_bitmap = None if types == kinds else pa.py_buffer(np.packbits([value is not None for value in values], bitorder="little"))
     try:
         if kind is str:
             return _string_array(values, validity_bitmap)
@@ -153,6 +161,62 @@ def _string_array(values: Sequence[str | None], validity_bitmap: Any) -> Array:
     return pa.Array.from_buffers(pa.string(), len(values), buffers)
 
 
+def holding(values: Sequence[Any], kind: Any = None) -> Array:
+    """Return any Python values as an array, which is mixed if `from_python` rejects them.
+
+    Args:
+        kind: the Python type that operators will expect. Values of other types are packed, so that only Python computes with them.
+
+    Raises:
+        RowFallback: a value cannot even be packed.
+    """
+    with suppress(RowFallback):
+        return from_python(values, kind)
+    rows_by_variant: dict[Any, list[int]] = {}
+    for row, value in enumerate(values):
+        rows_by_variant.setdefault(_variant_of(value), []).append(row)
+    commonest_first = sorted(rows_by_variant.values(), key=len, reverse=True)
+    return from_pieces((np.array(rows), _as_variant([values[row] for row in rows], kind)) for rows in commonest_first)
+
+
+def _variant_of(value: Any) -> Any:
+    """Return a key that values share if one array is likely to hold them."""
+    kind = type(value)
+    if kind is Decimal:
+        sign, digits, exponent = value.as_tuple()
+        return kind, exponent, len(digits) > decimals.MAX_DIGITS or (sign and not value)
+    if kind is datetime:
+        return kind, type(value.tzinfo), str(value.tzinfo), value.fold
+    if kind is int:
+        return kind, -(2**63) <= value < 2**63
+    return kind, kind is str and not value.isascii() and not value.isprintable()  # Half a character is not printable.
+
+
+def _as_variant(values: Sequence[Any], kind: Any) -> Array:
+    try:
+        return from_python(values, kind)
+    except RowFallback:
+        return packed(values)
+
+
+def from_pieces(pieces: Iterable[Piece]) -> Array:
+    """Return one array, which may be mixed, from pieces that together have each row once."""
+    try:
+        return assembled((rows, dictionary_decoded(array)) for rows, array in pieces)
+    except (ValueError, DataError) as error:
+        raise RowFallback(str(error)) from None
+
+
+def uniform(array: Array) -> Array:
+    """Return an array that operators can compute with. Raises `RowFallback` if its values need a mixed one."""
+    if not is_mixed(array):
+        return array
+    rows, variant = next(variants_of(array))
+    if len(rows) < len(array) or variant.type == PACKED:
+        raise RowFallback("values that fit no single type of column")
+    return variant
+
+
 def to_scalar(value: Any) -> Any:
     """Return a Python value as a pyarrow scalar. Raises `RowFallback` if no array can hold the value."""
     return from_python([value])[0]
@@ -165,6 +229,11 @@ def null_scalar(type_: Any) -> Any:
 
 def to_python(array: Array) -> list[Any]:
     """Return the values of an array as a Python list. For numbers this is faster than `to_pylist`, which creates a scalar for each."""
+    if is_mixed(array):
+        values = np.empty(len(array), object)
+        for rows, variant in variants_of(array):
+            values[rows] = np.fromiter(unpacked(variant) if variant.type == PACKED else to_python(variant), object, len(rows))
+        return list(values)
     if is_dictionary(array) and len(array.dictionary) > len(array):
         return to_python(dictionary_decoded(array))
     if is_dictionary(array):
@@ -182,7 +251,7 @@ def to_python(array: Array) -> list[Any]:
 
 def dictionary_encoded(array: Array) -> Array:
     """Return an array in dictionary encoding: its distinct values, and an index into them for each row. None gets an index, too."""
-    return array if is_dictionary(array) else pc.dictionary_encode(array, "encode")
+    return array if is_dictionary(array) else pc.dictionary_encode(uniform(array), "encode")
 
 
 def dictionary_decoded(array: Array) -> Array:
@@ -195,11 +264,13 @@ def is_dictionary(array: Array) -> bool:
     return isinstance(array, pa.DictionaryArray)
 
 
-def concatenated(arrays: Sequence[Array]) -> Array:
-    """Concatenate arrays. Raises `RowFallback` if their types differ, for example in the time zone."""
+def concatenated(arrays: Sequence[Array], *, may_mix: bool = False) -> Array:
+    """Concatenate arrays. If their types differ, for example in the time zone, return a mixed array or raise `RowFallback`."""
     if len(arrays) == 1:
         return arrays[0]
     arrays = list(map(dictionary_decoded, arrays))
-    if any(array.type != arrays[0].type for array in arrays):
-        raise RowFallback("times of several zones, or decimals with different numbers of places")
-    return pa.concat_arrays(arrays)
+    if all(array.type == arrays[0].type for array in arrays) and not is_mixed(arrays[0]):
+        return pa.concat_arrays(arrays)
+    ends = np.cumsum(list(map(len, arrays)))
+    joined = from_pieces((np.arange(end - len(array), end), array) for end, array in zip(ends, arrays, strict=True))
+    return joined if may_mix else uniform(joined)

@@ -18,7 +18,9 @@ from bloompy_mr.flows.columns.array_conversion import (
     from_python,
     is_dictionary,
     to_python,
+    uniform,
 )
+from bloompy_mr.flows.columns.mixed_arrays import is_mixed, taken, variant_numbers
 from bloompy_mr.flows.formats import arrow_compute as pc
 
 
@@ -26,7 +28,7 @@ class ColumnTable:
     """A batch of rows, stored as one pyarrow array for each column.
 
     Args:
-        columns: the arrays, by the position of their column. Columns that no rule reads may be absent.
+        columns: the arrays, by the position of their column. They may be mixed. Columns that no rule reads may be absent.
         count: the number of rows.
         among: whether these rows belong between the rows of the previous table, in the order of the file.
             This happens when a text parser leaves some unusual lines to Python, and yields them as a second table.
@@ -46,10 +48,20 @@ class ColumnTable:
     def column(self, index: int, as_codes: bool = False) -> Array:
         """Return the column at a position, dictionary-encoded if `as_codes`. The encoding is cached, so that all rules share it."""
         if not as_codes:
-            return dictionary_decoded(self._columns[index])
+            return uniform(dictionary_decoded(self._columns[index]))
         if index not in self._encoded_columns:
             self._encoded_columns[index] = dictionary_encoded(self._columns[index])
         return self._encoded_columns[index]
+
+    def stored(self, index: int, row_numbers: NumpyArray | None = None) -> Array:
+        """Return some rows of a column, or with None all. The array may be mixed, where `column` and `selected` raise `RowFallback`."""
+        column = self._columns[index] if index in self._columns else self.column(index)
+        return dictionary_decoded(column if row_numbers is None else taken(column, row_numbers))
+
+    @property
+    def mixed_columns(self) -> list[Array]:
+        """The columns that are mixed."""
+        return list(filter(is_mixed, self._columns.values()))
 
     def has_codes(self, index: int) -> bool:
         """Return whether a column is at hand in dictionary encoding."""
@@ -59,13 +71,16 @@ class ColumnTable:
         """Return some rows of a column, or with None all. Only for a large share of the rows does this encode the whole column."""
         if row_numbers is None:
             return self.column(index, as_codes)
+        if is_mixed(self._columns.get(index)):
+            values = uniform(self.stored(index, row_numbers))
+            return dictionary_encoded(values) if as_codes else values
         is_encoded = self.has_codes(index) or (as_codes and 2 * len(row_numbers) > self.count)
         values = pc.take(self.column(index, is_encoded), from_numpy(row_numbers))
         return dictionary_encoded(values) if as_codes else dictionary_decoded(values)
 
     def values(self, index: int, row_numbers: NumpyArray | None) -> list[Any]:
         """Return some rows of a column as Python values."""
-        return to_python(self.selected(index, row_numbers, False))
+        return to_python(self.stored(index, row_numbers))
 
 
 def table_of(rows: Sequence[Sequence[Any]], wanted: Mapping[int, Any], among: bool = False) -> ColumnTable:
@@ -124,6 +139,20 @@ class ColumnBindings:
         """Return a column as Python values. This also works for a column of a small collection that no array can hold."""
         table, row_numbers = self._matched(name)
         return table.values(index, row_numbers)
+
+    def stored(self, name: str, index: int) -> Array:
+        """Do as `column` does, but return a mixed array if the values need one."""
+        table, row_numbers = self._matched(name)
+        return table.stored(index, row_numbers)
+
+    def variant_numbers(self) -> NumpyArray | None:
+        """Return the variant of each result row in the first column in which they differ, or None if there is no such column."""
+        for table, row_numbers in self._tables.values():
+            for column in table.mixed_columns:
+                numbers = variant_numbers(column) if row_numbers is None else variant_numbers(column)[row_numbers]
+                if (numbers != numbers[:1]).any():
+                    return numbers
+        return None
 
     def has_codes(self, name: str, index: int) -> bool:
         """Return whether a column is at hand in dictionary encoding."""

@@ -15,6 +15,7 @@ import numpy as np
 import pyarrow as pa
 
 from bloompy_mr.flows.columns.array_conversion import Array, from_numpy, to_python
+from bloompy_mr.flows.columns.mixed_arrays import narrowed
 from bloompy_mr.flows.formats.intermediate_rows import COLUMNS, framed
 
 _HEAD = struct.Struct(">cIq3x")
@@ -28,7 +29,7 @@ def block_of(columns: Sequence[Array], first: int) -> bytes:
         columns: all columns except the serial numbers.
         first: the serial number of the first row.
     """
-    batch = pa.RecordBatch.from_arrays(list(columns), [f"{i}" for i in range(len(columns))])
+    batch = pa.RecordBatch.from_arrays(list(map(narrowed, columns)), [f"{i}" for i in range(len(columns))])
     out = pa.BufferOutputStream()
     with pa.ipc.new_stream(out, batch.schema) as stream:
         stream.write_batch(batch)

@@ -1,0 +1,60 @@
+"""Narrows a `RowFallback` down to the few rows that cause it, so that all other rows of their batch stay by columns."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Iterator
+from typing import TypeVar
+
+import numpy as np
+
+from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, RowFallback, from_pieces
+from bloompy_mr.flows.columns.tables import ColumnBindings
+
+T = TypeVar("T")
+
+FEW_ROWS = 256
+"""Python computes so many rows in about the time of some more attempts by columns."""
+_PARTS = 8
+"""Rows that have failed together are cut into so many parts."""
+_MAX_CUTS = 24
+"""If a batch needs more cuts, odd values are common in it. Python then computes the parts that still fail."""
+
+
+def in_parts(
+    bindings: ColumnBindings, by_columns: Callable[[ColumnBindings], T], by_python: Callable[[ColumnBindings], T]
+) -> Iterator[tuple[NumpyArray, T]]:
+    """Apply `by_columns` to as many rows as possible, and `by_python` to the others. Yield the positions and the result of each part.
+
+    `by_columns` may see a row several times, so it must have no effect if it raises `RowFallback`.
+    """
+    waiting = deque([np.arange(bindings.count)])
+    cuts = 0
+    while waiting:
+        rows = waiting.popleft()
+        part = bindings if len(rows) == bindings.count else bindings.only(rows)
+        try:
+            result = by_columns(part)
+        except RowFallback:
+            is_worth_cutting = len(rows) > FEW_ROWS and cuts < _MAX_CUTS
+            if is_worth_cutting:
+                cuts += 1
+                waiting += _smaller_parts(rows, part.variant_numbers())
+                continue
+            result = by_python(part)
+        yield rows, result
+
+
+def _smaller_parts(rows: NumpyArray, variants: NumpyArray | None) -> list[NumpyArray]:
+    """Divide rows by their variants if they have several, and otherwise into equal parts."""
+    if variants is None:
+        return list(np.array_split(rows, min(_PARTS, len(rows))))
+    return [rows[variants == number] for number in np.flatnonzero(np.bincount(variants))]
+
+
+def piecewise(
+    bindings: ColumnBindings, by_columns: Callable[[ColumnBindings], Array], by_python: Callable[[ColumnBindings], Array]
+) -> Array:
+    """Do as `in_parts` does with functions that return arrays, and join these. The result may be mixed."""
+    pieces = list(in_parts(bindings, by_columns, by_python))
+    return pieces[0][1] if len(pieces) == 1 else from_pieces(pieces)
