@@ -21,6 +21,7 @@ from bloompy.schema import Column, Schema, schema_of
 T = TypeVar("T")
 
 _PACKAGE = "bloompy.ir"
+_PLAIN_TYPES = frozenset({str, int, bool, type(None)})
 
 STAGE = "@"
 """The prefix of `Method` names of the form "@module:name".
@@ -48,8 +49,8 @@ def rebuild(node: T, change: Callable[[Any], Any]) -> T:
     changed_fields = {}
     for name in names:
         old = getattr(node, name)
-        new = rebuild(old, change)
-        if new is not old:
+        # Most fields are names and numbers. They have no children, so they need no call.
+        if type(old) not in _PLAIN_TYPES and (new := rebuild(old, change)) is not old:
             changed_fields[name] = new
     return cast(T, change(attrs.evolve(cast(Any, node), **changed_fields) if changed_fields else node))
 
