@@ -146,10 +146,38 @@ def _implied(test: nodes.Expression, is_own: Callable[[nodes.Expression], bool])
     """Return what a condition demands of one input. For `a.x and b.y or a.z and b.w`, that is `a.x or a.z`."""
     if is_own(test):
         return test
+    if alternatives := _as_alternatives(test):
+        return _implied(alternatives, is_own)
     if not isinstance(test, nodes.Python) or not isinstance(tree := parsed(test.template), ast.BoolOp):
         return None
     is_or = isinstance(tree.op, ast.Or)
     parts = tuple(filter(None, (_implied(part, is_own) for part in test.parts)))
     if not parts or not all(isinstance(value, ast.Name) for value in tree.values) or (is_or and len(parts) < len(test.parts)):
         return None
-    return nodes.Python((" or " if is_or else " and ").join(f"_{i}" for i in range(len(parts))), parts)
+    return _connected(" or " if is_or else " and ", parts)
+
+
+def _as_alternatives(test: nodes.Expression) -> nodes.Expression | None:
+    """Rewrite `(x, y) in ((1, 2), (3, 4))` as `x == 1 and y == 2 or x == 3 and y == 4`. Return None for other conditions."""
+    if not isinstance(test, nodes.Python) or test.template != "_0 in _1":
+        return None
+    values = _elements(test.parts[0], (ast.Tuple,))
+    alternatives = []
+    for candidate in _elements(test.parts[1], (ast.Tuple, ast.List, ast.Set)):
+        constants = _elements(candidate, (ast.Tuple,))
+        # A variable could be NaN, which equals itself only inside a tuple.
+        if not values or len(constants) != len(values) or not all(isinstance(constant, nodes.Const) for constant in constants):
+            return None
+        alternatives.append(_connected(" and ", [nodes.Python("_0 == _1", pair) for pair in zip(values, constants, strict=True)]))
+    return _connected(" or ", alternatives) if alternatives else None
+
+
+def _elements(node: nodes.Expression, kinds: tuple[type[ast.Tuple | ast.List | ast.Set], ...]) -> tuple[nodes.Expression, ...]:
+    """Return the elements of a literal of one of these kinds, or () for any other expression."""
+    if isinstance(node, nodes.Python) and isinstance(tree := parsed(node.template), kinds):
+        return node.parts if all(isinstance(element, ast.Name) for element in tree.elts) else ()
+    return ()
+
+
+def _connected(operator: str, parts: Sequence[nodes.Expression]) -> nodes.Expression:
+    return parts[0] if len(parts) == 1 else nodes.Python(operator.join(f"_{i}" for i in range(len(parts))), tuple(parts))
