@@ -23,6 +23,7 @@ from attrs import evolve
 from bloompy.analysis.dependencies import reads_tick
 from bloompy.analysis.lint import counted_once
 from bloompy.analysis.null_joins import find_null_joins
+from bloompy.base.gc_pause import gc_slowed
 from bloompy.base.human_readable_text import closest
 from bloompy.base.notebook_cells import file_for_warnings
 from bloompy.declarations import Collection, ModuleDeclaration, Param
@@ -40,6 +41,7 @@ from bloompy_mr.data.default_sizes import SMALL_BYTES, SPLIT_BYTES
 from bloompy_mr.data.named_zones import as_instant
 from bloompy_mr.errors import FlowRefused
 from bloompy_mr.flows.collection_data import CollectionData, WorkDirectory
+from bloompy_mr.flows.columns.memory_reuse import memory_reused
 from bloompy_mr.flows.formats.options import format_of
 from bloompy_mr.flows.input_file_collections import DataSet, check_read_only, found, with_places
 from bloompy_mr.flows.mismatched_comparisons import find_mismatches
@@ -336,7 +338,8 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
         if machine.has_input():
             hint = "declare a data set with files(…), and pass the rows to it: Flow(users=[…])"
             raise UsageError("run() ignores inserted rows; only tick() uses them", hint=hint)
-        with faulthandler_enabled(), self._own_classes(), ExitStack() as stack:
+        # The modules that a run loads stay alive, as do the rows of its results. The collector would scan them again and again.
+        with gc_slowed(), faulthandler_enabled(), self._own_classes(), ExitStack() as stack:
             secret = on.fs_secret if on is not None else b""
             place = WorkDirectory(_absolute(os.fspath(work)) if work is not None else stack.enter_context(_temporary()), secret)
             check_all(self._targets, collections, place)
@@ -352,6 +355,7 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
             outputs = frozenset(name for name in tick_loop.wanted if COUNT not in name)
             data_sets = self._held(place, split_bytes, _slots(on, workers))
             self._log_mismatches(data_sets)
+            stack.enter_context(memory_reused())  # Parquet files have loaded pyarrow by now.
             held = tick_loop.run(data_sets, ticks)
             report.merged = counts_of(held, place)
             for target in self._targets:

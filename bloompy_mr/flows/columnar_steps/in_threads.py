@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Container, Sequence
 
 from bloompy_mr.flows.columnar_steps.job_state import ColumnarJob, ColumnarResult, plans_of
+from bloompy_mr.flows.columns.memory_reuse import memory_reused
 from bloompy_mr.flows.columns.table_cache import TableCache
 from bloompy_mr.flows.formats.csv_layout import long_fields
 from bloompy_mr.flows.work import RuleWork
@@ -42,7 +43,7 @@ def in_threads(
             return plans
         job = ColumnarJob(work, plans, task, again, splits)
         # The CSV field size limit is global. Set it once here, so that no thread resets it while another is still parsing.
-        with long_fields():
+        with long_fields(), memory_reused():
             for done in job.run(workers):
                 tell(done)
         result = job.result(passed_on)

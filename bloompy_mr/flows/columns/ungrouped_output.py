@@ -8,7 +8,6 @@ from typing import Any
 import numpy as np
 
 from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, as_numpy, concatenated, from_numpy
-from bloompy_mr.flows.columns.files.line_reader import holds_texts
 from bloompy_mr.flows.columns.rule_plans import ColumnPlan
 from bloompy_mr.flows.columns.tables import ColumnBindings, ColumnTable
 from bloompy_mr.flows.formats import arrow_compute as pc
@@ -75,6 +74,8 @@ class RecordOutput:
 
 def offset_column_of(reader: Reader) -> int | None:
     """Return the position of the column `at`, if this format can deliver lines out of order. Return None for all other formats."""
-    if isinstance(reader, CsvReader) or isinstance(reader, LineReader) and not holds_texts(reader):
-        return len(reader.shape.columns) + 1
-    return None
+    if not isinstance(reader, CsvReader | LineReader):
+        return None
+    from bloompy_mr.flows.columns.files.line_reader import holds_texts  # Imported late, because other formats need no parser of texts.
+
+    return None if isinstance(reader, LineReader) and holds_texts(reader) else len(reader.shape.columns) + 1
