@@ -179,6 +179,19 @@ def holding(values: Sequence[Any], kind: Any = None) -> Array:
     return from_pieces((np.array(rows), _as_variant([values[row] for row in rows], kind)) for rows in commonest_first)
 
 
+def column_of(values: Sequence[Any], kind: Any) -> Array:
+    """Do as `holding` does for the values of an input. Raises `RowFallback` if most of many values are odd: rows are then faster."""
+    array = holding(values, kind)
+    if is_mixed(array) and len(array) >= _MANY_VALUES:
+        packed_count = sum(len(rows) for rows, variant in variants_of(array) if variant.type == PACKED)
+        if packed_count > 0.75 * len(array):
+            raise RowFallback("most values of a column are too long, or have another type")
+    return array
+
+
+_MANY_VALUES = 1_000
+
+
 def _variant_of(value: Any) -> Any:
     """Return a key that values share if one array is likely to hold them."""
     kind = type(value)

@@ -6,7 +6,6 @@ pyarrow stores each unscaled integer in two words of 64 bits. With at most `MAX_
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from decimal import MAX_EMAX, MAX_PREC, MIN_EMIN, Context, Decimal
 from typing import Any, TypeAlias
@@ -14,12 +13,11 @@ from typing import Any, TypeAlias
 import numpy as np
 import pyarrow as pa
 
+from bloompy_mr.flows.columns.mixed_arrays import Piece
 from bloompy_mr.flows.formats import arrow_compute as pc
 
 MAX_DIGITS = 18
 """A decimal may have up to this many digits, because every such number fits into 64 bits."""
-_SAMPLE_SIZE = 100
-"""`parse_decimals` looks at this many strings to find the number of decimal places."""
 _EXACT = Context(prec=MAX_PREC, Emin=MIN_EMIN, Emax=MAX_EMAX, clamp=0, traps=[])
 """A conversion must not round, even if the caller's context has few digits."""
 _Array: TypeAlias = Any
@@ -64,23 +62,26 @@ def numbers_of(values: Sequence[Decimal]) -> tuple[_NumpyArray, Any]:
     return np.column_stack([unscaled, unscaled >> 63]), decimal_type(-exponent)
 
 
-def parse_decimals(texts: _Array) -> tuple[_Array, _NumpyArray]:
-    """Parse a string array, and return the decimals and a mask of the strings that were parsed.
+def parse_decimals(texts: _Array) -> list[Piece]:
+    """Parse the plain numbers in a string array without nulls. Return the rows and the decimals for each number of decimal places."""
+    is_plain = pc.match_substring_regex(texts, r"^-?[0-9]+(\.[0-9]+)?$")
+    offsets = np.frombuffer(texts.buffers()[1], np.int32, len(texts) + 1, texts.offset * 4)
+    lengths = np.diff(offsets)
+    is_valid = _numbers_in(pc.cast(is_plain, pa.uint8()), np.uint8).view(bool)
+    points = _numbers_in(pc.find_substring(texts, "."), np.int32)
+    rows = np.flatnonzero(is_valid & (lengths - (points >= 0) <= MAX_DIGITS))
+    if not len(rows):
+        return []
+    is_negative = np.frombuffer(texts.buffers()[2], np.uint8)[offsets[rows]] == ord("-")
+    if len(rows) < len(texts):
+        texts = pc.take(texts, pa.Array.from_buffers(pa.int64(), len(rows), [None, pa.py_buffer(rows)]))
+    unscaled = _numbers_in(pc.cast(pc.replace_substring(texts, ".", ""), pa.int64()), np.int64)
+    places = np.where(points < 0, 0, lengths - points - 1)[rows]
+    # Python's `Decimal` keeps the sign of -0, but an unscaled integer cannot.
+    is_kept = (unscaled != 0) | ~is_negative
+    masks = {int(count): is_kept & (places == count) for count in np.flatnonzero(np.bincount(places[is_kept]))}
+    return [(rows[mask], from_unscaled(unscaled[mask], decimal_type(count))) for count, mask in masks.items()]
 
-    A string is parsed only if it is a plain number, and has as many decimal places as the first number in the array.
-    A decimal is meaningless where the mask is False.
-    """
-    matches = (re.fullmatch(r"-?[0-9]+(?:\.([0-9]+))?", text.as_py()) for text in texts.slice(0, _SAMPLE_SIZE))
-    first_number = next((match for match in matches if match), None)
-    if first_number is None or (places := len(first_number[1] or "")) >= MAX_DIGITS:
-        return from_unscaled(np.zeros(len(texts), np.int64), decimal_type(0)), np.zeros(len(texts), bool)
-    fraction = rf"\.[0-9]{{{places}}}" if places else ""
-    is_valid = pc.match_substring_regex(texts, f"^-?[0-9]{{1,{MAX_DIGITS - places}}}{fraction}$")
-    # Reject -0, because Python's `Decimal` keeps its sign, but an unscaled integer cannot.
-    is_valid = pc.and_(is_valid, pc.invert(pc.match_substring_regex(texts, "^-[0.]+$")))
-    # Invalid strings become nulls, so that the cast cannot fail.
-    valid_texts = pc.if_else(is_valid, texts, pa.nulls(1, pa.string())[0])
-    integers = pc.cast(pc.replace_substring(valid_texts, ".", ""), pa.int64())
-    mask = np.frombuffer(pc.cast(is_valid, pa.uint8()).buffers()[1], np.uint8, len(texts)).view(bool)
-    unscaled = np.frombuffer(integers.buffers()[1], np.int64, len(integers), integers.offset * 8)
-    return from_unscaled(unscaled, decimal_type(places)), mask
+
+def _numbers_in(array: _Array, dtype: Any) -> _NumpyArray:
+    return np.frombuffer(array.buffers()[1], dtype, array.offset + len(array))[array.offset :]

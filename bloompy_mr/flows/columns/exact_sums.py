@@ -6,7 +6,7 @@ The caller sums the first parts of all floats, then the second parts, and so on.
 
 from __future__ import annotations
 
-from math import fsum
+from math import fsum, isfinite
 
 import numpy as np
 
@@ -29,9 +29,14 @@ def split_into_parts(numbers: NumpyArray, max_addends: int) -> list[NumpyArray]:
         max_addends: the largest number of elements that the caller will add into one sum.
 
     Raises:
-        RowFallback: a number is not finite, the largest one is out of range, or the numbers differ too much in size.
+        RowFallback: the largest number is out of range, or the numbers differ too much in size.
     """
     largest = float(np.max(np.abs(numbers), initial=0.0))
+    if not isfinite(largest):
+        # NaN and each infinity get a part of their own, so that no sum of a part hides one of them behind another.
+        masks = (np.isnan(numbers), numbers == np.inf, numbers == -np.inf)
+        finite_parts = split_into_parts(np.where(np.isfinite(numbers), numbers, 0.0), max_addends)
+        return finite_parts + [np.where(mask, numbers, 0.0) for mask in masks if mask.any()]
     # A float has 53 bits. A part leaves enough of them free for the carries of `max_addends` additions.
     bits_per_part = 51 - max_addends.bit_length()
     if not largest:
@@ -58,4 +63,10 @@ def totals(columns: list[NumpyArray]) -> NumpyArray:
     # A single addition rounds only once, so two arrays do not need the slow `fsum`.
     if len(columns) <= 2:
         return columns[0] + (columns[1] if len(columns) == 2 else 0.0)
-    return np.fromiter(map(fsum, zip(*[column.tolist() for column in columns], strict=True)), float)
+    sums: NumpyArray = columns[0] + columns[1]
+    rows = np.flatnonzero(np.any(columns[2:], axis=0))
+    try:
+        sums[rows] = np.fromiter(map(fsum, zip(*[column[rows].tolist() for column in columns], strict=True)), float)
+    except ValueError:
+        raise RowFallback("a sum of both infinities") from None
+    return sums

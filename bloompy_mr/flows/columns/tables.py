@@ -12,10 +12,10 @@ from bloompy_mr.flows.columns.array_conversion import (
     Array,
     NumpyArray,
     RowFallback,
+    column_of,
     dictionary_decoded,
     dictionary_encoded,
     from_numpy,
-    from_python,
     is_dictionary,
     to_python,
     uniform,
@@ -91,9 +91,9 @@ def table_of(rows: Sequence[Sequence[Any]], wanted: Mapping[int, Any], among: bo
         among: whether the rows belong between those of the previous table, in the order of the file.
 
     Raises:
-        RowFallback: a value does not have the type that `wanted` names for its column.
+        RowFallback: most values of a column do not fit the type that `wanted` names for it.
     """
-    return ColumnTable({i: from_python([row[i] for row in rows], kind) for i, kind in wanted.items()}, len(rows), among)
+    return ColumnTable({i: column_of([row[i] for row in rows], kind) for i, kind in wanted.items()}, len(rows), among)
 
 
 class ColumnBindings:

@@ -44,6 +44,7 @@ utf8_trim, utf8_ltrim, utf8_rtrim, ascii_trim = (
     _with_options(name, pc.TrimOptions) for name in ("utf8_trim", "utf8_ltrim", "utf8_rtrim", "ascii_trim")
 )
 match_substring = _with_options("match_substring", pc.MatchSubstringOptions)
+find_substring = _with_options("find_substring", pc.MatchSubstringOptions)
 utf8_slice = _with_options("utf8_slice_codeunits", pc.SliceOptions)
 replace_substring = _with_options("replace_substring", pc.ReplaceSubstringOptions)
 split_pattern = _with_options("split_pattern", pc.SplitPatternOptions)

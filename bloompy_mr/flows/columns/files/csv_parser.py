@@ -5,7 +5,8 @@ might read differently. A file is parsed in *pieces* of a few megabytes, and the
 
 - An *odd line* has the wrong number of fields, or a value that could not be parsed here. If a piece has only a few odd lines,
   the row reader parses just those, into an extra table.
-- If a piece has many odd lines, or anything else that pyarrow might misread, the row reader parses the whole piece.
+- If most lines are odd, or the piece has anything else that pyarrow might misread, it is cut into parts. The row reader parses those
+  parts that fail again.
 """
 
 from __future__ import annotations
@@ -34,8 +35,9 @@ from bloompy_mr.flows.columns.array_conversion import (
     null_scalar,
     to_scalar,
 )
-from bloompy_mr.flows.columns.files.value_parsers import TYPES_WITH_MANY_NOTATIONS, parse_column
-from bloompy_mr.flows.columns.python_operators import is_plain_number
+from bloompy_mr.flows.columns.files.piece_cutting import smaller_pieces
+from bloompy_mr.flows.columns.files.value_parsers import parse_column
+from bloompy_mr.flows.columns.mixed_arrays import taken
 from bloompy_mr.flows.columns.tables import ColumnTable, table_of
 from bloompy_mr.flows.formats import arrow_compute as pc
 from bloompy_mr.flows.formats.csv_layout import CsvLayout
@@ -55,10 +57,10 @@ PIECE_BYTES = 4 << 20
 
 Larger pieces would each need fresh memory pages, and allocating those would cost a tenth of the CPU time.
 """
-_LINES_PER_ODD_LINE = 50
-"""At most one line out of this many may be odd. With more odd lines, the row reader parses the whole piece."""
 _MAX_ODD_TEXTS = 10
 """A parser remembers at most this many distinct non-numeric strings from numeric columns."""
+_MAX_FAILURES = 3
+"""After so many `failures`, a parser reads the numbers of all further pieces as strings at once."""
 _INVALID_VALUE_MESSAGE = re.compile(r"invalid value '(.*)'", re.DOTALL)
 """Extracts the offending string from pyarrow's message about a failed conversion."""
 _DEFAULT_DIALECT = {"quotechar": '"', "doublequote": True, "skipinitialspace": False, "escapechar": None, "quoting": 0, "strict": False}
@@ -124,8 +126,8 @@ class TextTableParser:
         bad: counts the good and the bad records. This class counts only the records that pyarrow has parsed, because `rows` counts the
             others.
         non_numeric: the non-numeric strings found so far in numeric columns. pyarrow is told to read them as nulls.
-        as_texts: whether pyarrow now reads numeric columns as strings, because `non_numeric` could not handle all of their invalid values.
-            A regex then finds the numbers among these strings, which is slower.
+        failures: in how many pieces in succession `non_numeric` could not handle all invalid numbers. pyarrow then reads the numeric
+            columns as strings, which is slower.
     """
 
     shape: RowShape
@@ -134,14 +136,18 @@ class TextTableParser:
     wanted: Mapping[int, Any]
     bad: Bad
     non_numeric: list[str] = field(factory=list)
-    as_texts: bool = False
+    failures: int = 0
 
     def tables(self, piece: TextPiece) -> Iterator[ColumnTable]:
-        """Yield the records of a piece as a table. If the piece has a few odd lines, a second table with their rows follows."""
+        """Yield the records of a piece as tables. If a table lacks a few odd lines, a second table with their rows follows."""
         try:
             table, odd_lines = self._parse_with_pyarrow(piece)
         except RowFallback:
-            yield self._parse_in_python(piece)
+            parts = smaller_pieces(piece)
+            for part in parts:
+                yield from self.tables(part)
+            if not parts:
+                yield self._parse_in_python(piece)
             return
         self.bad.good += table.count
         yield table
@@ -184,10 +190,12 @@ class TextTableParser:
         columns = dict[int, Array]()
         is_good_row = np.ones(table.num_rows, bool)
         for i, column in self._needed.items():
+            if kind_of(column) is None:
+                raise RowFallback("a column that only the row reader can check")
             position = self.layout.positions[i]
             # If the file lacks an optional column, all its fields count as empty.
             fields = pa.repeat(to_scalar(""), table.num_rows) if position is None else concatenated(table.column(f"{position}").chunks)
-            if (kind := kind_of(column)) in TYPES_WITH_MANY_NOTATIONS:
+            if (kind := kind_of(column)) is not str and fields.type == pa.string():
                 columns[i], is_parsed = parse_column(fields, column, kind, self._missing, self._notation)
             else:
                 columns[i], is_parsed = _convert_column(fields, column, self._missing)
@@ -196,12 +204,12 @@ class TextTableParser:
         good_lines = np.arange(line_count)
         if skipped_lines or not is_good_row.all():
             good_rows = np.flatnonzero(is_good_row)
-            columns = {i: pc.take(array, from_numpy(good_rows)) for i, array in columns.items()}
+            columns = {i: taken(array, good_rows) for i, array in columns.items()}
             # The table has no rows for the skipped lines. So delete those lines first; element `i` is then the line of row `i`.
             good_lines = np.delete(good_lines, skipped_lines)[good_rows]
         has_odd_lines = len(good_lines) < line_count
         odd_lines = np.setdiff1d(np.arange(line_count), good_lines, assume_unique=True) if has_odd_lines else good_lines[:0]
-        if len(odd_lines) * _LINES_PER_ODD_LINE > line_count:
+        if len(odd_lines) > len(good_lines):
             raise RowFallback("too many odd lines to be read apart")
         return ColumnTable(columns | self._origin_columns(piece, good_lines), len(good_lines)), odd_lines
 
@@ -252,23 +260,23 @@ class TextTableParser:
         """
         numeric_columns = {i: (column, kind) for i, column in self._needed.items() if (kind := kind_of(column)) in (int, float)}
         numeric_types = {f"{self.layout.positions[i]}": ARROW_TYPES[kind] for i, (_, kind) in numeric_columns.items()}
-        if not self.as_texts and not (pa.int64() in numeric_types.values() and _may_have_hexadecimal(data)):
+        if self.failures < _MAX_FAILURES and not (pa.int64() in numeric_types.values() and _may_have_hexadecimal(data)):
             has_optional = any(without_none(column.type)[1] for column, _ in numeric_columns.values())
             # pyarrow stops at the first string that is not a number. Add that string to `non_numeric`, and try again:
             # pyarrow then reads it as a null, and the null marks its line as odd.
             while len(self.non_numeric) < _MAX_ODD_TEXTS:
                 try:
-                    return self._read_as(data, numeric_types)
+                    result = self._read_as(data, numeric_types)
                 except pa.ArrowInvalid as error:
                     match = _INVALID_VALUE_MESSAGE.search(str(error))
                     # Give up if a column is optional, because a null for an invalid string would look like a missing value.
                     if match is None or match[1] in self.non_numeric or has_optional:
                         break
                     self.non_numeric.append(match[1])
-            self.as_texts = True
-        # Now the numbers are read as strings. `_convert_column` parses them later, but supports only "." as the decimal mark.
-        if self._notation.decimal != ".":
-            raise RowFallback("numbers that are written otherwise")
+                else:
+                    self.failures = 0
+                    return result
+            self.failures += 1
         return self._read_as(data, {})
 
     def _read_as(self, data: bytes, types: Mapping[str, Any]) -> tuple[Any, list[int]]:
@@ -338,13 +346,16 @@ def _check_supported(data: bytes, form: TextFormat, layout: CsvLayout) -> None:
 
 def check_characters(data: bytes) -> None:
     """Raise `RowFallback` if the data is not valid UTF-8, or contains a byte-order mark."""
-    if not data.isascii():
-        try:
-            is_unsupported = MARK in data.decode()
-        except UnicodeDecodeError:
-            is_unsupported = True
-        if is_unsupported:
-            raise RowFallback("bytes that are no characters")
+    if data.isascii():
+        return
+    # pyarrow checks the bytes without building a text. The search for one byte is much faster than that for the whole mark.
+    text = pa.Array.from_buffers(pa.large_string(), 1, [None, pa.py_buffer(np.array([0, len(data)], np.int64)), pa.py_buffer(data)])
+    try:
+        text.validate(full=True)
+    except pa.ArrowInvalid:
+        raise RowFallback("bytes that are no characters") from None
+    if (mark := MARK.encode())[0] in data and mark in data:
+        raise RowFallback("a byte-order mark")
 
 
 def _may_be_blank(column: Array) -> bool:
@@ -375,17 +386,8 @@ def _convert_column(fields: Array, column: Column, missing: Array) -> tuple[Arra
     kind = kind_of(column)
     _, optional = without_none(column.type)
     if kind is str:
-        strings = pc.if_else(pc.is_in(fields, missing), null_scalar(pa.string()), fields) if optional else fields
-        return strings, True
-    if fields.type == pa.string():  # The numbers were read as strings, and must be parsed here.
-        is_number = is_good = is_plain_number(fields, ARROW_TYPES[kind])
-        if optional:
-            is_missing = pc.is_in(fields, missing)
-            is_good = pc.or_(is_number, is_missing)
-            is_number = pc.and_(is_number, pc.invert(is_missing))
-        numbers = pc.cast(pc.if_else(is_number, fields, null_scalar(pa.string())), ARROW_TYPES[kind])
-        return numbers, as_numpy(is_good).view(bool)
-    is_good = True
+        return _with_nulls(fields, missing) if optional else fields, True
+    is_good: Any = True
     if fields.null_count and not optional:
         is_good = as_numpy(pc.is_valid(fields)).view(bool)
     if kind is float:
@@ -394,6 +396,16 @@ def _convert_column(fields: Array, column: Column, missing: Array) -> tuple[Arra
         if not pc.all_(is_finite_or_null).as_py():
             is_good = is_good & as_numpy(is_finite_or_null).view(bool)
     return fields, is_good
+
+
+def _with_nulls(texts: Array, missing: Array) -> Array:
+    """Replace the missing strings by nulls. The first of `missing` is the empty string."""
+    if len(missing) > 1 or texts.offset or not len(texts):
+        return pc.if_else(pc.is_in(texts, missing), null_scalar(pa.string()), texts)
+    # The lengths alone show which strings are empty, so no text is hashed or copied.
+    _, offsets, data = texts.buffers()
+    is_present = np.diff(np.frombuffer(offsets, np.int32, len(texts) + 1)) > 0
+    return pa.Array.from_buffers(pa.string(), len(texts), [pa.py_buffer(np.packbits(is_present, bitorder="little")), offsets, data])
 
 
 def _select_lines(piece: TextPiece, indices: NumpyArray) -> _SelectedLines:

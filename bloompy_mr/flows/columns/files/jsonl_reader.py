@@ -14,7 +14,7 @@ from typing import Any
 
 import numpy as np
 import pyarrow as pa
-from attrs import evolve, frozen
+from attrs import frozen
 from pyarrow import json
 
 from bloompy.schema import Column, PlainRow
@@ -28,10 +28,12 @@ from bloompy_mr.flows.columns.array_conversion import (
     dictionary_encoded,
     from_numpy,
     from_python,
+    holding,
     null_scalar,
 )
 from bloompy_mr.flows.columns.files.csv_parser import check_characters, line_starts
 from bloompy_mr.flows.columns.files.datetime_parser import ISO_IN_JSON, parse_datetimes
+from bloompy_mr.flows.columns.files.piece_cutting import smaller_pieces
 from bloompy_mr.flows.columns.files.rows_reader import UNTYPED, declared_or_sampled_types
 from bloompy_mr.flows.columns.tables import ColumnTable, table_of
 from bloompy_mr.flows.formats import arrow_compute as pc
@@ -41,14 +43,13 @@ from bloompy_mr.flows.formats.text_pieces import ESCAPED, TextPiece
 from bloompy_mr.flows.formats.type_conversion import CONVERSION_ERRORS, from_values, without_none
 from bloompy_mr.flows.formats.value_notation import ValueNotation
 from bloompy_mr.io.file_systems import TaskFileSystem
-from bloompy_mr.io.line_reader import LineChunk, chunks_in
+from bloompy_mr.io.line_reader import chunks_in
 from bloompy_mr.io.splits import Split
 from bloompy_mr.text.encodings import UNICODE
 
 PIECE_BYTES = 4 << 20
 """A file is parsed in pieces of about this size."""
-RETRY_BYTES = 1 << 17
-"""If pyarrow cannot be used for a piece, the piece is cut into parts of about this size, and each part is tried again."""
+_MINUS_ZERO = re.compile(rb"-0[^.0-9]")
 _NAN_OR_INFINITY = re.compile(rb"[:,\[]\s*-?(?:NaN|Inf(?:inity)?)\s*[,}\]]")
 """Finds NaN or Infinity as a value. pyarrow accepts these as numbers, although they are not valid JSON."""
 
@@ -102,10 +103,10 @@ class _JsonTableParser:
     rows: Callable[[TextPiece], RowBatch]
     bad: Bad
 
-    def tables(self, piece: TextPiece, in_parts: bool = True) -> Iterator[ColumnTable]:
+    def tables(self, piece: TextPiece) -> Iterator[ColumnTable]:
         """Yield the records of a piece as one or more tables.
 
-        If pyarrow cannot be used, and `in_parts` is true, a large piece is tried again in smaller parts.
+        If pyarrow cannot be used, a large piece is tried again in smaller parts.
         The slow row reader then parses only the parts that contain an unusual line.
         """
         try:
@@ -113,10 +114,10 @@ class _JsonTableParser:
             self.bad.good += table.count
             yield table
         except RowFallback:
-            if in_parts and len(piece.chunk.data) > 2 * RETRY_BYTES:
-                for part in _smaller_pieces(piece):
-                    yield from self.tables(part, in_parts=False)
-            else:
+            parts = smaller_pieces(piece)
+            for part in parts:
+                yield from self.tables(part)
+            if not parts:
                 yield table_of(self.rows(piece).rows, self.wanted)
 
     def _parse_with_pyarrow(self, piece: TextPiece) -> ColumnTable:
@@ -139,7 +140,7 @@ class _JsonTableParser:
         # Each line must have given exactly one row, or the offsets in the column `at` would be wrong.
         if table.num_rows != len(starts):
             raise RowFallback("lines that are no objects")
-        columns = {i: _convert_column(concatenated(table.column(n).chunks), column) for n, (i, column) in enumerate(needed.items())}
+        columns = {i: _convert_column(concatenated(table.column(n).chunks), column, data) for n, (i, column) in enumerate(needed.items())}
         # The extra columns `file` and `at` follow the declared columns.
         file_position = len(shape.columns)
         path = from_python([shape.name(piece.split.path)])
@@ -184,8 +185,8 @@ def _type_for_parsing(column: Column, kind: Any) -> Any:
     return pa.string() if kind in (date, datetime) else ARROW_TYPES[kind]
 
 
-def _convert_column(array: Array, column: Column) -> Array:
-    """Check a column that pyarrow has parsed, and convert it from strings if it is declared to hold dates.
+def _convert_column(array: Array, column: Column, data: bytes) -> Array:
+    """Check a column that pyarrow has parsed from `data`, and convert it from strings if it is declared to hold dates.
 
     Raises:
         RowFallback: a required value is missing, a date is invalid, or the row reader might get a different value.
@@ -195,8 +196,8 @@ def _convert_column(array: Array, column: Column) -> Array:
         raise RowFallback("None where there must be a value")
     if kind is float:
         floats = as_numpy(pc.drop_null(array))
-        if (np.signbit(floats) & (floats == 0)).any():  # The row reader parses "-0" as 0, but pyarrow as -0.0.
-            raise RowFallback("-0.0, or -0")
+        if (np.signbit(floats) & (floats == 0)).any() and _MINUS_ZERO.search(data):
+            raise RowFallback("-0, which the row reader parses as 0, but pyarrow as -0.0")
     if kind is datetime and array.null_count < len(array):
         # Try the vectorised parser first. It cannot handle nulls, so they are temporarily replaced by a real value.
         texts = pc.coalesce(array, pc.drop_null(array)[0])
@@ -208,16 +209,6 @@ def _convert_column(array: Array, column: Column) -> Array:
     # Let Python convert each distinct string once.
     texts = dictionary_encoded(array)
     try:
-        return pc.take(from_python(from_values(column.type)(texts.dictionary.to_pylist()), kind), texts.indices)
+        return pc.take(holding(from_values(column.type)(texts.dictionary.to_pylist()), kind), texts.indices)
     except CONVERSION_ERRORS as error:
         raise RowFallback(str(error)) from None
-
-
-def _smaller_pieces(piece: TextPiece) -> Iterator[TextPiece]:
-    """Cut a piece between lines, into pieces of about `RETRY_BYTES`."""
-    chunk = piece.chunk
-    begin = 0
-    while begin < len(chunk.data):
-        end = chunk.data.find(b"\n", begin + RETRY_BYTES) + 1 or len(chunk.data)
-        yield evolve(piece, chunk=LineChunk(chunk.start + begin, chunk.data[begin:end], chunk.form))
-        begin = end

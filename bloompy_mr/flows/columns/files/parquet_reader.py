@@ -21,20 +21,25 @@ from bloompy_mr.flows.columns.array_conversion import (
     from_numpy,
     from_python,
     is_dictionary,
+    null_scalar,
 )
-from bloompy_mr.flows.columns.decimals import MAX_DIGITS, decimal_type
+from bloompy_mr.flows.columns.decimals import MAX_DIGITS, decimal_type, to_unscaled
 from bloompy_mr.flows.columns.epochs import check_years
 from bloompy_mr.flows.columns.files.rows_reader import UNTYPED, declared_or_sampled_types
 from bloompy_mr.flows.columns.tables import ColumnTable, table_of
 from bloompy_mr.flows.formats import arrow_compute as pc
 from bloompy_mr.flows.formats.parquet import ParquetBatch, ParquetReader
-from bloompy_mr.flows.formats.reader import Bad
+from bloompy_mr.flows.formats.reader import Bad, RowShape
 from bloompy_mr.flows.formats.type_conversion import without_none
 from bloompy_mr.io.file_systems import TaskFileSystem
 from bloompy_mr.io.splits import Split
 
 BATCH_ROWS = 1 << 17
 """A table has at most this many rows."""
+FEW_ROWS = 1 << 11
+"""A batch with an odd value is cut until its parts have at most this many rows."""
+_PARTS = 8
+"""Each cut gives so many parts."""
 
 
 def kinds_of(reader: ParquetReader, sample_rows: Callable[[], Sequence[PlainRow]]) -> Mapping[int, Any]:
@@ -50,30 +55,42 @@ def tables(
 ) -> Iterator[tuple[float, ColumnTable]]:
     """Yield the rows of a split as tables, each with the fraction of the split that has been read.
 
-    If the columns of a batch do not have the declared types, the ordinary row-by-row reader converts that batch.
+    If a value does not fit its declared type or an array, the ordinary row-by-row reader converts the rows around it.
 
     Args:
         wanted: the types of the columns that the rules read, by position.
         bad: counts the good records and the skipped ones.
     """
-    shape = reader.shape
-    piece_count = len(split.pieces)
     for number, piece in enumerate(split.pieces):
-        path = from_python([shape.name(piece.path)])
         for batch in reader.batches(files, piece, frozenset(wanted), BATCH_ROWS, keeps_codes=True):
-            row_count = batch.count
-            try:
-                columns = {i: _convert_column(batch, i, shape.columns[i], wanted.get(i)) for i in shape.needed(frozenset(wanted))}
-                # The extra columns `file` and `at` follow the declared columns.
-                if len(shape.columns) in wanted:
-                    columns[len(shape.columns)] = pa.DictionaryArray.from_arrays(from_numpy(np.zeros(row_count, np.int32)), path)
-                if len(shape.columns) + 1 in wanted:
-                    columns[len(shape.columns) + 1] = from_numpy(np.arange(batch.at, batch.at + row_count))
-                table = ColumnTable(columns, row_count)
-                bad.good += row_count
-            except RowFallback:
-                table = table_of(shape.rows(batch.records(shape.columns), piece.path, frozenset(wanted), bad), wanted)
-            yield (number + batch.done) / piece_count, table
+            for table in _tables_of(batch, reader.shape, piece.path, wanted, bad):
+                yield (number + batch.done) / len(split.pieces), table
+
+
+def _tables_of(batch: ParquetBatch, shape: RowShape, path: str, wanted: Mapping[int, Any], bad: Bad) -> Iterator[ColumnTable]:
+    """Yield the rows of a batch in order: as one table, or as several if it has odd values."""
+    count = batch.count
+    try:
+        columns = {i: _convert_column(batch, i, shape.columns[i], wanted.get(i)) for i in shape.needed(frozenset(wanted))}
+    except RowFallback as error:
+        if count <= FEW_ROWS or isinstance(error, _OtherType):
+            yield table_of(shape.rows(batch.records(shape.columns), path, frozenset(wanted), bad), wanted)
+            return
+        size = -(-count // _PARTS)
+        for begin in range(0, count, size):
+            yield from _tables_of(batch.part(begin, min(begin + size, count)), shape, path, wanted, bad)
+        return
+    # The extra columns `file` and `at` follow the declared columns.
+    if len(shape.columns) in wanted:
+        columns[len(shape.columns)] = pa.DictionaryArray.from_arrays(from_numpy(np.zeros(count, np.int32)), from_python([shape.name(path)]))
+    if len(shape.columns) + 1 in wanted:
+        columns[len(shape.columns) + 1] = from_numpy(np.arange(batch.at, batch.at + count))
+    bad.good += count
+    yield ColumnTable(columns, count)
+
+
+class _OtherType(RowFallback):
+    """The type of a column does not fit, so a part of the batch would fail, too."""
 
 
 def _convert_column(batch: ParquetBatch, i: int, column: Column, kind: Any) -> Array:
@@ -90,32 +107,44 @@ def _convert_column(batch: ParquetBatch, i: int, column: Column, kind: Any) -> A
     untyped = declared in UNTYPED
     kind = kind if untyped else declared
     if kind not in ARROW_TYPES:
-        raise RowFallback("another type")
+        raise _OtherType
     array = batch.arrays[i] if i in batch.arrays else pa.repeat(from_python([batch.constants[i]], kind)[0], batch.count)
-    if is_dictionary(array) and kind is str and not array.null_count and not array.dictionary.null_count:
-        return pa.DictionaryArray.from_arrays(pc.cast(array.indices, pa.int32()), _as_kind(array.dictionary, str))
-    array = dictionary_decoded(array)
+    if is_dictionary(array) and (kind is not str or array.dictionary.null_count or len(array.dictionary) > 4 * len(array)):
+        array = dictionary_decoded(array)
     if array.null_count and not (optional or untyped):
-        raise RowFallback("another type")
+        raise RowFallback("None where there must be a value")
+    if is_dictionary(array):
+        return _coded_texts(array)
     if declared is float and pa.types.is_decimal(array.type):
         # Both numbers are exact as floats, so the division rounds once, as `float(decimal)` does.
-        unscaled = as_numpy(_as_kind(array, Decimal))
+        unscaled = np.where(as_numpy(pc.is_valid(array)), to_unscaled(_as_kind(array, Decimal)), 0)
         if np.abs(unscaled).max(initial=0) > MAX_EXACT_INTEGER:
             raise RowFallback("decimals of many digits")
-        return from_numpy(unscaled / 10.0**array.type.scale)
+        floats = from_numpy(unscaled / 10.0**array.type.scale)
+        return pc.if_else(pc.is_valid(array), floats, null_scalar(floats.type)) if array.null_count else floats
     return _as_kind(array, kind, takes_integers=declared is float)
+
+
+def _coded_texts(array: Array) -> Array:
+    """Return dictionary-encoded texts in the form of `dictionary_encoded`, in which None has a code, too."""
+    texts = _as_kind(array.dictionary, str)
+    codes = pc.cast(array.indices, pa.int32())
+    if codes.null_count:
+        codes = pc.coalesce(codes, from_numpy(np.array([len(texts)], np.int32))[0])
+        texts = pa.concat_arrays([texts, pa.nulls(1, texts.type)])
+    return pa.DictionaryArray.from_arrays(codes, texts)
 
 
 def _as_kind(array: Array, kind: Any, takes_integers: bool = False) -> Array:
     """Cast an array to the pyarrow type for `kind`. Raises `RowFallback` if it has other values."""
     if not ((takes_integers and pa.types.is_integer(array.type)) or any(has_type(array.type) for has_type in _TYPE_TESTS[kind])):
-        raise RowFallback("another type")
+        raise _OtherType
     type_ = ARROW_TYPES[kind]
     if kind is datetime:
         type_ = pa.timestamp("us", array.type.tz)
     elif kind is Decimal:
         if not 0 <= array.type.scale <= MAX_DIGITS:
-            raise RowFallback("decimals of many digits")
+            raise _OtherType
         type_ = decimal_type(array.type.scale)
         if array.type.id == type_.id and array.type.precision <= MAX_DIGITS:
             return array.view(type_)

@@ -1,6 +1,6 @@
-"""Parses columns of bools, dates, datetimes and decimals. These types have too many notations for pyarrow's parser.
+"""Parses the columns that pyarrow's CSV parser has left as strings, because of their type or of an odd value.
 
-So Python parses them instead, once for each distinct string. Datetimes and decimals have a faster, vectorised parser, which is tried first.
+A vectorised parser takes the strings in a usual notation. Python parses the others, once for each distinct string.
 """
 
 from __future__ import annotations
@@ -13,52 +13,90 @@ import numpy as np
 import pyarrow as pa
 
 from bloompy.schema import Column
-from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, as_numpy, dictionary_encoded, from_python, null_scalar
+from bloompy_mr.flows.columns.array_conversion import (
+    ARROW_TYPES,
+    Array,
+    NumpyArray,
+    as_numpy,
+    column_of,
+    dictionary_encoded,
+    from_pieces,
+    from_python,
+)
 from bloompy_mr.flows.columns.decimals import parse_decimals
 from bloompy_mr.flows.columns.epochs import check_years
 from bloompy_mr.flows.columns.files.datetime_parser import parse_datetimes
+from bloompy_mr.flows.columns.mixed_arrays import Piece, taken
+from bloompy_mr.flows.columns.python_operators import is_plain_number
 from bloompy_mr.flows.formats import arrow_compute as pc
 from bloompy_mr.flows.formats.type_conversion import RecordProblem, from_texts, parse_values, without_none
 from bloompy_mr.flows.formats.value_notation import ValueNotation
 
-TYPES_WITH_MANY_NOTATIONS = (bool, date, datetime, Decimal)
-"""The types of the columns that `parse_column` parses."""
+_MAX_ZONES = 4
+"""The vectorised parser reads the times of so many zones in a column, such as summer time and winter time."""
 
 
 def parse_column(texts: Array, column: Column, kind: type, missing: Array, notation: ValueNotation) -> tuple[Array, NumpyArray]:
-    """Parse a string array, and return the values and a mask of the strings that were parsed.
+    """Parse a string array, and return the values, which may be mixed, and a mask of the strings that were parsed.
 
     Args:
         column: the declaration of the column.
         kind: the type of the column, without `| None`.
         missing: the strings that mean None, if the column allows None.
         notation: how the file writes numbers and dates.
-
-    Raises:
-        RowFallback: the values do not fit into one array, for example because they have several time zones.
     """
-    if kind is date and notation == ValueNotation():
-        with suppress(ValueError):  # pyarrow accepts only the form 2024-03-31, which Python reads in the same way.
+    is_parsed = np.ones(len(texts), bool)
+    if not len(texts):
+        return from_python([], kind), is_parsed
+    _, is_optional = without_none(column.type)
+    is_marker = as_numpy(pc.is_in(texts, missing)).view(bool) if is_optional or notation.null else ~is_parsed
+    pieces = []
+    if is_optional and len(null_rows := np.flatnonzero(is_marker)):
+        pieces.append((null_rows, pa.nulls(len(null_rows), ARROW_TYPES[kind])))
+    is_open = ~is_marker
+    for _ in range(_MAX_ZONES if kind is datetime else 1):
+        rows = np.flatnonzero(is_open)
+        for positions, values in _parse_usual(_only(texts, rows), kind, notation) if len(rows) else ():
+            if len(values) == len(texts):
+                return values, is_parsed
+            pieces.append((rows[positions], values))
+            is_open[rows[positions]] = False
+    if len(rows := np.flatnonzero(is_open if is_optional else is_open | is_marker)):
+        values, is_parsed[rows] = _parse_in_python(_only(texts, rows), column, kind, notation)
+        pieces.append((rows, values))
+    return from_pieces(piece for piece in pieces if len(piece[0])), is_parsed
+
+
+def _only(array: Array, rows: NumpyArray) -> Array:
+    return array if len(rows) == len(array) else taken(array, rows)
+
+
+def _parse_usual(texts: Array, kind: type, notation: ValueNotation) -> list[Piece]:
+    """Parse those strings that Python is certain to read in the same way."""
+    has_plain_numbers = (notation.decimal, notation.thousands) == (".", "")
+    if kind is date and not notation.dates:
+        with suppress(ValueError):  # pyarrow accepts only the form 2024-03-31.
             days = pc.cast(texts, pa.date32())
             check_years(days)
-            return days, np.ones(len(days), bool)
-    if kind is datetime or kind is Decimal and (notation.decimal, notation.thousands) == (".", ""):
-        values, is_parsed = parse_datetimes(texts, notation) if kind is datetime else parse_decimals(texts)
-        _, is_optional = without_none(column.type)
-        if is_optional:
-            is_missing = pc.is_in(texts, missing)
-            values = pc.if_else(is_missing, null_scalar(values.type), values)
-            is_parsed = is_parsed | as_numpy(is_missing).view(bool)
-        if np.count_nonzero(is_parsed) * _TEXTS_PER_FAILURE >= len(is_parsed) * (_TEXTS_PER_FAILURE - 1):
-            return values, is_parsed
-    # Let Python parse the distinct strings, and then copy each result to all rows with that string.
+            return [(np.arange(len(days)), days)]
+    elif kind is datetime:
+        times, is_parsed = parse_datetimes(texts, notation)
+        rows = np.flatnonzero(is_parsed)
+        return [(rows, _only(times, rows))]
+    elif kind is Decimal and has_plain_numbers:
+        return parse_decimals(texts)
+    elif kind is int or (kind is float and notation.decimal == "."):
+        rows = np.flatnonzero(as_numpy(is_plain_number(texts, ARROW_TYPES[kind])))
+        return [(rows, pc.cast(_only(texts, rows), ARROW_TYPES[kind]))]
+    return []
+
+
+def _parse_in_python(texts: Array, column: Column, kind: type, notation: ValueNotation) -> tuple[Array, NumpyArray]:
+    """Parse each distinct string, and copy the result to all rows with that string."""
     texts = dictionary_encoded(texts)
     problems = dict[int, RecordProblem]()
-    values = from_python(parse_values(from_texts, column, texts.dictionary.to_pylist(), problems, notation), kind)
+    values = column_of(parse_values(from_texts, column, texts.dictionary.to_pylist(), problems, notation), kind)
     is_parsed = np.ones(len(values), bool)
     is_parsed[list(problems)] = False
-    return pc.take(values, texts.indices), is_parsed[as_numpy(texts.indices)]
-
-
-_TEXTS_PER_FAILURE = 50
-"""A vectorised parser may fail on at most one string out of this many. If it fails more often, Python parses the whole column."""
+    codes = as_numpy(texts.indices)
+    return taken(values, codes), is_parsed[codes]
