@@ -6,6 +6,7 @@ pyarrow has its own conversion functions, but they import pandas, which takes lo
 
 from __future__ import annotations
 
+import re
 import warnings
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
@@ -200,9 +201,14 @@ def _variant_of(value: Any) -> Any:
         return kind, exponent, len(digits) > decimals.MAX_DIGITS or (sign and not value)
     if kind is datetime:
         return kind, type(value.tzinfo), str(value.tzinfo), value.fold
-    if kind is int:
-        return kind, -(2**63) <= value < 2**63
-    return kind, kind is str and not value.isascii() and not value.isprintable()  # Half a character is not printable.
+    return kind, is_beyond_arrays(value)
+
+
+def is_beyond_arrays(value: Any) -> bool:
+    """Return whether a value is an integer beyond 64 bits, or a text with half a character."""
+    if type(value) is str:
+        return not value.isascii() and re.search(r"[\ud800-\udfff]", value) is not None
+    return type(value) is int and not -(2**63) <= value < 2**63
 
 
 def _as_variant(values: Sequence[Any], kind: Any) -> Array:

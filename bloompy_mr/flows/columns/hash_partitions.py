@@ -14,6 +14,8 @@ import pyarrow as pa
 
 from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, as_numpy, concatenated, from_numpy, python_type_of, to_scalar
 from bloompy_mr.flows.columns.files.block_codec import block_of, columns_in
+from bloompy_mr.flows.columns.mixed_arrays import is_mixed
+from bloompy_mr.flows.columns.odd_keys import divided_keys
 from bloompy_mr.flows.formats import arrow_compute as pc
 from bloompy_mr.flows.formats.intermediate_rows import read_blocks
 
@@ -137,8 +139,8 @@ def in_batches(pieces: Iterable[list[Array]]) -> Iterator[list[Array]]:
 
 
 def joined_batches(batches: Sequence[Sequence[Array]]) -> list[Array]:
-    """Concatenate batches of rows. Raises `RowFallback` if a column has different types in them."""
-    return [concatenated(pieces) for pieces in zip(*batches, strict=True)]
+    """Concatenate batches of rows. A column that has different types in them becomes mixed."""
+    return [concatenated(pieces, may_mix=True) for pieces in zip(*batches, strict=True)]
 
 
 def _size_of(columns: Sequence[Array]) -> int:
@@ -175,10 +177,20 @@ def wide_hashes_of(columns: Sequence[Array]) -> NumpyArray:
     """Do as `hashes_of` does, but return all 64 bits."""
     hashes = np.zeros(len(columns[0]), np.uint64)
     for column in columns:
-        if column.null_count:
-            column = pc.coalesce(column, to_scalar(_FILLERS[python_type_of(column.type)]))
-        hashes = _mixed(hashes, _text_hashes(column) if column.type == pa.string() else as_numpy(column).astype(np.uint64))
+        hashes = _mixed(hashes, words_of(column))
     return hashes
+
+
+def words_of(column: Array) -> NumpyArray:
+    """Return 64 bits for each value. Odd keys are rare, so all get the same bits."""
+    if is_mixed(column):
+        rows, usual, _ = divided_keys(column)
+        words = np.full(len(column), MULTIPLIER)
+        words[rows] = words_of(usual)
+        return words
+    if column.null_count:
+        column = pc.coalesce(column, to_scalar(_FILLERS[python_type_of(column.type)]))
+    return _text_hashes(column) if column.type == pa.string() else as_numpy(column).astype(np.uint64)
 
 
 def _mixed(hashes: NumpyArray, words: NumpyArray) -> NumpyArray:

@@ -5,6 +5,7 @@ A small collection is a `JoinTable`, and stays in memory. A `LargeInput` is join
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import Any
@@ -13,9 +14,11 @@ import numpy as np
 from attrs import frozen
 
 from bloompy_mr.flows.columns.array_conversion import (
+    ARROW_TYPES,
     Array,
     NumpyArray,
     RowFallback,
+    column_of,
     from_numpy,
     from_python,
     python_type_of,
@@ -65,7 +68,7 @@ class JoinTable(ColumnTable):
 
     def kind(self, index: int) -> Any:
         """Return the Python type of a column."""
-        return python_type_of(self.column(index).type)
+        return python_type_of(self.stored(index).type)
 
     def index(self, columns: tuple[int, ...]) -> JoinIndex:
         """Return an index on the columns at these positions."""
@@ -87,11 +90,11 @@ class RowTable(JoinTable):
         super().__init__({}, len(rows), key_indexes)
         self._rows = rows
 
-    def column(self, index: int, as_codes: bool = False) -> Array:
-        """Return a column, dictionary-encoded if `as_codes`. Raises `NotColumnar` if no array can hold its values."""
+    def _array(self, index: int) -> Array:
+        """Build a column on first use. Raises `NotColumnar` if no array can hold most of its values."""
         if index not in self._columns:
             self._columns = {**self._columns, index: _join_column([row[index] for row in self._rows])}
-        return super().column(index, as_codes)
+        return self._columns[index]
 
     def values(self, index: int, row_numbers: NumpyArray | None) -> list[Any]:
         """Return some rows of a column as Python values, whatever their types are."""
@@ -99,9 +102,11 @@ class RowTable(JoinTable):
 
 
 def _join_column(values: list[Any]) -> Array:
-    """Return values as an array. Raises `NotColumnar` if no array can hold them, because then the rule cannot be compiled."""
+    """Return values as an array, which may be mixed. The commonest type is that of the column, for which the rule is compiled."""
+    types = (kind for kind, _ in Counter(map(type, values)).most_common() if kind is not type(None))
+    kind = next(types, str)
     try:
-        return from_python(values)
+        return column_of(values, kind) if kind in ARROW_TYPES else from_python(values)
     except RowFallback as error:
         raise NotColumnar(f"joins with a column that has {error}") from None
 
@@ -121,7 +126,7 @@ class JoinIndex:
 
     def __init__(self, table: ColumnTable, positions: Sequence[int], is_reused: bool = False) -> None:
         self.table = table
-        self._columns = [table.column(position) for position in positions]
+        self._columns = [table.stored(position) for position in positions]
         self._finders = [index_of(column, is_reused) for column in self._columns]
         # For each further column, an index of the pairs of the code so far and the code of that column's value, each as one number.
         self._pair_finders: list[Find] = []

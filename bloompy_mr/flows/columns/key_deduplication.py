@@ -9,22 +9,19 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 import numpy as np
-import pyarrow as pa
 
 from bloompy_mr.flows.columns.array_conversion import (
     KEY_TYPES,
     Array,
     RowFallback,
-    as_numpy,
-    dictionary_encoded,
-    from_numpy,
+    to_python,
 )
-from bloompy_mr.flows.columns.hash_partitions import HashPartitions, joined_batches, partition_count, wide_hashes_of
-from bloompy_mr.flows.columns.key_numbering import encode_keys, has_nan_or_negative_zero
+from bloompy_mr.flows.columns.hash_partitions import HashPartitions, joined_batches, partition_count, wide_hashes_of, words_of
+from bloompy_mr.flows.columns.join_tables import JoinIndex
+from bloompy_mr.flows.columns.mixed_arrays import is_mixed, taken
 from bloompy_mr.flows.columns.partitioned_joins import PartitioningOutput
 from bloompy_mr.flows.columns.rule_plans import ColumnPlan
 from bloompy_mr.flows.columns.tables import ColumnTable
-from bloompy_mr.flows.formats import arrow_compute as pc
 
 _MAX_CHECKED_KEYS = 1 << 25
 """The hashes of so many keys take 256 MB."""
@@ -43,9 +40,9 @@ def count_if_distinct(tables: Iterable[ColumnTable], kinds: Mapping[int, Any]) -
     count = 0
     try:
         for table in tables:
-            columns = [table.column(i) for i in kinds]
+            columns = [table.stored(i) for i in kinds]
             # A single integer is its own hash. Files are often sorted by such a key, which saves the sort below.
-            pieces.append(as_numpy(columns[0]).view(np.uint64) if [*kinds.values()] == [int] else wide_hashes_of(columns))
+            pieces.append(words_of(columns[0]) if [*kinds.values()] == [int] else wide_hashes_of(columns))
             if (count := count + table.count) > _MAX_CHECKED_KEYS:
                 return None
     except RowFallback:
@@ -89,7 +86,7 @@ class KeyDeduplication:
         """Return the columns of a partition, with each key once. An empty partition has no columns.
 
         Raises:
-            RowFallback: two rows with one key may differ. Evaluation by rows then names them.
+            RowFallback: two rows with one key differ. Evaluation by rows then names them.
         """
         kept: list[Array] = []
         # Batch by batch, so that even a row that is repeated very often fits into memory.
@@ -104,15 +101,18 @@ class KeyDeduplication:
 
 def _without_duplicates(columns: list[Array], key_width: int) -> list[Array]:
     count = len(columns[0])
-    _, key_of_row, key_count = encode_keys([dictionary_encoded(column) for column in columns[:key_width]], count)
-    if key_count == count:
+    keys = columns[:key_width]
+    key_of_row = JoinIndex(ColumnTable(dict(enumerate(keys)), count), range(key_width)).codes(keys, count)
+    if np.array_equal(key_of_row, np.arange(count)):
         return columns
-    _, first_rows = np.unique(key_of_row, return_index=True)
-    for column in columns[key_width:]:
-        encoded = dictionary_encoded(column)
-        if column.type == pa.float64() and has_nan_or_negative_zero(as_numpy(pc.drop_null(encoded.dictionary))):
-            raise RowFallback("a data set repeats a key, and has NaN or -0.0")
-        codes = as_numpy(encoded.indices)
-        if (codes != codes[first_rows][key_of_row]).any():
-            raise RowFallback("two different rows have the same key")
-    return [pc.take(column, from_numpy(first_rows)) for column in columns]
+    _, first_rows, key_of_row = np.unique(key_of_row, return_index=True, return_inverse=True)
+    repeats = np.flatnonzero(first_rows[key_of_row] != np.arange(count))
+    originals = first_rows[key_of_row[repeats]]
+    if not all(_are_equal(taken(column, repeats), taken(column, originals)) for column in columns[key_width:]):
+        raise RowFallback("two different rows have the same key")
+    return [taken(column, first_rows) for column in columns]
+
+
+def _are_equal(first: Array, second: Array) -> bool:
+    """Return whether two arrays have equal values. For pyarrow as for Python, NaN differs from NaN."""
+    return (not is_mixed(first) and first.equals(second)) or to_python(first) == to_python(second)

@@ -90,7 +90,7 @@ class PartitionedJoin:
         """Return the object that takes the tables of one split of the large collection."""
 
         def columns_of(table: ColumnTable) -> Iterator[list[Array]]:
-            yield [table.column(position) for position in self._partner_columns]
+            yield [table.stored(position) for position in self._partner_columns]
 
         return PartitioningOutput(self._join.partner_used, self.partner_side.writer(split_number), columns_of)
 
@@ -110,7 +110,7 @@ class PartitionedJoin:
         writer.end()
 
     def _probe_columns(self, bindings: ColumnBindings) -> list[Array]:
-        return [*(probe.array(bindings) for probe in self._join.step.probes), *(bindings.column(*place) for place in self._join.carried)]
+        return [*(probe.array(bindings) for probe in self._join.step.probes), *(bindings.stored(*place) for place in self._join.carried)]
 
     # -- joining
 

@@ -45,17 +45,20 @@ class ColumnTable:
         """The memory that the columns take."""
         return sum(column.nbytes for column in self._columns.values())
 
+    def _array(self, index: int) -> Array:
+        return self._columns[index]
+
     def column(self, index: int, as_codes: bool = False) -> Array:
         """Return the column at a position, dictionary-encoded if `as_codes`. The encoding is cached, so that all rules share it."""
         if not as_codes:
-            return uniform(dictionary_decoded(self._columns[index]))
+            return uniform(self.stored(index))
         if index not in self._encoded_columns:
-            self._encoded_columns[index] = dictionary_encoded(self._columns[index])
+            self._encoded_columns[index] = dictionary_encoded(self._array(index))
         return self._encoded_columns[index]
 
     def stored(self, index: int, row_numbers: NumpyArray | None = None) -> Array:
         """Return some rows of a column, or with None all. The array may be mixed, where `column` and `selected` raise `RowFallback`."""
-        column = self._columns[index] if index in self._columns else self.column(index)
+        column = self._array(index)
         return dictionary_decoded(column if row_numbers is None else taken(column, row_numbers))
 
     @property
@@ -71,7 +74,7 @@ class ColumnTable:
         """Return some rows of a column, or with None all. Only for a large share of the rows does this encode the whole column."""
         if row_numbers is None:
             return self.column(index, as_codes)
-        if is_mixed(self._columns.get(index)):
+        if is_mixed(self._array(index)):
             values = uniform(self.stored(index, row_numbers))
             return dictionary_encoded(values) if as_codes else values
         is_encoded = self.has_codes(index) or (as_codes and 2 * len(row_numbers) > self.count)

@@ -15,6 +15,8 @@ import pyarrow as pa
 
 from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, as_numpy, from_numpy, is_dictionary
 from bloompy_mr.flows.columns.hash_partitions import MULTIPLIER, wide_hashes_of
+from bloompy_mr.flows.columns.mixed_arrays import is_mixed
+from bloompy_mr.flows.columns.odd_keys import divided_keys
 from bloompy_mr.flows.formats import arrow_compute as pc
 
 Find: TypeAlias = Callable[[Array], NumpyArray]
@@ -28,7 +30,32 @@ _ABSENT = from_numpy(np.array([-1], np.int32))[0]
 
 
 def index_of(column: Array, is_reused: bool) -> Find:
-    """Index a column of integers, texts or dates. `is_reused` says whether many batches will search it."""
+    """Index a column of integers, texts or dates. `is_reused` says whether many batches will search it. All arrays may be mixed."""
+    if not is_mixed(column):
+        return _with_odd_keys(_usual_index(column, is_reused), {})
+    rows, usual, odd = divided_keys(column)
+    find_usual = _usual_index(usual, is_reused)
+    rows_or_absent = np.append(rows, -1)
+    return _with_odd_keys(lambda values: rows_or_absent[find_usual(values)], {key: row for row, key in odd.items()})
+
+
+def _with_odd_keys(find_usual: Find, rows_by_odd_key: dict[object, int]) -> Find:
+    """Extend an index to mixed arrays."""
+
+    def find(values: Array) -> NumpyArray:
+        if not is_mixed(values):
+            return find_usual(values)
+        positions, usual, odd = divided_keys(values)
+        rows = np.empty(len(values), np.int64)
+        if len(positions):
+            rows[positions] = find_usual(usual)
+        rows[list(odd)] = [rows_by_odd_key.get(key, -1) for key in odd.values()]
+        return rows
+
+    return find
+
+
+def _usual_index(column: Array, is_reused: bool) -> Find:
     find: Find = partial(_find_by_arrow, column)
     if is_reused and len(column) > column.null_count:
         find_valid = _kept_index(pc.drop_null(column) if column.null_count else column)
