@@ -353,7 +353,7 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
             )
             tick_loop = self._ticking(context)
             outputs = frozenset(name for name in tick_loop.wanted if COUNT not in name)
-            data_sets = self._held(place, split_bytes, _slots(on, workers))
+            data_sets = self._held(place, split_bytes, _slots(on, workers), tick_loop)
             self._log_mismatches(data_sets)
             stack.enter_context(memory_reused())  # Parquet files have loaded pyarrow by now.
             held = tick_loop.run(data_sets, ticks)
@@ -416,7 +416,7 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
             tick_loop = self._ticking(context)
             if self._ran is not None:
                 return explain_after_run(type(self).__name__, tick_loop.first, self._ran)
-            held = tick_loop.begun(self._held(place, split_bytes, _slots(on)))
+            held = tick_loop.begun(self._held(place, split_bytes, _slots(on), tick_loop))
             wanted = tick_loop.wanted | tick_loop.tables
             return explain_before_run(
                 tick_loop.first, tick_loop.short(tick_loop.first, wanted, tick_loop.small(held)), wanted, held, context
@@ -474,18 +474,35 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
         """Return a context manager within which files and jobs refer to the classes that this flow means."""
         return class_registry.using(FlowClassRegistry(type(self), self._parameters, machine_of(self).program.collections))
 
-    def _held(self, place: WorkDirectory, split_bytes: int, slots: int = 0) -> dict[str, CollectionData]:
-        """Return the data of all data sets by name. `slots` is the number of map tasks that run at once, or 0 if that is unknown."""
+    def _held(
+        self, place: WorkDirectory, split_bytes: int, slots: int = 0, tick_loop: FlowTickLoop | None = None
+    ) -> dict[str, CollectionData]:
+        """Return the data of all data sets by name. `slots` is the number of map tasks that run at once, or 0 if that is unknown.
+
+        With a `tick_loop`, the data lack the partitions that its rules do not need.
+        """
         collections = machine_of(self).program.by_name
-        return {name: self._data_of(data_set, collections[name], place, split_bytes, slots) for name, data_set in self._data_sets.items()}
+        return {
+            name: self._data_of(data_set, collections[name], place, split_bytes, slots, tick_loop)
+            for name, data_set in self._data_sets.items()
+        }
 
     def _data_of(
-        self, data_set: DataSet, collection: nodes.Collection, place: WorkDirectory, split_bytes: int, slots: int
+        self,
+        data_set: DataSet,
+        collection: nodes.Collection,
+        place: WorkDirectory,
+        split_bytes: int,
+        slots: int,
+        tick_loop: FlowTickLoop | None,
     ) -> CollectionData:
         """Return the data of one data set: its files, divided into splits, or the rows that the user passed instead."""
         source = self._given.get(collection.name, data_set.path)
         if isinstance(source, str | os.PathLike):
-            files = found(data_set, os.fspath(source), place.secret, split_bytes, slots)
+            is_needed = tick_loop.partition_filter(collection.name) if tick_loop else None
+            files = found(data_set, os.fspath(source), place.secret, split_bytes, slots, is_needed)
+            if not files.splits and not data_set.options.bad:  # A job needs a split of each input.
+                return CollectionData.of(collection, [])
             if (read := columns_read_by(machine_of(self).program.rules, collection.name, collection.schema)) is not None:
                 files = files.for_columns(read.union(collection.schema.key_indexes))
             if slots and split_bytes == SPLIT_BYTES:

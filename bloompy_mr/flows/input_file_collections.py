@@ -18,7 +18,7 @@ from bloompy.schema import Column, PlainRow, Schema, schema_of
 from bloompy_mr.credentials import FsSecret
 from bloompy_mr.data.named_zones import as_instant
 from bloompy_mr.data.serialization import are_scalars
-from bloompy_mr.flows.formats.file_discovery import DataSetFiles, find_files
+from bloompy_mr.flows.formats.file_discovery import DataSetFiles, IsNeeded, find_files
 from bloompy_mr.flows.formats.options import FileOptions, format_of, options_of
 from bloompy_mr.flows.formats.type_conversion import unreadable_type
 from bloompy_mr.flows.formats.value_notation import notation_of
@@ -103,6 +103,15 @@ def files(
     The name `page_url` also matches "Page URL", and `timestamp` matches "@timestamp". In JSON lines, the first 64 KiB of a file decide how
     it spells a name. A field that first appears later must have exactly the declared name.
 
+    In all formats, a folder such as `country=de/` gives the files below it the column `country`. Declare it like any other.
+
+    - The value comes from the path under which the file is listed, also through a link. Escapes such as `%2F` are decoded.
+      Without a type, the value is a text. `null`, `decimal`, `thousands` and `dates` do not apply to it.
+    - `country=__HIVE_DEFAULT_PARTITION__` means None. With `| None`, so do `country=NULL` and `country=`, except in a column of texts
+      that also has a folder with Hive's name.
+    - If a file has the column itself, its own values count, and conditions on that column skip no folders. `run()` looks for such columns
+      only in the files that it needs, or in one other file if it needs none.
+
     In CSV files:
 
     - bloompy skips lines of separators and spaces, and repeated headers from files that somebody joined. It keeps `"",""`, a record of
@@ -115,7 +124,6 @@ def files(
 
     In Parquet files:
 
-    - A folder such as `country=de/` gives the files in it the column `country`. Declare it like any other.
     - Python's times have no nanoseconds. bloompy cuts them off, and logs a warning if a declared column has any. To find out, it reads such
       columns once more.
     - A date outside the years 1 to 9999, such as DuckDB's infinity, makes its record bad. A page that fails its checksum stops the run.
@@ -218,14 +226,17 @@ def check_read_only(rules: Iterable[Rule], data_sets: Mapping[str, DataSet]) -> 
             raise IllegalOperator(f"{rule.operator} cannot fill the data set {rule.head}, whose rows come from files", rule.span, hint=hint)
 
 
-def found(data_set: DataSet, path: str, secret: FsSecret, split_bytes: int, slots: int = 0) -> DataSetFiles:
+def found(
+    data_set: DataSet, path: str, secret: FsSecret, split_bytes: int, slots: int = 0, is_needed: IsNeeded | None = None
+) -> DataSetFiles:
     """Find the files of a data set at `path`, and divide them into splits.
 
     Args:
         secret: the secret for access to the file systems.
         split_bytes, slots: the approximate maximum size of a split, and how many tasks can run at once (0 if unknown).
+        is_needed: chooses the partitions to read. By default, all are read.
 
     Raises:
         JobError: there is no file at `path`, or a file cannot be read with the data set's options.
     """
-    return find_files(checked(path), data_set.options, data_set.data, secret, split_bytes, slots)
+    return find_files(checked(path), data_set.options, data_set.data, secret, split_bytes, slots, is_needed)

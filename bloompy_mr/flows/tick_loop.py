@@ -15,6 +15,8 @@ from bloompy.ir.nodes import Program, Rule
 from bloompy_mr.flows.collection_data import CollectionData
 from bloompy_mr.flows.columns.table_cache import TableCache
 from bloompy_mr.flows.evaluation import FlowEvaluation
+from bloompy_mr.flows.formats.file_discovery import IsNeeded
+from bloompy_mr.flows.partition_pruning import PartitionFilter
 from bloompy_mr.flows.records.rule_inlining import inline_records
 from bloompy_mr.flows.rule_normalization import BEFORE, NEXT, READ, NormalForm, normalize
 from bloompy_mr.flows.run_context import FlowRunContext
@@ -88,6 +90,15 @@ class FlowTickLoop:
     def first(self) -> NormalForm:
         """The normal form of the first tick, including its changes for the next tick. `explain` describes this form."""
         return normalize(self.program, self.wanted | self.tables, self.keyed, changes=True)
+
+    def partition_filter(self, name: str) -> IsNeeded:
+        """Return a function that says which partitions of a data set the rules need."""
+        return PartitionFilter(self.program.by_name[name], self._all_rules, self.setting.environment).is_needed
+
+    def _all_rules(self) -> list[Rule]:
+        """Return the rules that any tick may evaluate. Inlining has brought the conditions of later rules to the scans of data sets."""
+        program = self.short(self.first, self.wanted | self.tables, frozenset())
+        return [rule for part in program.parts for head in part for rule in head.rules]
 
     @property
     def tables(self) -> frozenset[str]:

@@ -19,7 +19,7 @@ from bloompy_mr.credentials import AsUser, FsSecret
 from bloompy_mr.errors import JobError
 from bloompy_mr.io import input_listing
 from bloompy_mr.io.file_systems import FS_SCHEME, BlockLocation, machine_for_path
-from bloompy_mr.io.input_listing import DIRECTORY, FILE, ListedPath
+from bloompy_mr.io.input_listing import DIRECTORY, FILE, ListedFile, ListedPath
 
 
 class _Clients(dict[tuple[str, FsSecret], Client]):
@@ -36,7 +36,7 @@ class FsFiles:
     def __init__(self, secret: FsSecret) -> None:
         self.secret = secret
 
-    def expand(self, pattern: str) -> list[str]:
+    def expand(self, pattern: str, *, as_table: bool = False) -> list[ListedFile]:
         """Return the files that a path or glob matches, in sorted order.
 
         Wildcards do not cross slashes, but `**` matches directories at any depth.
@@ -44,8 +44,9 @@ class FsFiles:
         client, root, path = self._resolve(pattern)
         is_literal = client.exists(path)
         matches = [_entry(client.stat(path))] if is_literal else _matching(client, path)
-        if files := input_listing.files_of(matches, lambda directory: _entries(client, directory), is_literal):
-            return [root + file for file in files]
+        matches_by_path = {entry.path: entry for entry in matches}
+        if files := input_listing.files_of(matches_by_path, lambda directory: _entries(client, directory), is_literal, as_table):
+            return [ListedFile(root + file.path, root + file.listed_path) for file in files]
         raise JobError(f"there is no file at {pattern!r}", hint="name a file, a directory, or a glob such as fs://host:port/logs/*.txt")
 
     def blocks(self, path: str) -> list[BlockLocation]:

@@ -24,7 +24,7 @@ from bloompy.machine.current import shares_network
 from bloompy_mr.credentials import FsSecret
 from bloompy_mr.errors import JobError
 from bloompy_mr.io import input_listing
-from bloompy_mr.io.input_listing import DIRECTORY, FILE, ListedPath
+from bloompy_mr.io.input_listing import DIRECTORY, FILE, ListedFile, ListedPath
 
 FS_SCHEME = "fs://"
 _RENAME_CONFLICTS = frozenset({errno.ENOENT, errno.ENOTEMPTY, errno.EEXIST, errno.ENOTDIR})
@@ -50,8 +50,11 @@ class BlockLocation:
 class TaskFileSystem(Protocol):
     """The file operations that map and reduce tasks need. Paths are as the user wrote them, including scheme and address."""
 
-    def expand(self, pattern: str) -> list[str]:
-        """Return the files that a path or glob matches, in sorted order. A directory is expanded to all files below it."""
+    def expand(self, pattern: str, *, as_table: bool = False) -> list[ListedFile]:
+        """Return the files that a path or glob matches, in sorted order. A directory is expanded to all files below it.
+
+        With `as_table`, directories such as `country=de` count as partitions (see `input_listing.files_of`).
+        """
         ...
 
     def blocks(self, path: str) -> list[BlockLocation]:
@@ -154,19 +157,21 @@ def join(directory: str, *names: str) -> str:
 class LocalFiles:
     """A `TaskFileSystem` for the files of this machine, or of a directory that all machines mount."""
 
-    def expand(self, pattern: str) -> list[str]:
+    def expand(self, pattern: str, *, as_table: bool = False) -> list[ListedFile]:
         """Return the files that a path or glob matches, in sorted order.
 
         Raise JobError if there are none, or if the path names a special file, such as a socket.
         """
         # A path that exists is taken literally, even if it contains wildcard characters.
         is_literal = os.path.lexists(pattern)
-        matches = _entries([pattern] if is_literal else glob.glob(pattern, recursive=True))
+        paths = [pattern] if is_literal else glob.glob(pattern, recursive=True)
+        matches = _entries(paths)
         if is_literal and matches[0].kind not in (FILE, DIRECTORY):
             raise JobError(
                 f"{pattern} is {matches[0].kind}, not a file", hint="copy its content to a file, because several tasks may read it"
             )
-        if files := input_listing.files_of(matches, _list_directory, is_literal):
+        matches_by_path = dict(zip(map(_absolute, paths), matches, strict=True))
+        if files := input_listing.files_of(matches_by_path, _list_directory, is_literal, as_table):
             return files
         raise JobError(f"there is no file at {pattern!r}", hint=_HINT)
 
@@ -277,6 +282,12 @@ def _fsync_if_supported(path: str) -> None:
 
 
 _KINDS = {stat.S_IFREG: FILE, stat.S_IFDIR: DIRECTORY, stat.S_IFSOCK: "a socket", stat.S_IFIFO: "a pipe"}
+
+
+def _absolute(path: str) -> str:
+    """Return a full path that keeps the names of links. Only those before a ".." are resolved, because it leaves the link's target."""
+    before, up, after = f"{path}/".rpartition("/../")
+    return os.path.abspath(os.path.join(os.path.realpath(before + up), after.lstrip("/")) if up else path)
 
 
 def _list_directory(directory: str) -> list[ListedPath]:

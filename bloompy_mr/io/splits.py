@@ -115,7 +115,11 @@ def splits_of(
     Raises:
         JobError: there are no inputs, an input has no files, or a file cannot be read as text.
     """
-    files = files_in(inputs, secret, whole_files, encoding)
+    return cut_files(files_in(inputs, secret, whole_files, encoding), slots, split_bytes)
+
+
+def cut_files(files: Sequence[InputFile], slots: int, split_bytes: int) -> list[PlacedSplit]:
+    """Cut files into splits, each a piece of one file. `slots` and `split_bytes` are as for `splits_of`."""
     length = _split_length(files, slots, split_bytes)
     return [split for file in files for split in file.cut(length)]
 
@@ -230,20 +234,34 @@ def files_in(
     first_input_by_path: dict[str, str] = {}
     for pattern in inputs:
         files = files_of(pattern, secret)
-        with _input_errors(pattern):
-            expanded = files.expand(pattern)
+        with input_errors(pattern):
+            expanded = [file.path for file in files.expand(pattern)]
         paths = [path for path in expanded if first_input_by_path.setdefault(path, pattern) == pattern]
         for path in set(expanded).difference(paths):
             warnings.add(path, "read only once, although several inputs contain it", WARNING)
-        forms = _examine_all(partial(_examine_file, examine, files, requested_encoding, warnings), paths, machine_for_path(pattern))
-        for path, form in zip(paths, forms, strict=True):
-            blocks = files.blocks(path)
-            whole = whole_files or bool(form.packing)
-            if whole:
-                blocks = [BlockLocation(0, sum(block.length for block in blocks), blocks[0].hosts if blocks else ())]
-            input_files.append(InputFile(path, form, tuple(blocks), whole))
+        input_files += examined_files(files, paths, whole_files, requested_encoding, warnings, examine)
     warnings.log()
     return input_files
+
+
+def examined_files(
+    files: TaskFileSystem,
+    paths: Sequence[str],
+    whole_files: bool,
+    encoding: Encoding | None,
+    warnings: InputWarnings,
+    examine: Examine = form_of,
+) -> Iterator[InputFile]:
+    """Detect the format and the location of some files of one file system. The arguments and errors are those of `files_in`."""
+    if not paths:
+        return
+    forms = _examine_all(partial(_examine_file, examine, files, encoding, warnings), paths, machine_for_path(paths[0]))
+    for path, form in zip(paths, forms, strict=True):
+        blocks = files.blocks(path)
+        whole = whole_files or bool(form.packing)
+        if whole:
+            blocks = [BlockLocation(0, sum(block.length for block in blocks), blocks[0].hosts if blocks else ())]
+        yield InputFile(path, form, tuple(blocks), whole)
 
 
 def _examine_all(examine: Callable[[str], TextFormat], paths: Sequence[str], machine: Machine) -> list[TextFormat]:
@@ -260,12 +278,12 @@ def _examine_all(examine: Callable[[str], TextFormat], paths: Sequence[str], mac
 
 
 def _examine_file(examine: Examine, files: TaskFileSystem, encoding: Encoding | None, warnings: InputWarnings, path: str) -> TextFormat:
-    with _input_errors(path), files.open(path) as source:
+    with input_errors(path), files.open(path) as source:
         return examine(source, path, encoding, warnings)
 
 
 @contextmanager
-def _input_errors(path: str) -> Iterator[None]:
+def input_errors(path: str) -> Iterator[None]:
     """Turn an OSError in the `with` block into an InputError that names the file or directory."""
     try:
         yield

@@ -12,6 +12,7 @@ from bloompy_mr.flows.columns.rule_plans import ColumnPlan
 from bloompy_mr.flows.columns.tables import ColumnBindings, ColumnTable
 from bloompy_mr.flows.formats import arrow_compute as pc
 from bloompy_mr.flows.formats.csv_reader import CsvReader
+from bloompy_mr.flows.formats.partitioned_reader import PartitionedReader
 from bloompy_mr.flows.formats.reader import Reader
 from bloompy_mr.flows.formats.text_pieces import LineReader
 
@@ -74,6 +75,8 @@ class RecordOutput:
 
 def offset_column_of(reader: Reader) -> int | None:
     """Return the position of the column `at`, if this format can deliver lines out of order. Return None for all other formats."""
+    if isinstance(reader, PartitionedReader) and any(offset_column_of(stored.reader) for stored in reader.stored.values()):
+        return len(reader.shape.columns) + 1
     if not isinstance(reader, CsvReader | LineReader):
         return None
     from bloompy_mr.flows.columns.files.line_reader import holds_texts  # Imported late, because other formats need no parser of texts.

@@ -97,6 +97,16 @@ class CsvReader(Reader):
         for rows in parts:
             yield RowBatch(piece.done, rows)
 
+    def for_columns(self, read: frozenset[int]) -> Reader:
+        """Return a reader that tolerates a backslash before a quote in all other columns."""
+        return evolve(self, unread=frozenset(range(len(self.shape.columns))) - read)
+
+    def first_fields(self, files: TaskFileSystem, split: Split) -> Sequence[str]:
+        """Return the fields of the first line of the split's file that is not empty, with the delimiter that gives the most."""
+        lines = _first_lines(files, split)
+        first = next((line for line, _ in (join_quoted_lines(lines, self.dialect) if self.multiline else lines) if line), "")
+        return max((fields_of(first, {"delimiter": delimiter, **self.dialect}) for delimiter in self.delimiters), key=len)
+
     def names(self, files: TaskFileSystem, split: Split) -> Sequence[str]:
         """Return the column names in the header of the split's file; an empty list if there is no header."""
         layout = self.layout(files, split)

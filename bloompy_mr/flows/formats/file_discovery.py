@@ -3,38 +3,39 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Sequence
-from functools import partial
-from itertools import islice
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from functools import cache
+from itertools import chain, islice
+from typing import Any, TypeAlias
 
 from attrs import evolve, frozen
-from msgspec.structs import replace
 
 from bloompy.base.human_readable_text import closest
 from bloompy.schema import Column
 from bloompy_mr.credentials import FsSecret
 from bloompy_mr.errors import InputError, JobError
-from bloompy_mr.flows.formats.csv_layout import DELIMITERS, column_positions
+from bloompy_mr.flows.formats.csv_layout import column_positions
 from bloompy_mr.flows.formats.csv_reader import CsvReader
-from bloompy_mr.flows.formats.intermediate_rows import IntermediateReader
-from bloompy_mr.flows.formats.jsonl import JsonLinesReader, field_names_of
-from bloompy_mr.flows.formats.options import PACKINGS, FileOptions, format_of
-from bloompy_mr.flows.formats.reader import Reader, RowShape
-from bloompy_mr.flows.formats.text_pieces import ESCAPED, LineReader
-from bloompy_mr.flows.formats.type_conversion import unreadable_type, without_none, witness_column
+from bloompy_mr.flows.formats.format_access import TEXT_FORMATS, FormatAccess
+from bloompy_mr.flows.formats.options import FileOptions, format_of
+from bloompy_mr.flows.formats.partition_folders import TableFile, allows_none, folder_columns, folder_value, table_files
+from bloompy_mr.flows.formats.partitioned_reader import PartitionedReader, StoredColumns
+from bloompy_mr.flows.formats.reader import Reader
+from bloompy_mr.flows.formats.table_logs import DATA_SUFFIXES, check_no_table_log
+from bloompy_mr.flows.formats.text_pieces import LineReader
+from bloompy_mr.flows.formats.type_conversion import unreadable_type, without_none
 from bloompy_mr.flows.formats.value_notation import ValueNotation
-from bloompy_mr.io.file_systems import FS_SCHEME, TaskFileSystem, files_of
-from bloompy_mr.io.line_reader import opened
-from bloompy_mr.io.splits import PlacedSplit, Split, combine_small_splits, splits_of
-from bloompy_mr.text.compression import compression_of
-from bloompy_mr.text.file_format_detection import HEAD_BYTES, TextFormat
+from bloompy_mr.io.file_systems import TaskFileSystem, files_of
+from bloompy_mr.io.splits import PlacedSplit, Split, combine_small_splits, input_errors
 from bloompy_mr.text.input_warnings import LOG
 
 _MAX_HEADERS_CHECKED = 20
 """At most this many files are searched for an optional column. Usually the search ends at the first file, which has all columns."""
-_TEXT_FORMATS = ("csv", "tsv", "lines")
-"""The formats in which every value is a string."""
 _SPREADSHEET_SUFFIXES = (".xlsx", ".xls", ".ods", ".numbers")
+
+IsNeeded: TypeAlias = Callable[[Mapping[int, Any]], bool]
+"""Given the values of some columns by position, says whether a run may need rows with these values."""
 
 
 @frozen
@@ -57,13 +58,12 @@ class DataSetFiles:
     @property
     def has_only_texts(self) -> bool:
         """Whether a column without a declared type holds texts."""
-        return isinstance(self.reader, CsvReader | LineReader)
+        readers = [stored.reader for stored in self.reader.stored.values()] if isinstance(self.reader, PartitionedReader) else [self.reader]
+        return all(isinstance(reader, CsvReader | LineReader) for reader in readers)
 
     def for_columns(self, read: frozenset[int]) -> DataSetFiles:
         """Return the same files, for a flow whose rules read only the columns at these positions."""
-        if not isinstance(self.reader, CsvReader):
-            return self
-        return evolve(self, reader=evolve(self.reader, unread=frozenset(range(len(self.reader.shape.columns))) - read))
+        return evolve(self, reader=self.reader.for_columns(read))
 
     def for_slots(self, slots: int) -> DataSetFiles:
         """Return the same files, combined into fewer and longer splits for `slots` tasks that run at once.
@@ -84,7 +84,13 @@ _MAX_COMBINED_BYTES = 128 << 20
 
 
 def find_files(
-    path: str, options: FileOptions, columns: Sequence[Column], secret: FsSecret, split_bytes: int, slots: int = 0
+    path: str,
+    options: FileOptions,
+    columns: Sequence[Column],
+    secret: FsSecret,
+    split_bytes: int,
+    slots: int = 0,
+    is_needed: IsNeeded | None = None,
 ) -> DataSetFiles:
     """Find the files at a path, and return their reader and their splits.
 
@@ -95,6 +101,7 @@ def find_files(
         secret: the secret for access to bloompy file systems.
         split_bytes: the approximate maximum size of a split.
         slots: how many tasks can run at once, or 0 if unknown. Text files are cut so that all slots have work.
+        is_needed: chooses the partitions to read. By default, all are read.
 
     Raises:
         JobError: the path matches no file, or a file cannot be read as declared.
@@ -102,77 +109,143 @@ def find_files(
     if path.lower().endswith(_SPREADSHEET_SUFFIXES):
         hint = "save the sheet as CSV; if you can choose, as CSV UTF-8"
         raise InputError(f"{path} is a spreadsheet, not a text file", hint=hint)
-    file_format = options.format or format_of(path) or _common_format(path, secret)
-    _check_options(path, file_format, options, columns)
+    files = files_of(path, secret)
+    with input_errors(path):
+        table = table_files(files.expand(path, as_table=True), columns)
+    if options.bad:  # The share of bad records is that of the whole data set.
+        is_needed = None
+    needed = _needed_files(table, columns, is_needed, set())
+    _check_plain_files(files, path, options, needed or table)
+    file_format = options.format or format_of(path) or _common_format(path, table)
+    _check_options(path, file_format, options, len(columns) - min(len(file.partition) for file in table))
     if file_format != "rows" and (problem := unreadable_type(columns)):  # The declaration has named a .rows file in its place.
         raise InputError(f"{path} cannot have {problem}", hint="declare a single type, or use a .rows file")
-    base_directory = "" if path.startswith((FS_SCHEME, "/")) else f"{os.getcwd()}/"
-    is_text = file_format in _TEXT_FORMATS
-    shape = RowShape(
-        tuple(columns),
-        skips=options.bad > 0,
-        below=base_directory,
-        witness=witness_column(columns) if is_text else None,
-        spelling=options.spelling if is_text else None,
-    )
-    if file_format == "parquet":
-        from bloompy_mr.flows.formats.parquet import ParquetReader, row_groups
-
-        parquet = ParquetReader(shape)
-        parquet_splits = tuple(row_groups(path, columns, secret, split_bytes))
-        _check_optional_columns(
-            path, columns, (parquet.names(files_of(path, secret), split) for split in _files_last_first(parquet_splits))
-        )
-        return DataSetFiles(parquet, parquet_splits)
-    if file_format == "rows":
-        return DataSetFiles(IntermediateReader(shape), tuple(_whole_files(path, secret)))
-    splits = tuple(_text_splits(path, options, secret, split_bytes, slots))
-    if file_format == "jsonl":
-        names = field_names_of(path, files_of(path, secret), splits[0].split, shape) if splits else tuple(column.name for column in columns)
-        return DataSetFiles(JsonLinesReader(shape, names), splits)
-    reader = _text_reader(file_format, shape, options)
-    if isinstance(reader, CsvReader) and reader.header:
-        _check_optional_columns(path, columns, (reader.names(files_of(path, secret), split) for split in _files_last_first(splits)))
-    return DataSetFiles(reader, splits)
+    access = FormatAccess(files, path, file_format, options, columns, split_bytes, slots)
+    own_positions = set[int]()
+    while True:
+        splits = access.splits(needed)
+        opened = _opened_files(access, needed, splits)
+        if len(needed) == len(table):
+            break
+        # A column in a file wins over its folder, and may have other values. So such a column cannot rule out a folder.
+        new_positions = _own_positions(access, table, opened) - own_positions
+        if not new_positions:
+            break
+        own_positions |= new_positions
+        needed = _needed_files(table, columns, is_needed, own_positions)
+        _check_plain_files(files, path, options, needed)
+    if access.has_headers and needed:
+        _check_optional_columns(access, table, opened, is_whole=len(needed) == len(table))
+    return DataSetFiles(_reader_of(access, opened), tuple(splits))
 
 
-def _check_optional_columns(path: str, columns: Sequence[Column], headers: Iterable[Sequence[str]]) -> None:
-    """Warn about each optional column that is missing from all files. Only the first `_MAX_HEADERS_CHECKED` headers are checked.
+@frozen
+class _OpenedFile:
+    """A file with its first split, and with the positions of the columns in its partition that it also holds itself."""
+
+    file: TableFile
+    first: Split
+    own_positions: set[int]
+
+
+def _opened_files(access: FormatAccess, table: Sequence[TableFile], splits: Sequence[PlacedSplit]) -> list[_OpenedFile]:
+    """Look at the columns of those files that have splits."""
+    first_splits = {placed.split.path: placed.split for placed in reversed(splits)}
+    return [_OpenedFile(file, first, access.own_columns(file, first)) for file in table if (first := first_splits.get(file.path))]
+
+
+def _needed_files(table: list[TableFile], columns: Sequence[Column], is_needed: IsNeeded | None, ignored: set[int]) -> list[TableFile]:
+    """Return the files whose partitions a run needs. The columns at the positions `ignored` may have any value."""
+    if is_needed is None:
+        return table
+
+    @cache
+    def needs(*partition: tuple[int, str | None]) -> bool:
+        values = {}
+        for i, text in partition:
+            # A value that does not fit rules nothing out, so the reader will report it.
+            if i not in ignored and (text is not None or allows_none(columns[i])):
+                with suppress(InputError):
+                    values[i] = folder_value("", columns[i], text)
+        return not values or is_needed(values)
+
+    return [file for file in table if needs(*file.partition.items())]
+
+
+def _own_positions(access: FormatAccess, table: Sequence[TableFile], opened: Sequence[_OpenedFile]) -> set[int]:
+    """Return the positions of the columns that both folders and files have.
+
+    The opened files stand for all whose folders give the same columns. Only if none of them has a record does this open another file.
+    """
+    own_positions = set[int]()
+    examined = set[tuple[int, ...]]()
+    unexamined = (file for file in table if file.partition and tuple(file.partition) not in examined)
+    others = (other for file in unexamined for other in _opened_files(access, [file], access.splits([file])))
+    for sample in chain(opened, others):
+        own_positions |= sample.own_positions
+        if tuple(sample.file.partition) not in examined and access.shows_columns(sample.file, sample.first):
+            examined.add(tuple(sample.file.partition))
+    return own_positions
+
+
+def _reader_of(access: FormatAccess, opened: Sequence[_OpenedFile]) -> Reader:
+    """Return the reader for these files. It is that of their format, unless folders give some of the columns."""
+    files = dict[str, TableFile]()
+    stored = dict[tuple[int, ...], StoredColumns]()
+    if all(sample.own_positions == sample.file.partition.keys() for sample in opened):
+        return access.reader(access.columns, opened[0].first if opened else None)
+    for sample in opened:
+        partition = {i: text for i, text in sample.file.partition.items() if i not in sample.own_positions}
+        file = files[sample.file.path] = evolve(sample.file, partition=partition)
+        if tuple(partition) not in stored:
+            stored[tuple(partition)] = access.stored_columns(file, sample.first)
+    return PartitionedReader(access.shape(access.columns), files, stored)
+
+
+def _check_plain_files(files: TaskFileSystem, path: str, options: FileOptions, table: Sequence[TableFile]) -> None:
+    """Raise InputError if some files belong to a table with a log. A user who names a single file gets the rows of that file."""
+    if len(table) == 1 and table[0].listed_path in (path, os.path.abspath(path)):
+        return
+    paths = (name for file in table for name in (file.listed_path, file.path))
+    check_no_table_log(files, path, (name for name in paths if options.format == "parquet" or name.lower().endswith(DATA_SUFFIXES)))
+
+
+def _check_optional_columns(access: FormatAccess, table: Sequence[TableFile], opened: Sequence[_OpenedFile], *, is_whole: bool) -> None:
+    """Warn about each optional column that is missing from all files. Only `_MAX_HEADERS_CHECKED` headers are checked.
 
     Args:
-        columns: the declared columns of the data set.
-        headers: the column names of each file.
+        is_whole: whether the run reads all partitions. If not, the others may have the column.
 
     Raises:
         InputError: the files have an undeclared column with a very similar name, so the declared name is probably a typo.
     """
-    absent = [column for column in columns if without_none(column.type)[1]]
+    columns = access.columns
+    in_folders = {i for file in table for i in file.partition}
+    absent = [column for i, column in enumerate(columns) if without_none(column.type)[1] and i not in in_folders]
     undeclared_names = dict[str, None]()
     if not absent:
         return
-    for names in islice(headers, _MAX_HEADERS_CHECKED):
+    # The newest files are most likely to have all columns, and often sort last.
+    for sample in islice(reversed(opened), _MAX_HEADERS_CHECKED):
+        names = list(dict.fromkeys([*access.names(sample.file, sample.first), *folder_columns(sample.file.listed_path)]))
         positions = column_positions(names, columns)
         absent = [column for column in absent if positions[columns.index(column)] is None]
         if not absent:
             return
         undeclared_names |= {name: None for i, name in enumerate(names) if i not in positions}
     for column in absent:
-        if close := closest(column.name, undeclared_names):
+        if is_whole and (close := closest(column.name, undeclared_names)):
             hint = f"did you mean {close!r}? If only newer files have {column.name!r}, read at least one of them, too"
-            raise InputError(f"{path} has no column {column.name!r}", hint=hint)
-        LOG.warning("%s has no column %r: it is None in all rows", path, column.name)
+            raise InputError(f"{access.path} has no column {column.name!r}", hint=hint)
+        where = "" if is_whole else " in the folders that the rules need"
+        LOG.warning("%s has no column %r%s: it is None in all rows", access.path, column.name, where)
 
 
-def _files_last_first(splits: Sequence[PlacedSplit]) -> Iterable[Split]:
-    """Return one piece of each file, in reverse order. The newest files are most likely to have all columns, and often sort last."""
-    return {piece.path: piece for placed in splits for piece in placed.split.pieces}.values().__reversed__()
-
-
-def _common_format(path: str, secret: FsSecret) -> str:
+def _common_format(path: str, table: Sequence[TableFile]) -> str:
     """Return the format of the files in a directory or glob. Raises InputError if they have several formats."""
     first_file_by_format: dict[str, str] = {}
-    for file in files_of(path, secret).expand(path):
-        first_file_by_format.setdefault(format_of(file) or "lines", file)
+    for file in table:
+        first_file_by_format.setdefault(format_of(file.path) or format_of(file.listed_path) or "lines", file.path)
     if len(first_file_by_format) > 1:
         (format_a, file_a), (format_b, file_b), *_ = first_file_by_format.items()
         hint = 'select one format with a glob, such as "logs/*.csv"; if all files are CSV, write format="csv"'
@@ -180,11 +253,14 @@ def _common_format(path: str, secret: FsSecret) -> str:
     return next(iter(first_file_by_format))
 
 
-def _check_options(path: str, file_format: str, options: FileOptions, columns: Sequence[Column]) -> None:
-    """Raise JobError if the declaration has columns or options that the format does not support."""
-    if file_format == "lines" and len(columns) > 1:
+def _check_options(path: str, file_format: str, options: FileOptions, stored_width: int) -> None:
+    """Raise JobError if the declaration has columns or options that the format does not support.
+
+    `stored_width` is the number of declared columns that no folder gives.
+    """
+    if file_format == "lines" and stored_width > 1:
         hint = 'name the format: format="csv", "tsv" or "jsonl"; or declare one column, and split it in a rule'
-        raise JobError(f"{path} is read as lines, with one column, but you declare {len(columns)}", hint=hint)
+        raise JobError(f"{path} is read as lines, with one column, but you declare {stored_width}", hint=hint)
     csv_options = dict(options.dialect)
     if options.multiline:
         csv_options["multiline"] = True
@@ -194,56 +270,6 @@ def _check_options(path: str, file_format: str, options: FileOptions, columns: S
         raise JobError(
             f"{path} is read as {file_format}, without the option {next(iter(csv_options))}", hint='if it is CSV, write format="csv"'
         )
-    if file_format not in _TEXT_FORMATS and options.spelling != ValueNotation():
+    if file_format not in TEXT_FORMATS and options.spelling != ValueNotation():
         message = f"{path} is read as {file_format}, where {next(iter(options.spelling.given))}=… has no meaning"
         raise JobError(message, hint='leave it out, and convert the values in the rule; if it is CSV, write format="csv"')
-
-
-def _text_reader(file_format: str, shape: RowShape, options: FileOptions) -> Reader:
-    """Return the reader for the format "lines", "csv" or "tsv". TSV differs from CSV only in trying the tab first."""
-    if file_format == "lines":
-        return LineReader(shape)
-    delimiters = DELIMITERS if file_format == "csv" else ("\t", *(delimiter for delimiter in DELIMITERS if delimiter != "\t"))
-    return CsvReader(shape, dict(options.dialect), delimiters, options.header, options.multiline)
-
-
-def _text_splits(path: str, options: FileOptions, secret: FsSecret, split_bytes: int, slots: int) -> Sequence[PlacedSplit]:
-    """Cut the text files at a path into splits. Each split carries the settings for decoding its file."""
-    strict = options.errors == "strict"
-    encoding = f"{options.encoding or 'utf-8'}:{options.errors}" if options.encoding or not strict else None
-    cut = partial(splits_of, [path], secret=secret, split_bytes=split_bytes, whole_files=options.multiline, slots=slots)
-    try:
-        splits = cut(encoding=encoding)
-    except InputError:
-        if not options.bad or not strict:
-            raise
-        # The error may come from invalid bytes at the start of a file. The data set allows bad records, so do not reject the whole file.
-        # Try again, and tolerate invalid bytes.
-        lenient = f"{options.encoding or 'utf-8'}:replace"
-        splits = cut(encoding=lenient)
-    return [_escaping(placed) for placed in splits] if options.bad and strict else splits
-
-
-def _escaping(placed: PlacedSplit) -> PlacedSplit:
-    """Return the same split, set to escape invalid bytes instead of failing. Only the records that contain invalid bytes are then bad."""
-    form = replace(placed.split.form, errors=ESCAPED)
-    return PlacedSplit(replace(placed.split, form=form), placed.hosts)
-
-
-def _whole_files(path: str, secret: FsSecret) -> Sequence[PlacedSplit]:
-    """Return one split for each file at a path."""
-    files = files_of(path, secret)
-    splits = []
-    for file in files.expand(path):
-        blocks = files.blocks(file)
-        split = Split(file, 0, sum(block.length for block in blocks), TextFormat(_compression_of(files, file)))
-        splits.append(PlacedSplit(split, blocks[0].hosts if blocks else ()))
-    return splits
-
-
-def _compression_of(files: TaskFileSystem, path: str) -> str:
-    """Detect the compression of a file from its first bytes. Return "" unless the file's name has a suffix such as ".gz"."""
-    if not path.lower().endswith(PACKINGS):
-        return ""
-    with opened(files, path) as source:
-        return compression_of(source.read(HEAD_BYTES))

@@ -80,7 +80,7 @@ class JsonLinesReader(Reader):
 
         This is done for each file, because files may spell a name differently.
         """
-        names = _first_field_names(beginning, self.shape.columns)
+        names = first_field_names(beginning, self.shape.columns)
         positions = column_positions(names, self.shape.columns)
         return [default if position is None else names[position] for position, default in zip(positions, self.names, strict=True)]
 
@@ -119,7 +119,7 @@ def field_names_of(path: str, files: TaskFileSystem, split: Split, shape: RowSha
     """
     first = next(pieces(files, split), None)
     field_names = list[str]()
-    names = _first_field_names(first, shape.columns) if first else []
+    names = first_field_names(first, shape.columns) if first else []
     for column, position in zip(shape.columns, column_positions(names, shape.columns), strict=True):
         if position is None and names and not shape.skips and not without_none(column.type)[1]:
             hint = f'if only some objects have it, declare it "{column.name}: {column.text or "str"} | None"'
@@ -129,7 +129,7 @@ def field_names_of(path: str, files: TaskFileSystem, split: Split, shape: RowSha
     return tuple(field_names)
 
 
-def _first_field_names(piece: TextPiece, columns: Sequence[Column]) -> list[str]:
+def first_field_names(piece: TextPiece, columns: Sequence[Column]) -> list[str]:
     """Return the field names of the objects in a piece. Stop reading as soon as every column has a field with exactly its name."""
     names = dict[str, None]()
     wanted = {column.name for column in columns}

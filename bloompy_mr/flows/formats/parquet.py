@@ -15,15 +15,14 @@ from attrs import evolve, frozen
 
 from bloompy.collections.arrow import needed
 from bloompy.schema import Column
-from bloompy_mr.credentials import FsSecret
 from bloompy_mr.data.earlier_pickles import later_fields
 from bloompy_mr.errors import InputError
 from bloompy_mr.flows.formats.csv_layout import column_positions, identifier, missing_column_error, missing_required_columns
 from bloompy_mr.flows.formats.parquet_values import PLACES_KEY, counts_nanoseconds, in_microseconds, python_values, with_places
-from bloompy_mr.flows.formats.partition_folders import folder_columns, folder_value
+from bloompy_mr.flows.formats.partition_folders import OTHER_NULLS, folder_columns, folder_value
 from bloompy_mr.flows.formats.reader import Bad, Ranges, RawRecords, Reader, RowBatch, RowShape
 from bloompy_mr.flows.formats.type_conversion import RecordProblem, from_values, without_none
-from bloompy_mr.io.file_systems import TaskFileSystem, files_of
+from bloompy_mr.io.file_systems import TaskFileSystem
 from bloompy_mr.io.line_reader import opened
 from bloompy_mr.io.splits import PlacedSplit, Split
 from bloompy_mr.text.input_warnings import LOG
@@ -112,7 +111,7 @@ class ParquetReader(Reader):
             declared_names = _names_in_file(path, [*file.schema_arrow.names, *folders], columns)
             names = {i: declared_names[i] for i in self.shape.needed(wanted)}
             stored = {i: name for i, name in names.items() if name is not None and name not in folders}
-            constants = {i: name and folder_value(path, columns[i], folders[name]) for i, name in names.items() if i not in stored}
+            constants = {i: name and _value_in_earlier_job(path, columns[i], folders[name]) for i, name in names.items() if i not in stored}
             places = _decimal_places(file)
             row_counts = [file.metadata.row_group(group).num_rows for group in range(file.num_row_groups)]
             first_rows = [0, *accumulate(row_counts)]
@@ -155,7 +154,7 @@ class ParquetReader(Reader):
     def names(self, files: TaskFileSystem, split: Split) -> Sequence[str]:
         """Return the column names of the split's file."""
         with _open_parquet(files, split.path) as file:
-            return [*file.schema_arrow.names, *_folder_columns(split.path, file)]
+            return list(file.schema_arrow.names)
 
     def types(self, files: TaskFileSystem, split: Split) -> dict[str, str | None]:
         """Map each column name of the split's file to the name that a declaration would use for its type.
@@ -163,9 +162,7 @@ class ParquetReader(Reader):
         The type name is "" for an untyped column, and None for a column that cannot be declared.
         """
         with _open_parquet(files, split.path) as file:
-            return {field.name: _type_name(field.type) for field in file.schema_arrow} | dict.fromkeys(
-                _folder_columns(split.path, file), "str"
-            )
+            return {field.name: _type_name(field.type) for field in file.schema_arrow}
 
 
 def _type_name(arrow_type: Any) -> str | None:
@@ -197,17 +194,16 @@ _TYPE_NAMES = {
 _TYPE_NAMES |= {"bool": "bool", "binary": "bytes", "date": "date", "timestamp": "datetime", "list": "tuple", "large_list": "tuple"}
 
 
-def row_groups(path: str, columns: Sequence[Column], secret: FsSecret, split_bytes: int) -> Iterator[PlacedSplit]:
-    """Cut the Parquet files at a path into splits of whole row groups.
+def row_groups(files: TaskFileSystem, columns_by_path: Mapping[str, Sequence[Column]], split_bytes: int) -> Iterator[PlacedSplit]:
+    """Cut Parquet files into splits of whole row groups, and check the columns of each file.
 
     Row groups are added to a split until its size reaches `split_bytes`.
 
     Raises:
         InputError: a file is not Parquet, or lacks a required column.
     """
-    files = files_of(path, secret)
     too_fine: set[str] = set()  # the columns of which we have warned
-    for file_path in files.expand(path):
+    for file_path, columns in columns_by_path.items():
         with _open_parquet(files, file_path, int96_unit="ns") as file:
             names = _names_in_file(file_path, [*file.schema_arrow.names, *_folder_columns(file_path, file)], columns)
             offsets = sorted(_row_group_offsets(file.metadata))
@@ -302,10 +298,16 @@ def _row_group_offsets(metadata: Any) -> list[int]:
     return [column.dictionary_page_offset or column.data_page_offset for column in first_columns]
 
 
-def _folder_columns(path: str, file: Any) -> dict[str, str]:
+def _folder_columns(path: str, file: Any) -> dict[str, str | None]:
     """Return the columns in the names of a file's folders, except those that the file has itself."""
     own_names = set(map(identifier, file.schema_arrow.names if "=" in path else ()))
     return {name: text for name, text in folder_columns(path).items() if identifier(name) not in own_names}
+
+
+def _value_in_earlier_job(path: str, column: Column, text: str | None) -> Any:
+    """Return the value of a folder for the job of an earlier release. Such a job has no `PartitionedReader` around its reader."""
+    _, is_optional = without_none(column.type)
+    return None if is_optional and text in OTHER_NULLS else folder_value(path, column, text)
 
 
 def _decimal_places(file: Any) -> dict[str, int]:

@@ -2,30 +2,110 @@
 
 from __future__ import annotations
 
-from typing import Any
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from functools import cache
+from typing import Any, TypeAlias
 from urllib.parse import unquote
+
+from attrs import frozen
 
 from bloompy.schema import Column
 from bloompy_mr.errors import InputError
-from bloompy_mr.flows.formats.type_conversion import CONVERSION_ERRORS, from_texts, without_none
+from bloompy_mr.flows.formats.csv_layout import column_positions
+from bloompy_mr.flows.formats.type_conversion import CONVERSION_ERRORS, TEXTUAL, from_texts, without_none
+from bloompy_mr.io.input_listing import ListedFile, is_partition
+from bloompy_mr.text.input_warnings import LOG
 
-_NULL = "__HIVE_DEFAULT_PARTITION__"
-_NULL_OF_DUCKDB = "NULL"
+_HIVE_NULL = "__HIVE_DEFAULT_PARTITION__"
+OTHER_NULLS = ("NULL", "")
+"""Some programs name the folder of missing values like this, as DuckDB 1 does. For others, these are ordinary texts."""
+
+Partition: TypeAlias = Mapping[int, str | None]
+"""The texts that the folders of a file give to columns, by the position of the column. None stands for a missing value."""
 
 
-def folder_columns(path: str) -> dict[str, str]:
-    """Return the names and texts of the columns in the folders of a file's path. Of two folders with one name, the inner one counts."""
-    pairs = (folder.partition("=") for folder in path.split("/")[:-1])
-    return {unquote(name): unquote(text) for name, equals, text in pairs if name and equals}
+@frozen
+class TableFile:
+    """A file of a data set.
+
+    Attributes:
+        path: the path under which readers open the file.
+        listed_path: the path under which the listing has found it.
+        partition: what its folders say about the declared columns.
+    """
+
+    path: str
+    listed_path: str
+    partition: Partition
 
 
-def folder_value(path: str, column: Column, text: str) -> Any:
-    """Convert the text from a folder's name to the type of its column. Raise InputError if it does not fit."""
+def folder_columns(*paths: str) -> dict[str, str | None]:
+    """Return the names and texts of the columns in the folders of a file's paths. Of two folders with one name, the later one counts."""
+    pairs = (folder.split("=", 1) for path in paths for folder in path.split("/")[:-1] if is_partition(folder))
+    # DuckDB escapes a character of Hive's name if it means the text, so the comparison comes before `unquote`.
+    return {unquote(name): None if text == _HIVE_NULL else unquote(text) for name, text in pairs}
+
+
+def table_files(listed: Iterable[ListedFile], columns: Sequence[Column]) -> list[TableFile]:
+    """Return the listed files with their partitions. A file occurs several times only if links put it into different partitions."""
+    positions_among = cache(lambda names: column_positions(names, columns))
+    listings_by_path = defaultdict[str, list[TableFile]](list)
+    for file in listed:
+        # The target of a link counts where the listed path says nothing, as with a link from `latest` to `day=31`.
+        folders = folder_columns(file.path, file.listed_path)
+        texts = list(folders.values())
+        partition = {i: texts[position] for i, position in enumerate(positions_among(tuple(folders))) if position is not None}
+        listings_by_path[file.path].append(TableFile(file.path, file.listed_path, partition))
+    files = [file for listings in listings_by_path.values() for file in _distinct_listings(listings)]
+    for position, column in enumerate(columns):
+        files = _with_other_nulls(files, position, column)
+    return files
+
+
+def _distinct_listings(listings: Sequence[TableFile]) -> list[TableFile]:
+    """Return those listings of one file that say something about its partition that no other one says."""
+    distinct = list[TableFile]()
+    for file in sorted(listings, key=lambda file: -len(file.partition)):
+        if not any(file.partition.items() <= other.partition.items() for other in distinct):
+            distinct.append(file)
+    if len(distinct) == 1:
+        return distinct
+    # The path is part of the key of a record, so each listing needs its own.
+    return [TableFile(file.listed_path, file.listed_path, file.partition) for file in distinct]
+
+
+def _with_other_nulls(files: list[TableFile], position: int, column: Column) -> list[TableFile]:
+    """Return the files with None in the place of each of `OTHER_NULLS` that means a missing value in this column."""
     kind, is_optional = without_none(column.type)
-    if text == _NULL or (is_optional and text == _NULL_OF_DUCKDB):
+    example = next((file for file in files if file.partition.get(position) in OTHER_NULLS), None) if is_optional else None
+    if example is None:
+        return files
+    if kind in TEXTUAL:
+        if any(file.partition.get(position, "") is None for file in files):  # The writer calls missing values as Hive does.
+            return files
+        message = "%s: its folder makes %s None; if it means the text %r, declare the column without | None"
+        LOG.warning(message, example.listed_path, column.name, example.partition[position])
+    return [
+        TableFile(file.path, file.listed_path, {**file.partition, position: None}) if file.partition.get(position) in OTHER_NULLS else file
+        for file in files
+    ]
+
+
+def allows_none(column: Column) -> bool:
+    """Return whether a column can take its value from the folder of missing values."""
+    kind, is_optional = without_none(column.type)
+    return is_optional or kind in (Any, object)
+
+
+def folder_value(path: str, column: Column, text: str | None) -> Any:
+    """Convert the text from a folder's name to the type of its column. Raise InputError if it does not fit."""
+    if text is None:
         return None
+    kind, _ = without_none(column.type)
     try:
         return from_texts(kind)([text])[0]
     except CONVERSION_ERRORS:
         message = f"{path}: the name of its folder says that {column.name} is {text!r}, but it must be {column.text}"
-        raise InputError(message, hint="declare another type, or leave this folder out with a glob") from None
+        remedy = f'declare it "{column.name}: {column.text} | None"' if text in OTHER_NULLS else "declare another type"
+        raise InputError(message, hint=f"{remedy}, or leave this folder out with a glob") from None

@@ -139,6 +139,10 @@ class Reader(ABC):
         """
         return self
 
+    def for_columns(self, read: frozenset[int]) -> Reader:
+        """Return a reader for a flow whose rules read only the columns at these positions. By default, it is this reader."""
+        return self
+
     def within(self, may_match: Callable[[Ranges], bool]) -> Reader:
         """Return a reader that may leave out the parts of files for which `may_match` is false. By default, it is this reader."""
         return self

@@ -32,9 +32,10 @@ from bloompy_mr.flows.formats.jsonl import ONE_OBJECT_PER_LINE_HINT, JsonLinesRe
 from bloompy_mr.flows.formats.notation_detection import float_changes
 from bloompy_mr.flows.formats.options import FileOptions
 from bloompy_mr.flows.formats.parquet import ParquetReader
+from bloompy_mr.flows.formats.partition_folders import OTHER_NULLS, folder_columns
 from bloompy_mr.flows.formats.reader import Bad
 from bloompy_mr.flows.formats.text_pieces import PIECE_BYTES, pieces
-from bloompy_mr.flows.formats.type_conversion import CONVERSION_ERRORS, freeze, from_values
+from bloompy_mr.flows.formats.type_conversion import CONVERSION_ERRORS, freeze, from_texts, from_values
 from bloompy_mr.flows.formats.type_inference import TYPES, infer_types, type_of
 from bloompy_mr.flows.formats.value_notation import ValueNotation, as_source
 from bloompy_mr.io.file_systems import files_of
@@ -107,11 +108,40 @@ class InferredSchema:
 
 
 def infer_schema(path: str, secret: FsSecret = b"", encoding: str | None = None, format: str | None = None) -> InferredSchema:
-    """Infer the columns and options of the files at a path from their first records.
+    """Infer the columns and options of the files at a path from their first records, and from the names of their folders.
 
     Raises:
         JobError: the path matches no file, a file cannot be read, or none of its columns can be declared.
     """
+    schema = _infer_from_records(path, secret, encoding, format)
+    folders = [folder_columns(file.path, file.listed_path) for file in files_of(path, secret).expand(path, as_table=True)]
+    columns = list(schema.columns)
+    taken = {identifier(name) for name in (*dict(columns), *schema.left_out, *schema.repeated_names)}
+    names = list(dict.fromkeys(name for texts in folders for name in texts))
+    for name, declared in zip(names, _declarable_names(names), strict=True):
+        if declared is not None and identifier(name) not in taken:
+            columns.append((declared, _folder_type({texts.get(name) for texts in folders})))
+    return evolve(schema, columns=tuple(columns))
+
+
+def _folder_type(texts: Collection[str | None]) -> str:
+    """Return the type to declare for a column whose folders have these texts. None stands for a missing value."""
+    filled = [text for text in texts if text is not None and text not in OTHER_NULLS]
+    kind = type_of(filled)
+    # As numbers, codes such as 007 and versions such as 1.10 would lose a digit.
+    if not kind or (kind in ("int", "float") and any(text not in _spellings(kind, text) for text in filled)):
+        return "str | None" if None in texts else "str"
+    return f"{kind} | None" if len(filled) < len(texts) else kind
+
+
+def _spellings(kind: str, text: str) -> tuple[str, str]:
+    """Return the ways in which programs write the number that a text means."""
+    written = str(from_texts(TYPES[kind])([text])[0])
+    return written, written.removesuffix(".0")
+
+
+def _infer_from_records(path: str, secret: FsSecret, encoding: str | None, format: str | None) -> InferredSchema:
+    """Infer the options, and the columns that the files hold themselves."""
     options = FileOptions(format=format, encoding=encoding).parted()
     arguments = {name: value for name, value in (("format", format), ("encoding", encoding)) if value}
     data_set = find_files(path, options, (), secret, 1 << 20)

@@ -13,9 +13,13 @@ import pytest
 from attrs import evolve
 
 import bloompy_fs
+from bloompy.schema import Column
 from bloompy_mr import Job, LocalCluster
 from bloompy_mr.errors import JobError
 from bloompy_mr.examples import wordcount
+from bloompy_mr.flows.formats.file_discovery import find_files
+from bloompy_mr.flows.formats.options import FileOptions
+from bloompy_mr.flows.formats.reader import Bad
 from bloompy_mr.io.dfs_files import FsFiles
 from bloompy_mr.io.file_systems import LocalFiles
 from bloompy_mr.io.line_reader import batches_of
@@ -100,3 +104,17 @@ def test_text_is_read_there_as_it_is_here(root: str, fs: bloompy_fs.Client, tmp_
             assert lines
             assert found.setdefault(pattern, lines) == lines
     assert [line for name, _, line in found["/**/*.txt"] if name == "/deep/er/b.txt"] == TEXT[:1500].splitlines()
+
+
+def test_a_flow_reads_the_partitions_that_it_needs_and_no_table_with_a_log(root: str, fs: bloompy_fs.Client) -> None:
+    contents = {"day=1/a.csv": b"PK\x03\x04", "day=2/a.csv": b"n\n7\n", "day=2/_SUCCESS": b"", "_old/d/a.parquet": b"", "_old/_delta_log/0": b""}
+    for name, content in contents.items():
+        with FsFiles(SECRET).create(f"{root}/table/{name}") as file:
+            file.write(content)
+    columns = [Column("day", int), Column("n", int)]
+    for pattern in ("table", "table/day=*/*"):
+        data_set = find_files(f"{root}/{pattern}", FileOptions(), columns, SECRET, 1000, is_needed=lambda values: values[0] == 2)
+        (placed,) = data_set.splits
+        assert [batch.rows for batch in data_set.reader.read(FsFiles(SECRET), placed.split, frozenset({0, 1}), Bad())] == [[(2, 7)]]
+    with pytest.raises(JobError, match="a Delta table"):
+        find_files(f"{root}/table/_old/d", FileOptions(), columns, SECRET, 1000)

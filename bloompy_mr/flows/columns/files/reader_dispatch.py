@@ -21,6 +21,7 @@ _MODULES_BY_READER = {
     "IntermediateReader": "rows_reader",
     "ColumnBlockReader": "block_reader",
     "ParquetReader": "parquet_reader",
+    "PartitionedReader": "partitioned_reader",
     "JsonLinesReader": "jsonl_reader",
 }
 """Maps the class name of each row-by-row reader to the module that reads the same format into columns.
