@@ -1,12 +1,14 @@
 """What odd inputs cost a flow: the CPU time of all its processes ÷ that for a clean input of the same size.
 
-The flow sums a column of a million rows by a key. All libraries are imported already, so their start hides nothing.
+The flow sums a column of a million rows by a key; each partition folder has 100,000.
+All libraries are imported already, so their start hides nothing.
 """
 
 from __future__ import annotations
 
 import math
 import resource
+import shutil
 import tempfile
 from collections.abc import Callable
 from decimal import Decimal
@@ -18,6 +20,7 @@ from bloompy import agg, interface, rule
 from bloompy_mr import Flow, files
 
 _SHOPS = 100
+_DAYS = 40
 
 
 class FloatSums(Flow, records=True):
@@ -38,6 +41,15 @@ class DecimalSums(Flow, records=True):
         self.totals <= ((sale.shop, agg.sum(sale.price)) for sale in self.sales)
 
 
+class SumsOfOneDay(Flow, records=True):
+    sales = files("sales", "day: int, shop: int, price: float")
+    totals = interface.output("shop: int -> total")
+
+    @rule
+    def add(self) -> None:
+        self.totals <= ((sale.shop, agg.sum(sale.price)) for sale in self.sales if sale.day == 7)
+
+
 def cpu_s() -> float:
     """Return the CPU time of this process and of its finished children."""
     return sum(sum(resource.getrusage(who)[:2]) for who in (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN))
@@ -45,6 +57,12 @@ def cpu_s() -> float:
 
 def summing(flow_class: Callable[..., Any], path: Path, prices: list[Any]) -> Contestant:
     """Write a file with these prices, and return a contestant that sums them."""
+    write_sales(path, prices)
+    return running(flow_class, path)
+
+
+def write_sales(path: Path, prices: list[Any]) -> None:
+    """Write a file with one sale for each price."""
     import pyarrow
     from pyarrow import parquet
 
@@ -53,6 +71,10 @@ def summing(flow_class: Callable[..., Any], path: Path, prices: list[Any]) -> Co
         parquet.write_table(pyarrow.table({"shop": shops, "price": prices}), path)
     else:
         path.write_text("shop,price\n" + "".join(map("{},{}\n".format, shops, prices)))
+
+
+def running(flow_class: Callable[..., Any], path: Path) -> Contestant:
+    """Return a contestant that runs a flow on the sales at a path."""
 
     def run() -> tuple[float, int]:
         began_s = cpu_s()
@@ -99,8 +121,26 @@ def value_figures(small: bool) -> list[Figure]:
     return results
 
 
+def folder_figures(small: bool) -> list[Figure]:
+    """Measure a condition that chooses one of many partitions."""
+    prices = [row * 7_919 % 100_003 / 100 for row in range(1_000 if small else 100_000)]
+    results = []
+    for form in ("Parquet", "CSV"):
+        with tempfile.TemporaryDirectory() as directory:
+            one_day = Path(directory, "day")
+            one_day.mkdir()
+            write_sales(one_day / f"0.{form.lower()}", prices)
+            table = Path(directory, "sales")
+            for day in range(_DAYS):
+                shutil.copytree(one_day, table / f"day={day}")
+            contestants = {"all": running(SumsOfOneDay, table), "one": running(SumsOfOneDay, table / "day=7")}
+            seconds = compare(contestants, 1 if small else 9, _SHOPS)
+        results.append(Figure(f"{form} with a condition on 1 of {_DAYS} folders ÷ that folder", seconds["all"] / seconds["one"], "", 1.5))
+    return results
+
+
 def figures(small: bool = False) -> list[Figure]:
-    return value_figures(small)
+    return value_figures(small) + folder_figures(small)
 
 
 if __name__ == "__main__":
