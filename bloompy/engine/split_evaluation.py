@@ -208,9 +208,16 @@ class PartitionedRule:
                         break
                 else:
                     return [row]
+        return self._head_rows(key, states, are_finished=False)
+
+    def around_aggregates(self, values: PlainRow) -> list[PlainRow]:
+        """Do as `finished` does, given the columns of the group followed by the final value of each distinct aggregate."""
+        return self._head_rows(values[: self._group_width], values[self._group_width :], are_finished=True)
+
+    def _head_rows(self, key: PlainRow, states: Sequence[Any], *, are_finished: bool) -> list[PlainRow]:
         states_by_list: dict[int, dict[str, Any]] = {}
         for part, part_state in zip(self._head_aggregates, states, strict=True):
-            states_by_list.setdefault(part.number, {})[part.name] = (part.partial.finish, part_state)
+            states_by_list.setdefault(part.number, {})[part.name] = (_unchanged if are_finished else part.partial.finish, part_state)
         out: list[PlainRow] = []
         self._runner.finish(key, [AggregateSummary(states_by_list[i]) for i in sorted(states_by_list)], out)
         return out
@@ -250,6 +257,10 @@ class PartitionedRule:
     def _conflict(self, existing: PlainRow, new: PlainRow) -> KeyConflict:
         rule = self._runner.derivation.rule
         return KeyConflict(rule.head, (existing, new), (rule.place, rule.place))
+
+
+def _unchanged(value: Any) -> Any:
+    return value
 
 
 def _position(derivation: LoweredRule, driver: Scan) -> int:

@@ -150,6 +150,11 @@ def at_place(counts: Counts, place: int) -> float:
     return _middle(int(key_at_place)) if _has_bins(counts) else key_at_place
 
 
+def as_counted(number: float, distinct_count: int) -> float:
+    """Return what `at_place` gives for the place of `number`, in a histogram of so many distinct numbers."""
+    return number if distinct_count <= _MAX_EXACT_NUMBERS else _middle(_bin_of(number))
+
+
 def _real(value: Any) -> float:
     """Convert a real number to a float. Raise UnorderableValues for NaN, and for a value that is not a real number."""
     try:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterable, Iterator, Set
+import tempfile
+from collections.abc import Iterable, Iterator, Sequence, Set
 from io import BytesIO
 from itertools import islice
 from secrets import token_hex
@@ -16,9 +17,10 @@ from bloompy.ir.nodes import Collection
 from bloompy.schema import PlainRow
 from bloompy_mr.credentials import FsSecret
 from bloompy_mr.flows.formats.column_blocks import ColumnBlockReader
-from bloompy_mr.flows.formats.intermediate_rows import IntermediateReader, count_rows, read_blocks, write_rows
+from bloompy_mr.flows.formats.intermediate_rows import END, IntermediateReader, count_rows, read_blocks, rows_in, write_rows
 from bloompy_mr.flows.formats.reader import Bad
 from bloompy_mr.flows.input_file_collections import DataSetFiles
+from bloompy_mr.flows.records.set_rewrite import holds_records
 from bloompy_mr.io.file_systems import files_of, join
 from bloompy_mr.io.splits import PlacedSplit, Split
 
@@ -26,6 +28,8 @@ _SAMPLE_ROWS = 200
 """The size of a list of rows is estimated from its first rows, up to this many."""
 _VALUE_BYTES = 9
 """The estimated size of a value. Strings and bytes add their length."""
+_BLOCK_ROWS = 1 << 17
+"""`stored_columns` puts at most this many rows into a block."""
 UNPACKED = 6
 """The estimated factor by which compressed text grows when it is decompressed."""
 
@@ -56,6 +60,7 @@ class CollectionData:
         may_repeat: whether the files may have a row twice, and no job removes the duplicates. This holds for a small data set with keys.
         column_copy: the same rows with only the columns that rules read, in files that need no parsing. It serves only columnar steps.
         kept_share: if these are the rows of an input that can matter to one rule, their estimated share of all its rows.
+        is_in_key_order: whether the rows are in one file of columns, sorted by key.
     """
 
     collection: Collection
@@ -67,7 +72,9 @@ class CollectionData:
     may_repeat: bool = False
     column_copy: CollectionData | None = None
     kept_share: float = 1.0
+    is_in_key_order: bool = False
     _rows: list[PlainRow] | None = None
+    _payloads: list[bytes] | None = None
 
     @classmethod
     def of(cls, collection: Collection, rows: list[PlainRow]) -> CollectionData:
@@ -81,7 +88,7 @@ class CollectionData:
         """Return all rows. The first call reads the files, removes duplicates, and raises if too many records are bad."""
         if self._rows is None:
             rows = [row for part in self.parts(place) for row in part]
-            self._rows = rows if self.placed else list(unique(self.collection, rows).values())
+            self._rows = rows if self.placed or self.column_kinds else list(unique(self.collection, rows).values())
             if self.bad is not None:
                 self.bad.check(self.collection.name, self.share)
         return self._rows
@@ -97,6 +104,9 @@ class CollectionData:
         if self._rows is not None or self.found is None:
             yield self._rows or []
             return
+        if self._payloads is not None:
+            yield [row[: self.collection.schema.width] for payload in self._payloads for row in rows_in(payload)]
+            return
         wanted = frozenset(range(self.collection.schema.width))
         self.bad = Bad()
         for part in self.found.splits:
@@ -109,6 +119,17 @@ class CollectionData:
         for part in self.found.splits:
             with files_of(part.split.path, place.secret).open(part.split.path) as source:
                 yield read_blocks(source, part.split.path)
+
+    def keep_columns(self, place: WorkDirectory) -> bool:
+        """Try to keep files of columns in memory, so that `parts` works after the run. Return whether that is possible."""
+        if not self.column_kinds or self.is_loaded:
+            return False
+        from bloompy_mr.flows.columns.files.block_codec import columns_in
+        from bloompy_mr.flows.columns.mixed_arrays import is_mixed
+
+        self._payloads = [payload for payloads in self.blocks(place) for payload in payloads]
+        # A mixed column may have objects, which can be restored only while the run knows their classes.
+        return not any(is_mixed(column) for payload in self._payloads for column in columns_in(payload))
 
     @property
     def placed(self) -> bool:
@@ -174,6 +195,27 @@ def stored(parts: Iterable[Iterable[PlainRow]], place: WorkDirectory) -> DataSet
         write_rows(data, rows)
         splits.append(stored_bytes(data.getbuffer(), place))
     return DataSetFiles(IntermediateReader(), tuple(splits))
+
+
+def stored_columns(collection: Collection, columns: Sequence[Any], directory: str) -> CollectionData:
+    """Write at least one row, given as pyarrow arrays, to a file in a local directory. Records get their hidden column here."""
+    from bloompy_mr.flows.columns.array_conversion import dictionary_decoded, to_python
+    from bloompy_mr.flows.columns.files.block_codec import block_of
+    from bloompy_mr.flows.columns.result_columns import kind_of
+
+    count = len(columns[0])
+    descriptor, path = tempfile.mkstemp(".rows", dir=directory)
+    with open(descriptor, "wb") as out:
+        for first in range(0, count, _BLOCK_ROWS):
+            out.write(block_of([dictionary_decoded(column.slice(first, _BLOCK_ROWS)) for column in columns], first))
+        out.write(END)
+        split = Split(path, 0, out.tell())
+    kinds = tuple(map(kind_of, columns))
+    reader = ColumnBlockReader(kinds=(*kinds, int) if holds_records(collection.schema) else kinds)
+    # Limits such as `small` must not reject columns whose rows they would accept. Those can be up to three times smaller.
+    sample = list(zip(*[to_python(column.slice(0, _SAMPLE_ROWS)) for column in columns], strict=True))
+    size_as_rows = max(CollectionData.of(collection, sample).size * count // len(sample), split.length // 3)
+    return CollectionData(collection, min(split.length, size_as_rows), DataSetFiles(reader, (PlacedSplit(split),)))
 
 
 def stored_bytes(data: bytes | memoryview, place: WorkDirectory) -> PlacedSplit:

@@ -74,6 +74,8 @@ One job then runs by columns, and the other by rows. Although both read the inpu
 """
 LEAST_TASK_BYTES = 4 << 20
 """On a cluster, a join of less input goes by rows."""
+LEAST_FILE_BYTES = 2 << 20
+"""Rules over a smaller data set go by rows, which takes about as long as importing pyarrow."""
 _NO_EQUALITY = "joins its inputs without an equality"
 _MAX_JOIN_REDUCES = 256
 """A join by rows divides its inputs into at most this many partitions."""
@@ -120,6 +122,7 @@ class FlowEvaluation:
         self.join_obstacles: dict[str, str] = {}
         self._checked: set[str] = set()  # the data sets in which we have looked for repeated keys
         self._passed_on: set[str] = set()  # the collections that only other rules read
+        self._unordered: set[str] = set()  # those of them that only aggregates read, so that their order shows nowhere
         # The driver's side of a large join is repartitioned into an internal collection. This dict maps each such collection to the user's
         # collections that it was computed from. `following` uses it to tell whether the next tick can reuse the data.
         self._read: dict[str, frozenset[str]] = {}
@@ -150,6 +153,8 @@ class FlowEvaluation:
         filled = {head.name for part in self._parts for head in part}
         named = {name for part in self._parts for head in part for name in head.inputs} | wanted
         self._passed_on = named - wanted
+        listing = (head for part in self._parts for head in part if not head.groups or head.ranks)
+        self._unordered = self._passed_on.difference(*(head.inputs for head in listing))
         for name in named - filled - self.held.keys():
             # No rule fills this collection, so it is empty.
             self.held[name] = CollectionData.of(self._collections[name], [])
@@ -202,9 +207,12 @@ class FlowEvaluation:
                 all_inputs = inputs | {name: self.held[name] for name in read}
                 is_planned_as_job = part[0].name in self._progress_by_head
                 is_small = self._fits(all_inputs.values(), self._context.small)
-                if is_small and not chosen and self._stays_in_columns(part):
-                    self._parts.remove(part)
-                    return True
+                if is_small and self._suits_columns(part, read):
+                    if chosen:  # Evaluate those first, since this part may read them.
+                        continue
+                    if self._check_keys(part[0]) or not self._join_by_columns(part[0]):
+                        self._parts.remove(part)
+                        return True
                 # `_only_here` has a side effect: it plans the part's jobs. So it must not be called again for a planned part.
                 if is_small or (not chosen and not is_planned_as_job and self._only_here(part, all_inputs)):
                     chosen.append(part)
@@ -226,14 +234,18 @@ class FlowEvaluation:
             self._parts = [part for part in self._parts if part not in chosen]
         return bool(chosen)
 
-    def _stays_in_columns(self, part: tuple[CollectionRules, ...]) -> bool:
-        """If a small part reads many rows that are columns already, try to compute it by columns. Return whether that has worked."""
+    def _suits_columns(self, part: tuple[CollectionRules, ...], read: Iterable[str]) -> bool:
+        """Return whether a part with the small inputs `read` still has so many rows that columns are faster."""
         head, *others = part
         if not self._context.threads or others or head.name in head.inputs or head.ranks or not all(map(_scans, head.rules)):
             return False
-        inputs = [self.held[name] for name in head.inputs]
-        has_columns = any(data.column_kinds and not data.is_loaded and data.size > steps.ROW_BYTES for data in inputs)
-        return has_columns and not self._join_by_columns(head)
+        if self._context.environment.debug:  # Only the ordinary engine checks the types of derived rows.
+            return False
+        if holds_records(head.collection.schema) and any(len(_scans(rule)) > 1 for rule in head.rules):
+            # Records of small data sets keep the order of the `for` clauses, but columns begin with the largest input.
+            read = [name for name in read if self.held[name].column_kinds]
+        inputs = (self.held[name] for name in read)
+        return any(data.weight > (steps.ROW_BYTES if data.column_kinds else LEAST_FILE_BYTES) for data in inputs if data.found)
 
     def _note_skipped(self, read: Iterable[CollectionData]) -> None:
         """Report the bad records that this process skipped while it read these inputs."""
@@ -358,7 +370,7 @@ class FlowEvaluation:
         """Try to compute a head with joins by columns. Return "" if that has worked, and otherwise the reason."""
         if not self._is_worth_columns(head.inputs):
             return WITH_EARLY if self._context.early else LITTLE_INPUT
-        step = ColumnarStep(self._context, self.held, [head.name], self._passed_on)
+        step = ColumnarStep(self._context, self.held, [head.name], self._unordered)
         builder = step.join_job(head)
         sources = {self.held[name].collection.name: self.held[name].size for name in head.inputs}
         return self._finish(step, builder, sources) if builder else step.obstacle
@@ -402,7 +414,7 @@ class FlowEvaluation:
         began = time.monotonic()
         work, placed = self._work_of(builder)
         obstacle = ""
-        step = ColumnarStep(context, self.held, [emission.collection.name for emission in builder.emissions], self._passed_on)
+        step = ColumnarStep(context, self.held, [emission.collection.name for emission in builder.emissions], self._unordered)
         is_large = not join_obstacle and sum(builder.sources.values()) >= LEAST_TASK_BYTES
         # On a cluster, each rule of a columnar step reads its input anew, and only a shuffle divides the groups of an output into parts.
         first = builder.emissions[0].collection

@@ -362,9 +362,10 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
                 evolve(target, escape_formulas=escape_formulas).write(held[target.name], place)
             written = {target.name: target.path for target in self._targets if held[target.name].size > SMALL_BYTES}
             results = FlowResults(machine.environment, {name: held[name] for name in outputs | tick_loop.tables}, place, written)
-            # Read the results now, while the temporary work directory still exists.
+            # Read the results now, while the temporary work directory still exists. Columns become rows only when somebody asks.
             for name in results.names:
-                results.read(name)
+                if not held[name].keep_columns(place):
+                    results.read(name)
             if publisher:
                 publisher.end()
         self._show(results)

@@ -57,8 +57,8 @@ class OutputTarget:
     def write(self, held: CollectionData, place: WorkDirectory) -> None:
         """Write the rows of `held` to one file, or to one file for each part."""
         schema = held.collection.schema
-        blocks = False
-        parts: Iterator[Iterable[Any]] = held.parts(place)
+        blocks = held.is_in_key_order
+        parts: Iterator[Iterable[Any]] = held.blocks(place) if blocks else held.parts(place)
         if records := holds_records(schema):
             # Drop the hidden last column. If the records are already in files, the writer receives them as encoded blocks.
             schema = Schema(schema.columns[:-1], schema.row)
@@ -69,7 +69,7 @@ class OutputTarget:
                 self._write(self.part(number), schema, part_rows, place, blocks)
             return
         all_rows = chain.from_iterable(parts)
-        self._write(self.path, schema, all_rows if records else in_order(list(all_rows), schema.key_of), place, blocks)
+        self._write(self.path, schema, all_rows if records or blocks else in_order(list(all_rows), schema.key_of), place, blocks)
 
     def finds(self, path: str) -> bool:
         """Return whether this output's `*` pattern matches `path`, so that a reader of the output would read that file too."""

@@ -24,7 +24,7 @@ def in_threads(
     workers: int,
     tell: Callable[[float], object],
     again: TableCache | None,
-    passed_on: Container[str],
+    unordered: Container[str],
 ) -> ColumnarResult | str:
     """Run a job by columns, or return the reason why it cannot run in that way, such as "calls title()".
 
@@ -35,7 +35,7 @@ def in_threads(
         workers: the number of threads.
         tell: a callback that receives the progress, from 0 to 1.
         again: a cache of the input that earlier ticks have read.
-        passed_on: the collections that only later steps read.
+        unordered: the collections whose order of rows nobody can notice.
     """
     counts = task_context.counted()
     try:
@@ -46,7 +46,7 @@ def in_threads(
         with long_fields(), memory_reused():
             for done in job.run(workers):
                 tell(done)
-        result = job.result(passed_on)
+        result = job.result(unordered)
     except Exception as error:  # The way by rows raises a real error again. `reason_for` warns of a fault of ours.
         return reason_for(error)
     return COUNTS if task_context.uncounted(counts) else result

@@ -14,13 +14,13 @@ from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING, Any, TypeAlias
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from bloompy.base.caller_context import callers_context
-from bloompy.engine.split_evaluation import PartitionedRule, unique
+from bloompy.engine.split_evaluation import unique
 from bloompy.schema import PlainRow
 from bloompy_mr.data.private_files import create_private
-from bloompy_mr.flows.collection_data import CollectionData
+from bloompy_mr.flows.collection_data import CollectionData, stored_columns
 from bloompy_mr.flows.column_planning import first_rows
 from bloompy_mr.flows.columns.table_cache import TableCache
 from bloompy_mr.flows.formats.column_blocks import ColumnBlockReader
@@ -40,6 +40,7 @@ if TYPE_CHECKING:
     from bloompy_mr.flows.columns.group_by import GroupArrays
     from bloompy_mr.flows.columns.key_deduplication import KeyDeduplication
     from bloompy_mr.flows.columns.partitioned_joins import PartitionedJoin
+    from bloompy_mr.flows.columns.result_columns import RuleResult
     from bloompy_mr.flows.columns.rule_plans import ColumnPlan
     from bloompy_mr.flows.columns.ungrouped_output import RecordOutput
 
@@ -50,7 +51,7 @@ MOST_BYTES = 1 << 29
 As Python rows, they would take about ten times as much memory.
 """
 MIN_COLUMN_GROUPS = 10_000
-"""A result with so many groups stays in columns, if only later steps read it."""
+"""A result with so many groups stays in columns."""
 _READING_SHARE = 0.7
 """For the progress: if a job has partitions, reading the splits counts as this much of its work."""
 _RECORDS_PER_BLOCK = 1 << 16
@@ -335,13 +336,13 @@ class ColumnarJob:
             out.write(END)
             self.files[rule, part] = Split(path, 0, out.tell()), count
 
-    def result(self, passed_on: Container[str] = ()) -> ColumnarResult:
-        """Return the result of the job. `passed_on` names the collections that only later steps read."""
+    def result(self, unordered: Container[str] = ()) -> ColumnarResult:
+        """Return the result of the job. `unordered` names the collections whose order of rows nobody can notice."""
         emissions = [(i, emission) for i, emission in enumerate(self._work.emissions) if emission.collection != SKIPPED]
-        filled = [self._filled(i, emission, emission.collection.name in passed_on) for i, emission in emissions]
+        filled = [self._filled(i, emission, emission.collection.name not in unordered) for i, emission in emissions]
         return ColumnarResult(filled, self.bad, sum(self.scanned_rows))
 
-    def _filled(self, number: int, emission: Emission, is_passed_on: bool) -> tuple[CollectionData, int]:
+    def _filled(self, number: int, emission: Emission, in_order: bool) -> tuple[CollectionData, int]:
         """Return the data of the collection that emission `number` fills, and its number of rows."""
         rules = [rule for rule, job_rule in enumerate(self._work.rules) if job_rule.emission == number]
         if isinstance(emission, ColumnCopyEmission):
@@ -350,32 +351,58 @@ class ColumnarJob:
                 return CollectionData.of(emission.collection, []), 0
             return self._in_files(rules, emission, ColumnBlockReader(kinds=kinds, positions=emission.positions))
         if isinstance(emission, RecordEmission):
-            return self._in_files(rules, emission, IntermediateReader())
+            return self._in_files(rules, emission, self._reader_of_records(rules))
         if rules[0] in self.deduplications:
             kinds = tuple(expression.kind for expression in self._plans[rules[0]].groups)
             return self._in_files(rules, emission, ColumnBlockReader(kinds=kinds))
-        pieces = self._work.begun().pieces
-        is_final = pieces[rules[0]].plain if isinstance(emission, GroupEmission) else len(rules) == 1 and emission.collection.schema.all_key
-        if is_passed_on and is_final and (kinds := self._store_groups(rules[0])):
-            return self._in_files(rules, emission, ColumnBlockReader(kinds=kinds))
-        rows = self._rows(rules, emission, pieces)
+        results, rows = self._finished(rules, in_order)
+        group_count = sum(result.size for result in results)
+        if group_count >= max(MIN_COLUMN_GROUPS, len(rows)) and (columns := self._columns(emission, results, rows, in_order)):
+            data = stored_columns(emission.collection, columns, self._directory)
+            return evolve(data, is_in_key_order=in_order), len(columns[0])
+        rows = [*chain.from_iterable(result.rows() for result in results), *rows]
+        if not isinstance(emission, GroupEmission):
+            rows = list(unique(emission.collection, rows).values())
         return CollectionData.of(emission.collection, rows), len(rows)
 
-    def _store_groups(self, rule: int) -> tuple[Any, ...]:
-        """If a rule has many groups, try to write its rows as columns. Return their types, or () if they must become rows."""
-        from bloompy_mr.flows.columns.array_conversion import python_type_of
-        from bloompy_mr.flows.columns.group_by import merged
-        from bloompy_mr.flows.columns.group_rows import columns_of
+    def _reader_of_records(self, rules: list[int]) -> IntermediateReader:
+        """Return the reader for the files of some rules. If all yield the same types, later steps can read the columns as they are."""
+        from bloompy_mr.flows.columns.array_conversion import ARROW_TYPES
 
-        if sum(groups.size for groups in self.groups[rule]) < MIN_COLUMN_GROUPS:
-            return ()
-        groups = merged(self._plans[rule], self.groups[rule], in_order=True)
-        self.groups[rule] = [groups]
-        if groups.size < MIN_COLUMN_GROUPS or not (columns := columns_of(self._plans[rule], groups)):
-            return ()
-        with self._file_of_rows(rule, 0) as keep:
-            keep(columns)
-        return tuple(python_type_of(column.type) for column in columns)
+        plans = [self._plans[rule] for rule in rules if rule in self._plans and self._plans[rule].groups]
+        all_kinds = {tuple(expression.kind for expression in plan.groups) for plan in plans}
+        if len(all_kinds) == 1 and ARROW_TYPES.keys() >= set(kinds := all_kinds.pop()):
+            return ColumnBlockReader(kinds=(*kinds, int))
+        return IntermediateReader()
+
+    def _finished(self, rules: list[int], in_order: bool) -> tuple[list[RuleResult], list[PlainRow]]:
+        """Merge the partial groups of some rules from all splits. Return the results, and the rows that Python has computed."""
+        from bloompy_mr.flows.columns.group_by import merged
+        from bloompy_mr.flows.columns.result_columns import RuleResult
+
+        results = []
+        for rule in rules:
+            if self.groups[rule]:
+                groups = merged(self._plans[rule], self.groups.pop(rule), in_order=in_order)
+                results.append(RuleResult(self._plans[rule], self._work.begun().pieces[rule], groups))
+        return results, []
+
+    @staticmethod
+    def _columns(emission: Emission, results: list[RuleResult], rows: list[PlainRow], in_order: bool) -> list[Any] | None:
+        """Return the result of `_finished` as the columns of a collection, or None if it must become rows."""
+        from bloompy_mr.flows.columns.array_conversion import RowFallback
+        from bloompy_mr.flows.columns.result_columns import checked_keys, united, with_each_key_once
+
+        schema = emission.collection.schema
+        grouping = emission.groups if isinstance(emission, GroupEmission) else tuple(range(schema.width))
+        try:
+            columns = united(results, rows)
+            if len(results) > 1 or rows or grouping != schema.key_indexes[: len(grouping)]:
+                return with_each_key_once(columns, schema, in_order=in_order)
+            checked_keys(columns, schema)  # The key begins with the grouping columns, so merging has done the rest.
+        except RowFallback:
+            return None
+        return columns
 
     def _in_files(self, rules: list[int], emission: Emission, reader: IntermediateReader) -> tuple[CollectionData, int]:
         """Return a collection that consists of the files of some rules, and its number of rows."""
@@ -383,23 +410,3 @@ class ColumnarJob:
         splits = tuple(PlacedSplit(split) for split, _ in files)
         size = sum(split.length - len(END) for split, _ in files)
         return CollectionData(emission.collection, size, DataSetFiles(reader, splits)), sum(count for _, count in files)
-
-    def _rows(self, rules: list[int], emission: Emission, pieces: Sequence[PartitionedRule]) -> list[PlainRow]:
-        """Return the rows of all rules of an emission, without duplicates."""
-        if isinstance(emission, GroupEmission):
-            return self._grouped(emission.rule, pieces[emission.rule])
-        return list(unique(emission.collection, chain.from_iterable(self._grouped(i, pieces[i]) for i in rules)).values())
-
-    def _grouped(self, rule: int, piece: PartitionedRule) -> list[PlainRow]:
-        """Merge a rule's partial groups from all splits, and return the rule's rows."""
-        from bloompy_mr.flows.columns.group_by import merged
-        from bloompy_mr.flows.columns.group_rows import rows_of, states_of
-
-        partials = self.groups[rule]
-        if not partials:
-            return []
-        plan = self._plans[rule]
-        groups = merged(plan, partials, in_order=True)
-        if piece.plain or not piece.aggregates:
-            return rows_of(plan, groups)
-        return [row for group, state in zip(*states_of(plan, groups), strict=True) for row in piece.finished(group, state)]

@@ -188,7 +188,7 @@ def on_cluster(
     placed: Sequence[PlacedSplit],
     task: TaskContext,
     submit: Callable[[ColumnarStage, list[PlacedSplit]], list[PlacedSplit]],
-    passed_on: Container[str],
+    unordered: Container[str],
 ) -> ColumnarResult | str:
     """Do as `in_threads` does, but let `submit` run the stages. It returns the file of each task."""
     splits = tuple(part.split for part in placed)
@@ -221,7 +221,7 @@ def on_cluster(
                         state.files[rule, part] = Split(file.path, 0, footer.starts[-1]), footer.count
                 else:
                     state.groups[rule] = _groups_in(outputs, task)
-        return state.result(passed_on)
+        return state.result(unordered)
     except JobFailed as failure:
         if failure.status != "FAILED":
             raise

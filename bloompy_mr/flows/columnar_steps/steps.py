@@ -54,17 +54,17 @@ class ColumnarStep:
     Args:
         held: the data of the collections so far, by name.
         fills: the names of the collections that the step computes.
-        passed_on: the collections that only later steps read.
+        unordered: the collections whose order of rows nobody can notice.
     """
 
     def __init__(
-        self, context: FlowRunContext, held: Mapping[str, CollectionData], fills: Iterable[str], passed_on: Container[str] = ()
+        self, context: FlowRunContext, held: Mapping[str, CollectionData], fills: Iterable[str], unordered: Container[str] = ()
     ) -> None:
         self.obstacle = "" if find_spec("pyarrow") else NO_PYARROW
         self._context = context
         self._held = dict(held)  # This also gets a name for each read of a rule.
         self._tell = context.report.telling(fills)
-        self._passed_on = passed_on
+        self._unordered = unordered
         self._began = time.monotonic()
         self._jobs: list[FinishedFlowJob] = []
         self._reduced: list[PlacedSplit] = []  # the files that only the join of this step reads
@@ -96,7 +96,7 @@ class ColumnarStep:
                 else:
                     from bloompy_mr.flows.columnar_steps.on_cluster import on_cluster
 
-                    result = on_cluster(work, placed, self._task(directory), self._submit, self._passed_on)
+                    result = on_cluster(work, placed, self._task(directory), self._submit, self._unordered)
                 for data, _ in () if isinstance(result, str) else result.filled:
                     self._share(data, directory)
         if isinstance(result, str):
@@ -121,7 +121,7 @@ class ColumnarStep:
         self, work: RuleWork, placed: list[PlacedSplit], directory: str, tell: Callable[[float], object]
     ) -> ColumnarResult | str:
         splits = [part.split for part in placed]
-        return in_threads(work, splits, self._task(directory), self._context.threads or 1, tell, self._context.input_cache, self._passed_on)
+        return in_threads(work, splits, self._task(directory), self._context.threads or 1, tell, self._context.input_cache, self._unordered)
 
     def _submit(self, stage: Work, placed: list[PlacedSplit]) -> list[PlacedSplit]:
         self._jobs.append(self._context.submit(stage, placed, None))

@@ -11,19 +11,18 @@ from copy import copy
 from functools import cache
 
 import numpy as np
-import pyarrow as pa
 from attrs import frozen
 
 from bloompy_mr.flows.columns import top_and_sample
-from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, RowFallback, as_numpy, concatenated, dictionary_encoded, from_numpy
+from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, as_numpy, concatenated, from_numpy
 from bloompy_mr.flows.columns.decimal_operators import NegativeZero
 from bloompy_mr.flows.columns.expressions import ColumnExpression, condition_mask
-from bloompy_mr.flows.columns.key_numbering import encode_keys, has_nan_or_negative_zero
-from bloompy_mr.flows.columns.partial_aggregates import PartialAggregate, concatenate, reduce_sum, sum_of_integers
+from bloompy_mr.flows.columns.key_numbering import concatenated_keys, numbered, require_plain_floats
+from bloompy_mr.flows.columns.partial_aggregates import PartialAggregate, reduce_sum, sum_of_integers
+from bloompy_mr.flows.columns.row_order import rows_at
 from bloompy_mr.flows.columns.rule_plans import ColumnPlan
-from bloompy_mr.flows.columns.supported_aggregates import REDUCTIONS, SUM_OF_BRANCHES, reductions_for
+from bloompy_mr.flows.columns.supported_aggregates import SUM_OF_BRANCHES, AggregateFunction, elements_of, reduction, reductions_for
 from bloompy_mr.flows.columns.tables import ColumnBindings
-from bloompy_mr.flows.formats import arrow_compute as pc
 
 
 @frozen
@@ -31,7 +30,7 @@ class GroupArrays:
     """The groups of some rows, numbered from 0.
 
     Attributes:
-        keys: the key columns. Each has one value for each group.
+        keys: the key columns. Each has one value for each group. Texts may be dictionary-encoded.
         size: the number of groups.
         parts: the result of each reduction, in the order of `reductions_of`.
     """
@@ -57,10 +56,11 @@ def grouped(plan: ColumnPlan, bindings: ColumnBindings) -> GroupArrays:
 
     Raises `RowFallback` if Python must process these rows.
     """
-    keys, group_of_row, size = encode_keys([expression.codes(bindings) for expression in plan.groups], bindings.count)
-    if any(column.type == pa.float64() and has_nan_or_negative_zero(as_numpy(pc.drop_null(column))) for column in keys):
-        raise RowFallback("NaN cannot be a key, and -0.0 is the same as 0.0")
-    group_of_row = group_of_row.astype(np.int64, copy=False)  # numpy would convert it for each aggregate.
+    # Without aggregates, the first columns are often a key already. Nobody then needs codes for the texts beside them.
+    columns = [_column(expression, bindings, is_hashed=bool(plan.aggregates)) for expression in plan.groups]
+    require_plain_floats(columns)
+    group_of_row, examples = numbered(columns, bindings.count)
+    size = len(examples)
     counts = cache(lambda: _counts(group_of_row, size))
     parts = list[PartialAggregate]()
     for function, arguments in plan.aggregates:
@@ -74,14 +74,29 @@ def grouped(plan: ColumnPlan, bindings: ColumnBindings) -> GroupArrays:
                 parts.append(counts())
             elif name == "sum":
                 parts.append(_sums(arguments[0], bindings, group_of_row, size))
-            elif name == "leading":  # This is the reduction of `top` and `sample`.
-                parts.append(REDUCTIONS[name](top_and_sample.candidates(function, group_of_row, arguments, bindings), size))
             else:
-                # An argument that is a tuple contributes one column for each of its elements.
-                expressions = [element for argument in arguments for element in argument.parts or (argument,)]
-                columns = tuple(value.codes(bindings) if value.kind is str else value.array(bindings) for value in expressions)
-                parts.append(REDUCTIONS[name](PartialAggregate(group_of_row, columns), size))
-    return GroupArrays(keys, size, tuple(parts))
+                values = PartialAggregate(group_of_row, tuple(_reduced_columns(name, function, arguments, bindings)))
+                parts.append(reduction(name, function, arguments)(values, size))
+    return GroupArrays(tuple(rows_at(column, examples) for column in columns), size, tuple(parts))
+
+
+def _column(expression: ColumnExpression, bindings: ColumnBindings, *, is_hashed: bool) -> Array:
+    """Evaluate an expression. Texts come dictionary-encoded if they will be hashed anyway, or if their codes are at hand."""
+    wants_codes = is_hashed or expression.as_codes or (expression.place and bindings.has_codes(*expression.place))
+    return expression.codes(bindings) if expression.kind is str and wants_codes else expression.array(bindings)
+
+
+def _reduced_columns(
+    name: str, function: AggregateFunction, arguments: Sequence[ColumnExpression], bindings: ColumnBindings
+) -> list[Array]:
+    """Return the input for the reduction `name` of an aggregate. The constants `n` and `q` get no column."""
+    if name == "for Python":
+        return [element.array(bindings) for element in elements_of(arguments)]
+    values = [_column(element, bindings, is_hashed=name != "leading") for element in elements_of(arguments[:1])]
+    if name != "leading":
+        return values
+    scores = [_column(element, bindings, is_hashed=True) for element in elements_of(arguments[1:2])]
+    return values + ([top_and_sample.sampling_scores(scores, bool(arguments[1].parts))] if function == "sample" else scores)
 
 
 def _counts(group_of_row: NumpyArray, size: int) -> PartialAggregate:
@@ -110,32 +125,22 @@ def merged(plan: ColumnPlan, batches: Sequence[GroupArrays], *, in_order: bool =
 
     Args:
         in_order: sort the groups by key, so that the code that reads the rows need not sort them.
-            This has an effect only if there are several batches, and the key has one column.
     """
-    if len(batches) == 1:
+    if len(batches) == 1 and not in_order:
         return batches[0]
-    columns = [dictionary_encoded(concatenated(pieces)) for pieces in zip(*[batch.keys for batch in batches], strict=True)]
-    keys, codes, size = encode_keys(columns, sum(batch.size for batch in batches))
-    if in_order and len(keys) == 1:
-        keys, codes = _sort_groups(keys[0], codes)
+    columns = [concatenated_keys(pieces) for pieces in zip(*[batch.keys for batch in batches], strict=True)]
+    numbers, examples = numbered(columns, sum(batch.size for batch in batches), in_order=in_order)
+    keys = tuple(rows_at(columns.pop(0), examples) for _ in batches[0].keys)  # `pop` frees each column before the next is copied.
     # Each batch gets an array that maps its own group numbers to those of the merged groups.
-    renumberings = np.split(codes, np.cumsum([batch.size for batch in batches])[:-1])
+    renumberings = np.split(numbers, np.cumsum([batch.size for batch in batches])[:-1])
     parts = list[PartialAggregate]()
-    for i, name in enumerate(reductions_of(plan)):
-        renumbered = [
-            PartialAggregate(new_numbers[batch.parts[i].groups], batch.parts[i].columns)
-            for batch, new_numbers in zip(batches, renumberings, strict=True)
-        ]
-        parts.append(REDUCTIONS[name](concatenate(renumbered), size))
-    return GroupArrays(keys, size, tuple(parts))
-
-
-def _sort_groups(keys: Array, codes: NumpyArray) -> tuple[tuple[Array], NumpyArray]:
-    """Sort a key column, and renumber the groups to match.
-
-    Return the sorted column as a 1-tuple, and `codes` translated to the new group numbers.
-    """
-    order = pc.sort_indices(keys)
-    new_numbers = np.empty(len(keys), np.int64)
-    new_numbers[as_numpy(order)] = np.arange(len(keys))
-    return (pc.take(keys, order),), new_numbers[codes]
+    for function, arguments in plan.aggregates:
+        for name in reductions_for(function):
+            partials = [batch.parts[len(parts)] for batch in batches]
+            groups = np.concatenate([new_numbers[partial.groups] for partial, new_numbers in zip(partials, renumberings, strict=True)])
+            values = tuple(
+                concatenated(pieces, may_mix=True) if name == "for Python" else concatenated_keys(pieces)
+                for pieces in zip(*[partial.columns for partial in partials], strict=True)
+            )
+            parts.append(reduction(name, function, arguments)(PartialAggregate(groups, values), len(examples)))
+    return GroupArrays(keys, len(examples), tuple(parts))

@@ -1,57 +1,47 @@
-"""Converts the merged groups of a rule from arrays to Python values. This happens once, after all input has been read.
+"""Finishes the merged groups of a rule. This happens once, after all input has been read.
 
-`rows_of` returns finished rows. `states_of` returns the partial states of the aggregates, which the ordinary row-by-row engine can merge or
-turn into final values. Each aggregate is built from one or two *reductions* (see `group_by`). For example, `avg` needs a count and a sum.
+`finished_columns` and `rows_of` give the final values. `states_of` gives the partial states of the aggregates, which the engine for rows
+can merge further. Each aggregate is built from the results of its *reductions* (see `supported_aggregates`).
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
-from typing import Any
+from collections.abc import Iterator, Sequence
+from itertools import chain, islice, pairwise
+from typing import Any, TypeAlias
 
 import numpy as np
 import pyarrow as pa
 
 from bloompy.base.gc_pause import gc_paused
-from bloompy.values.partial_aggregates import partial_of
-from bloompy_mr.flows.columns import exact_sums, top_and_sample
-from bloompy_mr.flows.columns.array_conversion import MAX_EXACT_INTEGER, Array, NumpyArray, as_numpy, from_numpy, to_python
+from bloompy.values import sketches
+from bloompy.values.deterministic_sorting import place_of
+from bloompy_mr.flows.columns import exact_sums
+from bloompy_mr.flows.columns.array_conversion import MAX_EXACT_INTEGER, Array, NumpyArray, RowFallback, as_numpy, from_numpy, to_python
+from bloompy_mr.flows.columns.expressions import ColumnExpression
 from bloompy_mr.flows.columns.group_by import GroupArrays
-from bloompy_mr.flows.columns.partial_aggregates import PartialAggregate, sort_keys
+from bloompy_mr.flows.columns.key_numbering import numbered
+from bloompy_mr.flows.columns.partial_aggregates import PartialAggregate
+from bloompy_mr.flows.columns.row_order import SortNumbers, rows_at, sorted_rows
 from bloompy_mr.flows.columns.rule_plans import ColumnPlan
-from bloompy_mr.flows.columns.supported_aggregates import SUM_OF_BRANCHES, reductions_for
-from bloompy_mr.flows.formats import arrow_compute as pc
+from bloompy_mr.flows.columns.supported_aggregates import SUM_OF_BRANCHES, AggregateFunction, elements_of, mergeable, reductions_for
+
+Values: TypeAlias = Array | list[Any]
+"""One value for each group, as an array or as Python objects."""
+_Arguments: TypeAlias = Sequence[ColumnExpression]
+
+_CONVERTED_VALUES = 1 << 16
+"""About so many values are Python objects at a time, unless a single group has more."""
+
+
+def finished_columns(plan: ColumnPlan, groups: GroupArrays) -> list[Values]:
+    """Return the key columns, followed by the final values of each aggregate. Raises `RowFallback` if an aggregate fails."""
+    return [*groups.keys, *(_finished(*aggregate, groups.size) for aggregate in _aggregates_with_parts(plan, groups))]
 
 
 def rows_of(plan: ColumnPlan, groups: GroupArrays) -> list[tuple[Any, ...]]:
-    """Return one row for each group: its key columns, followed by the final value of each aggregate."""
-    columns = list(map(to_python, groups.keys))
-    for function, first_argument, parts in _aggregates_with_parts(plan, groups):
-        if reductions_for(function) == ("leading",):
-            columns.append(top_and_sample.values(parts[0], groups.size, first_argument))
-        elif function in _FINISHERS:
-            columns.append(_FINISHERS[function](*parts, groups.size))
-        # No shortcut exists for this aggregate, so build its states, and let the row-by-row engine turn them into final values.
-        else:
-            states = _states(function, first_argument, parts, groups.size)
-            columns.append(list(map(partial_of("sum" if function == SUM_OF_BRANCHES else function).finish, states)))
-    return _zip_rows(columns, groups.size)
-
-
-def columns_of(plan: ColumnPlan, groups: GroupArrays) -> list[Array] | None:
-    """Return the result of `rows_of` as columns, or None if an aggregate has values that no array can hold."""
-    columns = list(groups.keys)
-    for function, _, parts in _aggregates_with_parts(plan, groups):
-        is_decimal = pa.types.is_decimal(parts[-1].columns[0].type)
-        if function in ("count", "min", "max") or (function == "sum" and is_decimal):
-            columns.append(parts[0].columns[0])
-        elif function == "sum":
-            columns.append(from_numpy(_totals(parts[0], groups.size)))
-        elif function == "count_distinct" or (function == "avg" and not is_decimal):
-            columns.append(from_numpy(np.array(_FINISHERS[function](*parts, groups.size))))
-        else:
-            return None
-    return columns
+    """Return the result of `finished_columns` as rows."""
+    return zip_rows(finished_columns(plan, groups), groups.size)
 
 
 def states_of(plan: ColumnPlan, groups: GroupArrays) -> tuple[list[Any], list[Any]]:
@@ -59,110 +49,148 @@ def states_of(plan: ColumnPlan, groups: GroupArrays) -> tuple[list[Any], list[An
 
     A key is a tuple, unless it has exactly one column. Likewise, a state is a tuple, unless the rule has exactly one aggregate.
     """
-    key_columns = list(map(to_python, groups.keys))
-    state_columns = [
-        _states(function, first_argument, parts, groups.size) for function, first_argument, parts in _aggregates_with_parts(plan, groups)
-    ]
-    keys = key_columns[0] if len(key_columns) == 1 else _zip_rows(key_columns, groups.size)
-    states = state_columns[0] if len(state_columns) == 1 else _zip_rows(state_columns, groups.size)
-    return keys, states
+    states = [list(_states(*aggregate, groups.size)) for aggregate in _aggregates_with_parts(plan, groups)]
+    return _bare_or_zipped(groups.keys, groups.size), _bare_or_zipped(states, groups.size)
 
 
-def _zip_rows(columns: Sequence[list[Any]], size: int) -> list[Any]:
+def zip_rows(columns: Sequence[Values], size: int) -> list[Any]:
     """Turn columns into `size` rows. The garbage collector is paused, because it would scan the new tuples again and again."""
     with gc_paused(size):
-        return list(zip(*columns, strict=True)) if columns else [()] * size
+        return list(zip(*map(_as_list, columns), strict=True)) if columns else [()] * size
 
 
-def _aggregates_with_parts(plan: ColumnPlan, groups: GroupArrays) -> Iterator[tuple[str, Any, list[PartialAggregate]]]:
-    """Yield three things for each aggregate of a rule: its name, its first argument (or None), and the results of its reductions."""
+def _bare_or_zipped(columns: Sequence[Values], size: int) -> list[Any]:
+    return _as_list(columns[0]) if len(columns) == 1 else zip_rows(columns, size)
+
+
+def _as_list(values: Values) -> list[Any]:
+    return values if isinstance(values, list) else to_python(values)
+
+
+def _aggregates_with_parts(plan: ColumnPlan, groups: GroupArrays) -> Iterator[tuple[AggregateFunction, _Arguments, list[PartialAggregate]]]:
+    """Yield the function and the arguments of each aggregate of a rule, and the results of its reductions."""
     parts = iter(groups.parts)
     for function, arguments in plan.aggregates:
-        yield function, arguments[0] if arguments else None, [next(parts) for _ in reductions_for(function)]
+        yield function, arguments, [next(parts) for _ in reductions_for(function)]
 
 
-def _states(function: str, first_argument: Any, parts: list[PartialAggregate], size: int) -> list[Any]:
+# -- the values of each group
+
+
+def _argument_values(columns: Sequence[Array], arguments: _Arguments) -> list[Values]:
+    """Return the values of each argument, given columns that begin with those of the arguments' elements."""
+    remaining = iter(columns)
+    return [
+        zip_rows(list(islice(remaining, len(argument.parts))), len(columns[0])) if argument.parts else next(remaining)
+        for argument in arguments
+    ]
+
+
+def _values_by_group(partial: PartialAggregate, arguments: _Arguments, size: int, *, in_order: bool = False) -> Iterator[list[Any]]:
+    """Yield a list with the values of each group, sorted if `in_order`. With several arguments, each value is a tuple of them."""
+    order = sorted_rows([SortNumbers.of_codes(partial.groups, size), *(partial.columns if in_order else ())], len(partial.groups)).rows
+    columns = partial.columns[: len(elements_of(arguments))]
+    values: list[Any] = []
+    offset = 0  # the position of `values` in the order
+    for begin, end in pairwise([*partial.starts(size).tolist(), len(order)]):
+        if end > offset + len(values):
+            offset = begin
+            rows = order[begin : max(end, begin + _CONVERTED_VALUES)]
+            values = _bare_or_zipped(_argument_values([rows_at(column, rows) for column in columns], arguments), len(rows))
+        yield values[begin - offset : end - offset]
+
+
+# -- states
+
+
+def _states(function: AggregateFunction, arguments: _Arguments, parts: list[PartialAggregate], size: int) -> Iterator[Any]:
     """Return the state of one aggregate for each of the `size` groups, in the form that `bloompy.values.partial_aggregates` uses."""
-    if reductions_for(function) == ("leading",):
-        return top_and_sample.states(parts[0], size, first_argument)
-    if reductions_for(function) in (("different",), ("all",)):
-        return list(map(partial_of(function).begin, _values_by_group(parts[0], size)))
+    begin = mergeable(function).begin
+    if function in ("top", "sample"):
+        value, by, n = arguments
+        # The score of a sample is one integer, as `n` is, even if `by` is a tuple.
+        pairs_by_group = _values_by_group(parts[0], (value, by if function == "top" else n), size)
+        return ((*n.known, *chain.from_iterable(pairs)) for pairs in pairs_by_group)
+    if function in ("argmin", "argmax"):
+        return iter(zip_rows(_argument_values(parts[0].columns, arguments), size))
+    if function in ("percentile", "approx_percentile"):
+        (q,) = arguments[1].known
+        return (begin([(value, q) for value in values]) for values in _values_by_group(parts[0], arguments[:1], size))
+    if reductions_for(function) in (("different",), ("all",), ("for Python",)):
+        return map(begin, _values_by_group(parts[0], arguments, size))
     if function == SUM_OF_BRANCHES:
         # For each branch and group, this is the state of a mean: the count, followed by numbers that add up to the sum.
-        branches = zip(_states("avg", None, parts[:2], size), _states("avg", None, parts[2:], size), strict=True)
-        return [partial_of("sum").begin([addend for count, *addends in both if count for addend in addends]) for both in branches]
-    if function in ("argmin", "argmax"):
-        return list(zip(_selected_values(parts[0], size), to_python(parts[0].columns[-1]), strict=True))
+        branches = zip(_states("avg", (), parts[:2], size), _states("avg", (), parts[2:], size), strict=True)
+        return (begin([addend for count, *addends in both if count for addend in addends]) for both in branches)
     # The other aggregates have one value for each group, except that a sum of floats has several exact parts.
     # Its column holds the first part of all `size` groups, then the second part, and so on.
-    columns = list[list[Any]]()
-    for part in parts:
-        for column in part.columns:
-            values = to_python(column)
-            columns += [values[i : i + size] for i in range(0, len(values), size)]
-    return columns[0] if len(columns) == 1 else list(zip(*columns, strict=True))
+    columns = [part.columns[0].slice(first, size) for part in parts for first in range(0, len(part.groups), size)]
+    return iter(_bare_or_zipped(columns, size))
 
 
-def _values_by_group(partial: PartialAggregate, size: int, *, in_order: bool = False) -> Iterator[list[Any]]:
-    """Yield a list with the values of each group, sorted if `in_order`. A value is a tuple if `partial` has several columns."""
-    value_keys = [sort_keys(column)[0] for column in reversed(partial.columns)] if in_order else []
-    # `lexsort` treats its last key as the most significant, so this sorts by group first.
-    order = from_numpy(np.lexsort([*value_keys, partial.groups]))
-    begin = 0
-    columns = [to_python(pc.take(column, order)) for column in partial.columns]
-    values = columns[0] if len(columns) == 1 else _zip_rows(columns, len(order))
-    for end in np.cumsum(np.bincount(partial.groups, minlength=size)).tolist():
-        yield values[begin:end]
-        begin = end
+# -- final values
 
 
-def _totals(partial: PartialAggregate, size: int) -> NumpyArray:
+def _finished(function: AggregateFunction, arguments: _Arguments, parts: list[PartialAggregate], size: int) -> Values:
+    """Return the value of one aggregate for each of the `size` groups."""
+    partial = parts[0]
+    match function:
+        case "count" | "min" | "max" | "choose" | "any" | "all":
+            return partial.columns[0]
+        case "sum":
+            return _sums(partial, size)
+        case "avg":
+            return _means(as_numpy(partial.columns[0]), _sums(parts[1], size))
+        case "argmin" | "argmax":
+            return _argument_values(partial.columns, arguments[:1])[0]
+        case "top" | "sample" | "collect":
+            return list(map(tuple, _values_by_group(partial, arguments[:1], size, in_order=function == "collect")))
+        case "collect_set":
+            return list(map(frozenset, _values_by_group(partial, arguments, size)))
+        case "count_distinct":
+            return from_numpy(np.bincount(partial.groups, minlength=size))
+        case "percentile":
+            rows, _ = _percentile_rows(partial, arguments[1].known[0], size)
+            return _argument_values(partial.at(rows).columns, arguments[:1])[0]
+        case "approx_percentile":
+            floats = as_numpy(partial.columns[0]).astype(np.float64)
+            rows, distinct_counts = _percentile_rows(PartialAggregate(partial.groups, (from_numpy(floats),)), arguments[1].known[0], size)
+            return list(map(sketches.as_counted, floats[rows].tolist(), distinct_counts.tolist()))
+    if function == SUM_OF_BRANCHES:
+        for other, (counts, sums) in ((arguments[2], parts[:2]), (arguments[1], parts[2:])):
+            if other.kind is int and other.known == (0,):
+                return _sums_or_zeros(as_numpy(counts.columns[0]), _sums(sums, size))
+    try:
+        return list(map(mergeable(function).finish, _states(function, arguments, parts, size)))
+    except Exception as error:  # The way by rows raises it again, and names the rule and the group.
+        raise RowFallback(f"an aggregate has raised {type(error).__name__}") from None
+
+
+def _sums(partial: PartialAggregate, size: int) -> Array:
     """Return the sum of each of the `size` groups. A sum of floats is stored in several exact parts, which are added here."""
-    sums = as_numpy(partial.columns[0])
-    return exact_sums.totals(list(sums.reshape(-1, size))) if sums.dtype == np.float64 and size else sums
+    (sums,) = partial.columns
+    return from_numpy(exact_sums.totals(list(as_numpy(sums).reshape(-1, size)))) if sums.type == pa.float64() else sums
 
 
-def _means(counts: PartialAggregate, sums: PartialAggregate, size: int) -> list[float]:
-    """Return the mean of each group, given the count and the sum of each group."""
-    group_sizes = as_numpy(counts.columns[0])
-    if pa.types.is_decimal(sums.columns[0].type):
-        return [total / count for total, count in zip(_first_column(sums, size), group_sizes.tolist(), strict=True)]
-    totals = _totals(sums, size)
+def _sums_or_zeros(counts: NumpyArray, sums: Array) -> Values:
+    """Return the sums, but the integer 0 for each group whose count is 0."""
+    return sums if counts.all() else [total if count else 0 for count, total in zip(counts.tolist(), to_python(sums), strict=True)]
+
+
+def _means(counts: NumpyArray, sums: Array) -> Values:
+    """Return the mean of each group, given its count and its sum."""
     # Divide very large integer sums in Python, which rounds only the quotient. numpy would first round each sum to a float.
-    if totals.dtype != np.float64 and len(totals) and np.abs(totals).max() > MAX_EXACT_INTEGER:
-        return [total / count for total, count in zip(totals.tolist(), group_sizes.tolist(), strict=True)]
-    return (totals / group_sizes).tolist()  # type: ignore[no-any-return]
+    if pa.types.is_decimal(sums.type) or (sums.type == pa.int64() and np.abs(as_numpy(sums)).max() > MAX_EXACT_INTEGER):
+        return [total / count for total, count in zip(to_python(sums), counts.tolist(), strict=True)]
+    return from_numpy(as_numpy(sums) / counts)
 
 
-def _first_column(partial: PartialAggregate, size: int) -> list[Any]:
-    """Return the values of a reduction that keeps exactly one value for each group."""
-    return to_python(partial.columns[0])
-
-
-def _selected_values(partial: PartialAggregate, _: int) -> list[Any]:
-    """Return the value that `argmin` or `argmax` selected in each group. It is a tuple if it has several columns."""
-    *selected, _by = map(to_python, partial.columns)
-    return selected[0] if len(selected) == 1 else list(zip(*selected, strict=True))
-
-
-def _sums(partial: PartialAggregate, size: int) -> list[Any]:
-    """Return the sum of each group as a Python number."""
-    return _first_column(partial, size) if pa.types.is_decimal(partial.columns[0].type) else _totals(partial, size).tolist()
-
-
-_FINISHERS: dict[str, Callable[..., list[Any]]] = {
-    "count": _first_column,
-    "sum": _sums,
-    "avg": _means,
-    "min": _first_column,
-    "max": _first_column,
-    "argmin": _selected_values,
-    "argmax": _selected_values,
-    "collect": lambda partial, size: list(map(tuple, _values_by_group(partial, size, in_order=True))),
-    "collect_set": lambda partial, size: list(map(frozenset, _values_by_group(partial, size))),
-    "count_distinct": lambda partial, size: np.bincount(partial.groups, minlength=size).tolist(),
-}
-"""Functions that compute the final values of an aggregate directly, which is faster than building its states first.
-
-Each function takes the results of the aggregate's reductions, followed by the number of groups.
-"""
+def _percentile_rows(partial: PartialAggregate, q: float, size: int) -> tuple[NumpyArray, NumpyArray]:
+    """Return the row that has the `q`th percentile of each group, and the number of distinct values in each group."""
+    order = sorted_rows([SortNumbers.of_codes(partial.groups, size), *partial.columns], len(partial.groups))
+    starts = partial.starts(size)
+    counts = np.diff(starts, append=len(partial.groups))
+    # `place_of` computes with fractions, so call it only once for each size of group.
+    count_numbers, examples = numbered([from_numpy(counts)], size)
+    places = np.array([place_of(q, count) for count in counts[examples].tolist()])
+    return order.rows[starts + places[count_numbers]], np.add.reduceat(order.is_first, starts, dtype=np.int64)

@@ -8,7 +8,7 @@ Every reduction takes the values and `size`, the number of groups. It raises `Ro
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 
 import numpy as np
 import pyarrow as pa
@@ -20,12 +20,11 @@ from bloompy_mr.flows.columns.array_conversion import (
     NumpyArray,
     RowFallback,
     as_numpy,
-    concatenated,
     dictionary_encoded,
     from_numpy,
-    is_dictionary,
 )
-from bloompy_mr.flows.columns.key_numbering import compact_codes, has_nan_or_negative_zero
+from bloompy_mr.flows.columns.key_numbering import distinct_rows, require_plain_floats
+from bloompy_mr.flows.columns.row_order import SortNumbers, compacted, has_none, rows_at
 from bloompy_mr.flows.formats import arrow_compute as pc
 
 
@@ -41,11 +40,14 @@ class PartialAggregate:
     groups: NumpyArray
     columns: tuple[Array, ...]
 
+    def at(self, rows: NumpyArray) -> PartialAggregate:
+        """Return the values at these positions."""
+        return PartialAggregate(self.groups[rows], tuple(rows_at(column, rows) for column in self.columns))
 
-def concatenate(partials: Sequence[PartialAggregate]) -> PartialAggregate:
-    """Concatenate the values of several partial aggregates, which must number their groups in the same way."""
-    columns = zip(*[partial.columns for partial in partials], strict=True)
-    return PartialAggregate(np.concatenate([partial.groups for partial in partials]), tuple(concatenated(column) for column in columns))
+    def starts(self, size: int) -> NumpyArray:
+        """Return where each of the `size` groups begins, once the values are sorted by group."""
+        counts = np.bincount(self.groups, minlength=size)
+        return np.cumsum(counts) - counts
 
 
 Reduction = Callable[[PartialAggregate, int], PartialAggregate]
@@ -90,43 +92,11 @@ def reduce_max(partial: PartialAggregate, size: int) -> PartialAggregate:
 
 def _reduce_extreme(partial: PartialAggregate, size: int, better: np.ufunc) -> PartialAggregate:
     """Reduce each group to its minimum or maximum. `better` is `np.minimum` or `np.maximum`."""
-    keys, to_values = sort_keys(partial.columns[0])
+    keys, to_values = _sort_keys(partial.columns[0])
     return PartialAggregate(np.arange(size), (to_values(_extreme_by_group(partial.groups, keys, size, better)),))
 
 
-def reduce_argmin(partial: PartialAggregate, size: int) -> PartialAggregate:
-    """Reduce each group of pairs `(value, by)` to the pair with the smallest `by`."""
-    return _reduce_arg_extreme(partial, size, np.minimum)
-
-
-def reduce_argmax(partial: PartialAggregate, size: int) -> PartialAggregate:
-    """Reduce each group of pairs `(value, by)` to the pair with the largest `by`."""
-    return _reduce_arg_extreme(partial, size, np.maximum)
-
-
-def _reduce_arg_extreme(partial: PartialAggregate, size: int, better: np.ufunc) -> PartialAggregate:
-    """Reduce each group of pairs `(value, by)` to the pair with the extreme `by`. Among ties, the smallest value wins.
-
-    `by` is the last column. The value takes the other columns: one, or several if it is a tuple.
-    `better` is `np.minimum` or `np.maximum`.
-    """
-    *value_columns, by_column = partial.columns
-    candidates = np.arange(len(partial.groups))
-    winners = list[Array]()
-    # Narrow the candidates down one column at a time: first compare `by`, and then each column of the value.
-    criteria = [(by_column, better), *((column, np.minimum) for column in value_columns)]
-    for column, choose in criteria:
-        keys, to_values = sort_keys(column)
-        groups = partial.groups[candidates]
-        keys = keys[candidates]
-        best = _extreme_by_group(groups, keys, size, choose)
-        candidates = candidates[keys == best[groups]]
-        winners.append(to_values(best))
-    best_by, *best_values = winners
-    return PartialAggregate(np.arange(size), (*best_values, best_by))
-
-
-def sort_keys(column: Array) -> tuple[NumpyArray, Callable[[NumpyArray], Array]]:
+def _sort_keys(column: Array) -> tuple[NumpyArray, Callable[[NumpyArray], Array]]:
     """Return numbers that sort like the values of a column, and a function that converts such numbers back to values.
 
     Raises:
@@ -142,8 +112,8 @@ def sort_keys(column: Array) -> tuple[NumpyArray, Callable[[NumpyArray], Array]]
     if pa.types.is_decimal(column.type):
         return as_numpy(column), lambda keys: decimals.from_unscaled(keys, column.type)
     # For strings and all other values, the key is the rank of the value among the distinct values.
-    column = dictionary_encoded(column)
-    if column.dictionary.null_count:
+    column = dictionary_encoded(compacted(column))
+    if has_none(column):
         raise RowFallback("None has no order")
     order = as_numpy(pc.sort_indices(column.dictionary)).astype(np.int64)
     ranks = np.empty(len(order), np.int64)
@@ -165,29 +135,17 @@ def _extreme_by_group(groups: NumpyArray, numbers: NumpyArray, size: int, better
 
 
 def keep_all(partial: PartialAggregate, _: int) -> PartialAggregate:
-    """Keep all values, for `collect`.
+    """Keep all values, for `collect` and the percentiles.
 
     Raises `RowFallback` for None, NaN or -0.0, because the values are sorted later, and these have no clear place in the order.
     """
-    for column in partial.columns:
-        null_count = column.dictionary.null_count if is_dictionary(column) else column.null_count
-        if null_count:
-            raise RowFallback("None has no order")
-        if column.type == pa.float64() and has_nan_or_negative_zero(as_numpy(column)):
-            raise RowFallback("NaN has no order, and -0.0 equals 0.0")
-    return partial
+    if any(map(has_none, partial.columns)):
+        raise RowFallback("None has no order")
+    require_plain_floats(partial.columns)
+    return PartialAggregate(partial.groups, tuple(map(compacted, partial.columns)))
 
 
 def reduce_distinct(partial: PartialAggregate, size: int) -> PartialAggregate:
     """Reduce each group to its distinct values."""
-    column = dictionary_encoded(partial.columns[0])
-    if column.type.value_type == pa.float64():
-        raise RowFallback("equal floats may be different values")
-    count = len(column.dictionary)
-    if size * count >= 2**62:
-        raise RowFallback("too many values")
-    # Encode each pair of a group and a value as one number, keep the distinct numbers, and decode them again.
-    pairs, _ = compact_codes(partial.groups.astype(np.int64) * count + as_numpy(column.indices), size * count)
-    groups = pairs // max(count, 1)
-    values = pa.DictionaryArray.from_arrays(from_numpy(pairs % max(count, 1)), column.dictionary)
-    return PartialAggregate(groups, (values,))
+    require_plain_floats(partial.columns)
+    return partial.at(distinct_rows([SortNumbers.of_codes(partial.groups, size), *partial.columns], len(partial.groups)))

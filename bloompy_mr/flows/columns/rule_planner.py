@@ -13,16 +13,33 @@ import re
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from decimal import Decimal
+from functools import partial
 from itertools import count
 from typing import Any, NamedTuple, cast
 
 import numpy as np
-from attrs import define, field, frozen
+from attrs import define, evolve, field, frozen
 
 from bloompy.ir.lookup_key_expressions import columns_of
-from bloompy.ir.nodes import Aggregate, Clause, Condition, Exists, Expression, Get, Iterate, Lookup, Member, Python, Rule, Scan
-from bloompy.ir.walk import free_names, has_aggregate, walk
+from bloompy.ir.nodes import (
+    Aggregate,
+    Clause,
+    Condition,
+    Exists,
+    Expression,
+    Get,
+    Iterate,
+    Lookup,
+    Member,
+    Python,
+    RowVariable,
+    Rule,
+    Scan,
+    Select,
+)
+from bloompy.ir.walk import free_names, walk
 from bloompy.ir.walk import parts as parts_in
+from bloompy.values.partial_aggregates import partial_of
 from bloompy_mr.flows.columns.array_conversion import ARROW_TYPES, KEY_TYPES, RowFallback
 from bloompy_mr.flows.columns.expression_compiler import ColumnarCompiler
 from bloompy_mr.flows.columns.expressions import ColumnExpression, NotColumnar, condition_mask
@@ -32,8 +49,9 @@ from bloompy_mr.flows.columns.python_conditions import source_text
 from bloompy_mr.flows.columns.python_operators import require_no_nulls
 from bloompy_mr.flows.columns.rule_plans import DRIVER, ColumnPlan, LargeJoin, Place
 from bloompy_mr.flows.columns.string_methods import split_words
-from bloompy_mr.flows.columns.supported_aggregates import REDUCTIONS_BY_AGGREGATE, SUM_OF_BRANCHES, is_supported
+from bloompy_mr.flows.columns.supported_aggregates import SUM_OF_BRANCHES, AggregateFunction, is_supported
 from bloompy_mr.flows.columns.tables import ColumnBindings, ColumnTable
+from bloompy_mr.flows.head_expressions import grouping_and_aggregates, head_over
 
 _TUPLE = re.compile(r"\((_\d+, ?)+(_\d+)?\)")
 """Matches the template of a tuple, such as "(_0, _1)" or "(_0,)"."""
@@ -82,19 +100,33 @@ def _plan(rule: Rule, driver: Scan, context: ColumnPlanContext) -> ColumnPlan:
     tables = _Tables(context, {DRIVER: context.kinds.get})
     planner = _ColumnPlanner(tables, _variables_of(DRIVER, driver), rule.query.body, driver)
     steps = planner.steps()
-    head = rule.query.head
-    grouping = [column for column in head if not has_aggregate(column)]
-    calls = {(node.function, node.arguments): node for column in head for node in walk(column) if isinstance(node, Aggregate)}
+    grouping, calls = grouping_and_aggregates(rule.query)
     # Plan the head's lookups before compiling its expressions, because the expressions read the tables that the lookups bind.
-    for expression in (*grouping, *calls.values()):
+    for expression in (*grouping, *calls):
         steps += planner.reads(expression)
     groups = tuple(map(planner.expressions.value, grouping))
     for column, compiled in zip(grouping, groups, strict=True):
         if compiled.kind not in ARROW_TYPES:
             raise NotColumnar(f"yields {source_text(column)}, which has {'several types' if compiled.branches else _OTHER_TYPE}")
-    aggregates = tuple(map(planner.aggregate, calls.values()))
+    aggregates = tuple(map(planner.aggregate, calls))
     used = {index: tables.kind(name, index) for name, index in tables.read_from(0) if name == DRIVER}
-    return ColumnPlan(used, groups, aggregates, tuple(tables.large_joins(steps)), tuple(steps), tuple(planner.filters))
+    return ColumnPlan(
+        used,
+        groups,
+        aggregates,
+        tuple(tables.large_joins(steps)),
+        tuple(steps),
+        tuple(planner.filters),
+        head_planner=partial(_plan_head, rule, context),
+    )
+
+
+def _plan_head(rule: Rule, context: ColumnPlanContext, kinds: Mapping[int, Any]) -> ColumnPlan:
+    """Compile the expressions around the aggregates of a rule, as a rule that scans the finished groups."""
+    scan = Scan("group·", rule.head)
+    if (head := head_over(rule.query, RowVariable("group·", rule.head))) is None:
+        raise NotColumnar("needs more than the columns of a group beside an aggregate")
+    return _plan(evolve(rule, query=Select(head, (scan,))), scan, evolve(context, kinds=kinds))
 
 
 class _Equality(NamedTuple):
@@ -298,17 +330,16 @@ class _ColumnPlanner:
                     if isinstance(scan := self._waiting.get(name), Scan) and self._is_bound(probe):
                         yield name, _Equality(condition, position, self._probe(probe, scan.collection, position))
 
-    def aggregate(self, node: Aggregate) -> tuple[str, tuple[ColumnExpression, ...]]:
-        """Return the name and the compiled arguments of an aggregate."""
-        if node.user or node.function not in REDUCTIONS_BY_AGGREGATE:
-            raise NotColumnar(f"uses {'' if node.user else 'agg.'}{node.function}()")
-        function = node.function
+    def aggregate(self, node: Aggregate) -> tuple[AggregateFunction, tuple[ColumnExpression, ...]]:
+        """Return the function and the compiled arguments of an aggregate."""
         values = tuple(map(self._argument, node.arguments))
-        if function == "sum" and values[0].branches and values[0].kind in (object, Decimal):
-            function, values = SUM_OF_BRANCHES, values[0].branches
-        if not is_supported(function, values):
-            raise NotColumnar(f"uses agg.{node.function}() with values of this type")
-        return function, values
+        if node.user:
+            decorated = self._tables.context.scope(node.function)
+            return partial_of(node.function, getattr(decorated, "__wrapped__", decorated)), values
+        has_branches = node.function == "sum" and values[0].branches and values[0].kind in (object, Decimal)
+        if has_branches and is_supported(SUM_OF_BRANCHES, values[0].branches):
+            return SUM_OF_BRANCHES, values[0].branches
+        return node.function if is_supported(node.function, values) else partial_of(node.function), values
 
     def _argument(self, node: Expression) -> ColumnExpression:
         """Compile an argument of an aggregate. Unlike other expressions, it may be a tuple."""

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any, TypeAlias
 
 from attrs import frozen
 
 from bloompy_mr.flows.columns.expressions import ColumnExpression
 from bloompy_mr.flows.columns.join_steps import MAX_PAIRS, Join, Step, apply_steps
+from bloompy_mr.flows.columns.supported_aggregates import AggregateFunction
 from bloompy_mr.flows.columns.tables import ColumnBindings, ColumnTable
 from bloompy_mr.flows.formats.reader import Ranges
 
@@ -46,16 +47,22 @@ class ColumnPlan:
     Attributes:
         used: the types of the input columns that the rule reads, by position.
         groups: the expressions by which the rule groups. These are all columns of the head that contain no aggregate.
-        aggregates: the name and the arguments of each distinct aggregate in the head.
+        aggregates: the function and the arguments of each distinct aggregate in the head.
         large_joins: the joins with large collections, in order. `matches` stops before the first one.
     """
 
     used: Mapping[int, Any]
     groups: tuple[ColumnExpression, ...]
-    aggregates: tuple[tuple[str, tuple[ColumnExpression, ...]], ...]
+    aggregates: tuple[tuple[AggregateFunction, tuple[ColumnExpression, ...]], ...]
     large_joins: tuple[LargeJoin, ...]
     _steps: tuple[Step, ...]
     _filters: tuple[ColumnExpression, ...] = ()
+    _head_planner: Callable[[Mapping[int, Any]], ColumnPlan] | None = None
+
+    def head_plan(self, kinds: Mapping[int, Any]) -> ColumnPlan:
+        """Compile the whole head for a table with the values of `groups` and `aggregates`, of these types. May raise `NotColumnar`."""
+        assert self._head_planner is not None
+        return self._head_planner(kinds)
 
     def may_match(self, ranges: Ranges) -> bool:
         """Return whether a row of the input can pass the filters if its values are in these ranges."""

@@ -7,7 +7,7 @@ from typing import Any
 
 from attrs import frozen
 
-from bloompy_mr.flows.formats.intermediate_rows import IntermediateReader
+from bloompy_mr.flows.formats.intermediate_rows import ROWS_PER_BLOCK, IntermediateReader, read_blocks
 from bloompy_mr.flows.formats.reader import Bad, RowBatch
 from bloompy_mr.io.file_systems import TaskFileSystem
 from bloompy_mr.io.splits import Split
@@ -15,10 +15,10 @@ from bloompy_mr.io.splits import Split
 
 @frozen
 class ColumnBlockReader(IntermediateReader):
-    """Reads `.rows` files in which all blocks are columnar, and whose rows are not records. So their serial numbers mean nothing.
+    """Reads `.rows` files in which all blocks are columnar.
 
     Attributes:
-        kinds: the Python type of each column.
+        kinds: the Python type of each column. Only for records does that include the serial numbers, which otherwise mean nothing.
         positions: if the files have only some columns of the collection, their positions. Such files are never read by rows.
     """
 
@@ -31,7 +31,14 @@ class ColumnBlockReader(IntermediateReader):
         return dict(zip(self.positions or range(len(self.kinds)), self.kinds, strict=True))
 
     def read_piece(self, files: TaskFileSystem, split: Split, wanted: frozenset[int], bad: Bad) -> Iterator[RowBatch]:
-        """Yield all rows of the split's file, without their serial numbers."""
+        """Yield all rows of the split's file. The batches are small, since many callers want only the first rows."""
+        from bloompy_mr.flows.columns.array_conversion import to_python
+        from bloompy_mr.flows.columns.files.block_codec import columns_in
+
         assert not self.positions
-        for batch in super().read_piece(files, split, wanted, bad):
-            yield RowBatch(batch.done, [row[:-1] for row in batch.rows])
+        with files.open(split.path) as source:
+            for payload in read_blocks(source, split.path):
+                columns = columns_in(payload)[: len(self.kinds)]
+                for first in range(0, len(columns[0]), ROWS_PER_BLOCK):
+                    values = [to_python(column.slice(first, ROWS_PER_BLOCK)) for column in columns]
+                    yield RowBatch(source.tell() / split.length, list(zip(*values, strict=True)))

@@ -8,6 +8,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import datetime
 from decimal import Decimal
 from enum import Enum
+from importlib.util import find_spec
+from itertools import chain, groupby
 from pathlib import PurePosixPath
 from typing import Any, BinaryIO
 
@@ -15,9 +17,10 @@ from attrs import frozen
 
 from bloompy.collections.arrow import needed, settled, table_of
 from bloompy.errors import UsageError
-from bloompy.schema import PlainRow, Schema
+from bloompy.schema import Column, PlainRow, Schema
 from bloompy_mr.errors import DataError, JobError
-from bloompy_mr.flows.formats.object_warnings import object_class_in
+from bloompy_mr.flows.formats.intermediate_rows import COLUMNS, rows_in
+from bloompy_mr.flows.formats.object_warnings import object_class_in, warn_of_objects
 from bloompy_mr.flows.formats.parquet_values import PLACES_KEY, python_values, with_leaf_types
 from bloompy_mr.flows.formats.type_conversion import from_values, without_none
 from bloompy_mr.flows.formats.writer import FormatWriter, check_round_trip, columns_of
@@ -51,13 +54,18 @@ class ParquetWriter(FormatWriter):
 
     def write(self, out: BinaryIO, schema: Schema, rows: Iterable[PlainRow]) -> None:
         """Write a complete Parquet file. Raises DataError if Parquet cannot store the rows unchanged."""
+        self._write_tables(out, schema, _tables_of_rows(schema, rows))
+
+    def write_records(self, out: BinaryIO, schema: Schema, blocks: Iterable[bytes]) -> None:
+        self._write_tables(out, schema, _tables_of_blocks(schema, blocks))
+
+    def _write_tables(self, out: BinaryIO, schema: Schema, pieces: Iterable[Any]) -> None:
         pyarrow = needed()
         from pyarrow import parquet
 
         # All rows are collected before any is written, because the type of an untyped column is known only at the end.
         try:
-            tables = [_checked_table(schema, columns) for columns in columns_of(schema, rows, _WRITE_BATCH_ROWS)]
-            tables = tables or [table_of(schema.columns, [()] * schema.width)]
+            tables = list(pieces) or [_table(schema, [_checked_array(column, ()) for column in schema.columns])]
             table = _with_fixed_types(schema, pyarrow.concat_tables(_in_first_zones(tables), promote_options="permissive"))
         except (UsageError, pyarrow.ArrowException) as error:
             why = error.message if isinstance(error, UsageError) else str(error)
@@ -83,16 +91,56 @@ def _in_first_zones(tables: Sequence[Any]) -> Iterator[Any]:
         yield table if schema == table.schema else table.cast(schema)
 
 
-def _checked_table(schema: Schema, columns: Sequence[Sequence[Any]]) -> Any:
-    """Convert columns of Python values into a pyarrow table.
+def _table(schema: Schema, arrays: list[Any]) -> Any:
+    return needed().Table.from_arrays(arrays, list(schema.names))
+
+
+def _tables_of_rows(schema: Schema, rows: Iterable[PlainRow]) -> Iterator[Any]:
+    for columns in columns_of(schema, rows, _WRITE_BATCH_ROWS):
+        yield _table(schema, list(map(_checked_array, schema.columns, columns)))
+
+
+def _tables_of_blocks(schema: Schema, blocks: Iterable[bytes]) -> Iterator[Any]:
+    for is_columnar, run in groupby(blocks, lambda block: block.startswith(COLUMNS)):
+        if is_columnar:
+            yield from _tables_of_columns(schema, run)
+        else:
+            yield from _tables_of_rows(schema, chain.from_iterable(map(rows_in, run)))
+
+
+def _tables_of_columns(schema: Schema, blocks: Iterable[bytes]) -> Iterator[Any]:
+    """Convert columnar blocks. Only unusual columns become Python values."""
+    from bloompy_mr.flows.columns.array_conversion import to_python
+    from bloompy_mr.flows.columns.files.block_codec import columns_in
+    from bloompy_mr.flows.columns.files.parquet_columns import from_array
+
+    has_warned = False
+
+    def converted(column: Column, array: Any) -> Any:
+        nonlocal has_warned
+        if (ready := from_array(column, array)) is not None:
+            return ready
+        values = to_python(array)
+        has_warned = has_warned or warn_of_objects(column, values)
+        return _checked_array(column, values)
+
+    return (_table(schema, list(map(converted, schema.columns, columns_in(block)))) for block in blocks)
+
+
+def _checked_array(column: Column, values: Sequence[Any]) -> Any:
+    """Convert Python values into a pyarrow array.
 
     Raises DataError if a tuple, set or object would not survive a round trip through Parquet.
     """
-    table = table_of(schema.columns, columns)
-    for i, column in enumerate(schema.columns):
-        if column.type in (tuple, frozenset) or (column.type not in (Any, object) and _has_objects(columns[i])):
-            check_round_trip(column, columns[i], from_values, python_values(table.column(i), lambda *_: None))
-    return table
+    if find_spec("numpy"):  # pyarrow itself does not need it.
+        from bloompy_mr.flows.columns.files.parquet_columns import from_plain_values
+
+        if (array := from_plain_values(column, values)) is not None:
+            return array
+    array = table_of([column], [values]).column(0)
+    if column.type in (tuple, frozenset) or (column.type not in (Any, object) and _has_objects(values)):
+        check_round_trip(column, values, from_values, python_values(array, lambda *_: None))
+    return array
 
 
 def _has_objects(values: Sequence[Any]) -> bool:
@@ -103,6 +151,8 @@ def _has_objects(values: Sequence[Any]) -> bool:
 
 def _with_fixed_types(schema: Schema, table: Any) -> Any:
     """Replace the types that pyarrow has inferred from the values of decimals, and of columns that have only None."""
+    from bloompy_mr.flows.formats import arrow_compute as pc
+
     pyarrow = needed()
     places: dict[str, int] = {}
     for i, column in enumerate(schema.columns):
@@ -118,7 +168,7 @@ def _with_fixed_types(schema: Schema, table: Any) -> Any:
             return pyarrow.decimal128(_DECIMAL_DIGITS, _DECIMAL_PLACES)
 
         try:
-            values = values.cast(with_leaf_types(values.type, fixed))
+            values = pc.cast(values, with_leaf_types(values.type, fixed))
         except pyarrow.ArrowInvalid:
             LOG.warning(
                 "the column %s has decimals with more than %d places or %d whole digits, so it gets the Parquet type %s; "
@@ -128,7 +178,9 @@ def _with_fixed_types(schema: Schema, table: Any) -> Any:
         else:
             places |= {column.name: max(scales)} if scales else {}
         table = table.set_column(i, column.name, values)
-    return settled(table).replace_schema_metadata({PLACES_KEY: json.dumps(places)} if places else None)
+    if any("null" in str(field.type) for field in table.schema):
+        table = settled(table)
+    return table.replace_schema_metadata({PLACES_KEY: json.dumps(places)} if places else None)
 
 
 def _type_without_values(annotation: Any) -> Any:

@@ -31,7 +31,7 @@ from bloompy_mr.flows.columns.expressions import NotColumnar, constant
 from bloompy_mr.flows.columns.files.csv_writer import _format_column
 from bloompy_mr.flows.columns.group_by import grouped, merged
 from bloompy_mr.flows.columns.group_rows import rows_of, states_of
-from bloompy_mr.flows.columns.supported_aggregates import REDUCTIONS_BY_AGGREGATE, is_supported
+from bloompy_mr.flows.columns.supported_aggregates import REDUCTIONS_BY_AGGREGATE, SUM_OF_BRANCHES, is_supported
 from bloompy_mr.flows.columns.tables import ColumnBindings, ColumnTable
 
 BERLIN = ZoneInfo("Europe/Berlin")
@@ -96,7 +96,7 @@ def test_operators_of_one_column() -> None:
     assert sum(compare_with_python(template, (kind,), functions) for template in OF_ONE for kind in VALUES) > 50
 
 
-@pytest.mark.parametrize("function", sorted(REDUCTIONS_BY_AGGREGATE.keys() - {"count"}))
+@pytest.mark.parametrize("function", sorted(REDUCTIONS_BY_AGGREGATE.keys() - {"count", SUM_OF_BRANCHES}))
 def test_aggregates_of_two_values(function: str) -> None:
     """The values are in two tables. An aggregate that ranks takes each value as the item, and ranks by it or by a constant."""
     results = 0
@@ -104,6 +104,7 @@ def test_aggregates_of_two_values(function: str) -> None:
     for kind, ties in product(VALUES, [False, True] if has_rank else [False]):
         column = ColumnarCompiler({"c": ("table", 0)}, lambda *_, kind=kind: kind, {}, str).value(Variable("c"))
         arguments = (column, constant(0) if ties else column, constant(2))[: 1 + has_rank + (function in ("top", "sample"))]
+        arguments += (constant(75),) * function.endswith("percentile")
         plan: Any = SimpleNamespace(groups=(), aggregates=[(function, arguments)])
         for pair in combinations_with_replacement([*VALUES[kind], None], 2) if is_supported(function, arguments) else ():
             with suppress(RowFallback), warnings.catch_warnings():
@@ -113,10 +114,10 @@ def test_aggregates_of_two_values(function: str) -> None:
                 ((result,),) = rows_of(plan, groups)
                 from_state = partial_of(function).finish(states_of(plan, groups)[1][0])
                 given = [tuple(argument.known[0] if argument.known else value for argument in arguments) for value in pair]
-                expected = AGGREGATES[function](given if has_rank else list(pair))
+                expected = AGGREGATES[function](given if len(arguments) > 1 else list(pair))
                 assert spelled(result) == spelled(from_state) == spelled(expected), pair
                 results += 1
-    assert results > 10
+    assert results == 3 if function in ("any", "all") else results > 10  # Two bools form only three pairs.
 
 
 def spelled(value: Any) -> Any:

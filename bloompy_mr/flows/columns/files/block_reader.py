@@ -25,6 +25,6 @@ def tables(
     """Yield each block of a split as a table, with the fraction of the split that has been read."""
     with files.open(split.path) as source:
         for payload in read_blocks(source, split.path):
-            *arrays, serial_numbers = columns_in(payload)
+            arrays = columns_in(payload)[: len(reader.kinds)]
             columns = dict(zip(reader.kinds_by_position, arrays, strict=True))
-            yield source.tell() / split.length, ColumnTable({position: columns[position] for position in wanted}, len(serial_numbers))
+            yield source.tell() / split.length, ColumnTable({position: columns[position] for position in wanted}, len(arrays[0]))

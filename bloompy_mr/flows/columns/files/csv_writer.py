@@ -23,6 +23,7 @@ from bloompy_mr.flows.columns.array_conversion import (
     dictionary_encoded,
     from_numpy,
     from_python,
+    is_mixed,
     python_type_of,
     to_python,
     to_scalar,
@@ -46,7 +47,7 @@ def lines_of(payload: bytes, columns: Sequence[Column], delimiter: str, escape_f
         escape_formulas: whether to mark the texts that a spreadsheet would take for formulas.
     """
     arrays = columns_in(payload)[: len(columns)]
-    if len(columns) == 1 or not all(map(_survives_round_trip, columns, arrays)):
+    if any(map(is_mixed, arrays)) or not all(map(_survives_round_trip, columns, arrays)):
         return None
     try:
         texts = list(map(_format_column, arrays))
@@ -149,7 +150,8 @@ def _string_array(data: NumpyArray, offsets: NumpyArray) -> Array:
 
 
 def _format_decimals(array: Array) -> Array:
-    return from_python(list(map(str, to_python(array))))
+    """Format decimals as `str` does. With more than six places, a small one gets an exponent."""
+    return pc.cast(array, pa.string()) if array.type.scale <= 6 else from_python(list(map(str, to_python(array))))
 
 
 def _format_datetimes(array: Array) -> Array:

@@ -1,0 +1,115 @@
+"""Turns the groups of a collection's rules into the contents of that collection: columns if there are many, and otherwise rows."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from decimal import Decimal
+from itertools import chain
+from typing import Any
+
+from bloompy.engine.split_evaluation import PartitionedRule
+from bloompy.schema import PlainRow, Schema
+from bloompy_mr.flows.columns.array_conversion import (
+    ARROW_TYPES,
+    Array,
+    RowFallback,
+    concatenated,
+    from_python,
+    holding,
+    is_dictionary,
+    is_mixed,
+    python_type_of,
+    uniform,
+)
+from bloompy_mr.flows.columns.expressions import NotColumnar
+from bloompy_mr.flows.columns.group_by import GroupArrays
+from bloompy_mr.flows.columns.group_rows import Values, finished_columns, zip_rows
+from bloompy_mr.flows.columns.key_numbering import distinct_rows, require_plain_floats
+from bloompy_mr.flows.columns.row_order import rows_at
+from bloompy_mr.flows.columns.rule_plans import ColumnPlan
+from bloompy_mr.flows.columns.tables import ColumnTable
+
+
+class RuleResult:
+    """The finished groups of one rule, which can become rows or columns. `piece` is the same rule, compiled for rows.
+
+    Attributes:
+        size: the number of groups.
+    """
+
+    def __init__(self, plan: ColumnPlan, piece: PartitionedRule, groups: GroupArrays) -> None:
+        self.size = groups.size
+        self._plan = plan
+        self._piece = piece
+        self._values = finished_columns(plan, groups)
+        self._is_final = piece.plain or not piece.aggregates
+
+    def rows(self) -> list[PlainRow]:
+        """Return the rows of the rule. Raises `RowFallback` if an expression around an aggregate fails."""
+        rows = zip_rows(self._values, self.size)
+        try:
+            return rows if self._is_final else list(chain.from_iterable(map(self._piece.around_aggregates, rows)))
+        except Exception as error:  # The way by rows raises it again, as the failure of a job.
+            raise RowFallback(f"an expression has raised {type(error).__name__}") from None
+
+    def columns(self) -> list[Array]:
+        """Return the rows of the rule as columns, which may be mixed. Raises `RowFallback` if they must be rows."""
+        columns = list(map(_as_array, self._values))
+        if self._is_final:
+            return columns
+        try:
+            head = self._plan.head_plan(dict(enumerate(map(kind_of, columns))))
+        except NotColumnar as error:
+            raise RowFallback(str(error)) from None
+        if head.large_joins or any(expression.kind not in ARROW_TYPES for expression in head.groups):
+            raise RowFallback("values of other types")
+        if (bindings := head.bound(ColumnTable(dict(enumerate(columns)), self.size))) is None:
+            raise RowFallback("no rows")
+        return [expression.array(bindings) for expression in head.groups]
+
+
+def kind_of(column: Array) -> Any:
+    """Return the Python type that rules can expect of a column."""
+    return python_type_of(column.type.value_type if is_dictionary(column) else column.type)
+
+
+def _as_array(values: Values) -> Array:
+    if not isinstance(values, list):
+        return values
+    kinds = set(map(type, values))
+    # A sum such as `agg.sum(price or 0)` is an integer in the groups without a price.
+    return holding(values, *kinds - {int}) if kinds in ({int, float}, {int, Decimal}) else from_python(values)
+
+
+def united(results: Sequence[RuleResult], rows: Sequence[PlainRow]) -> list[Array]:
+    """Return the results of some rules, and some further rows, as one set of columns. Raises `RowFallback` if their types differ."""
+    pieces = [result.columns() for result in results]
+    kinds = list(map(kind_of, pieces[0]))
+    if None in kinds or any(list(map(kind_of, piece)) != kinds for piece in pieces):
+        raise RowFallback("values of other types")
+    if rows:
+        pieces.append([holding(values, kind) for values, kind in zip(zip(*rows, strict=True), kinds, strict=True)])
+    return [concatenated(column, may_mix=True) for column in zip(*pieces, strict=True)]
+
+
+def with_each_key_once(columns: list[Array], schema: Schema, *, in_order: bool) -> list[Array]:
+    """Remove equal rows, and sort the others by key if `in_order`.
+
+    Raises:
+        RowFallback: two different rows have one key, or only Python can tell.
+    """
+    count = len(columns[0])
+    kept = distinct_rows(checked_keys(columns, schema), count, in_order=in_order)
+    if len(kept) < count and not schema.all_key:
+        require_plain_floats(columns)
+        if any(map(is_mixed, columns)) or len(distinct_rows(columns, count)) > len(kept):
+            raise RowFallback("two different rows have the same key")
+    is_unchanged = len(kept) == count and (not in_order or (kept[1:] > kept[:-1]).all())
+    return columns if is_unchanged else [rows_at(column, kept) for column in columns]
+
+
+def checked_keys(columns: Sequence[Array], schema: Schema) -> list[Array]:
+    """Return the key columns. Raises `RowFallback` if only Python can compare them, or may have to reject a NaN."""
+    keys = [uniform(columns[i]) for i in schema.key_indexes]
+    require_plain_floats(keys)
+    return keys
