@@ -222,6 +222,10 @@ class PartitionedRule:
         self._runner.finish(key, [AggregateSummary(states_by_list[i]) for i in sorted(states_by_list)], out)
         return out
 
+    def has_nan_key(self, row: PlainRow) -> bool:
+        """Return whether a derived row has NaN in a key column, which is an error."""
+        return any(row[i] != row[i] for i in self._nan_keys)
+
     def counted(self, groups: Iterable[tuple[Any, Iterable[int]]]) -> Iterator[PlainRow]:
         """Yield the row of each group, given its counts from all map tasks. This is a shortcut for a `plain` rule that only counts."""
         is_single_column = self._group_width == 1

@@ -5,7 +5,8 @@ Rules that have a columnar plan are applied to the task's split here, with pyarr
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
 from typing import TYPE_CHECKING
 
 from bloompy.schema import PlainRow
@@ -52,10 +53,11 @@ def apply_by_columns(
         return frozenset()
     from bloompy_mr.flows.columns.array_conversion import RowFallback, warn_if_unexpected
     from bloompy_mr.flows.columns.group_accumulator import GroupAccumulator, gather
-    from bloompy_mr.flows.columns.group_by import merged
     from bloompy_mr.flows.columns.group_rows import rows_of, states_of
+    from bloompy_mr.flows.columns.odd_groups import GroupMerger
 
-    rules = {i: GroupAccumulator(plan) for i, plan in plans.items()}
+    mergers = {i: GroupMerger(plan, partial(executor.piece, i)) for i, plan in plans.items()}
+    rules = {i: GroupAccumulator(merger) for i, merger in mergers.items()}
     skipped = Bad()
     counts = task_context.counted()
     try:
@@ -63,19 +65,23 @@ def apply_by_columns(
             task.progress.set(0.9 * done, "MAP")
         if task_context.uncounted(counts):
             raise RowFallback("a function counts, and has to see each row")
-        groups = {i: merged(plans[i], accumulator.groups) for i, accumulator in rules.items() if accumulator.groups}
+        deliveries: list[Callable[[], None]] = []
+        for i, merger in mergers.items():
+            arrays, odd = merger.settled(rules[i].groups)
+            number = work.rules[i].emission
+            if isinstance(work.emissions[number], GroupEmission):
+                deliveries += [partial(collectors[number].put, *states_of(plans[i], arrays))] if arrays else []
+                deliveries.append(partial(collectors[number].put, *merger.states(odd)))
+            else:
+                deliveries.append(partial(collectors[number].keep_all, (rows_of(plans[i], arrays) if arrays else []) + merger.rows(odd)))
     except Exception as error:
         # If the rule or the data is at fault, the error occurs again when the rules run by rows. Then the message can name the row that
         # caused it.
         warn_if_unexpected(error)
         executor.doubts += 1
         return frozenset()
-    for i, arrays in groups.items():
-        number = work.rules[i].emission
-        if isinstance(work.emissions[number], GroupEmission):
-            collectors[number].put(*states_of(plans[i], arrays))
-        else:
-            collectors[number].keep_all(rows_of(plans[i], arrays))
+    for deliver in deliveries:
+        deliver()
     if len(plans) == len(driving.rules):
         bad.add(skipped)
     return frozenset(plans)

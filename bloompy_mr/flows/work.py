@@ -289,6 +289,10 @@ class RuleExecutor:
         """The rules, compiled for rows, in the order of `RuleWork.rules`."""
         return [PartitionedRule(rule.rule, rule.collections, self._environment, self._loaded, rule.driver) for rule in self._rules]
 
+    def piece(self, number: int) -> PartitionedRule:
+        """Return one of `pieces`."""
+        return self.pieces[number]
+
     def fittings(self, sample_rows: Callable[[MapInput], Sequence[PlainRow]]) -> Mapping[int, PlanOrReason]:
         """Return a mapping from each rule's number to its columnar plan, or to the reason why it has no plan. Call `load` first.
 

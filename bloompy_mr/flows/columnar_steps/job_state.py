@@ -37,8 +37,8 @@ from bloompy_mr.jobs.work_interface import TaskContext
 
 if TYPE_CHECKING:
     from bloompy_mr.flows.columns.group_accumulator import GroupAccumulator
-    from bloompy_mr.flows.columns.group_by import GroupArrays
     from bloompy_mr.flows.columns.key_deduplication import KeyDeduplication
+    from bloompy_mr.flows.columns.odd_groups import GroupBatch, GroupMerger, SettledGroups
     from bloompy_mr.flows.columns.partitioned_joins import PartitionedJoin
     from bloompy_mr.flows.columns.result_columns import RuleResult
     from bloompy_mr.flows.columns.rule_plans import ColumnPlan
@@ -146,8 +146,8 @@ class ColumnarJob:
         self._again = again
         self._splits = splits
         self.scanned_rows: list[int] = []  # for each split that is done
-        # The partial groups of all finished splits or partitions, by rule number.
-        self.groups: dict[int, list[GroupArrays]] = {number: [] for number in range(len(work.rules))}
+        # The partial groups of all finished splits or partitions, by rule number, and then by their own number.
+        self.groups: dict[int, dict[int, list[GroupBatch]]] = {number: {} for number in range(len(work.rules))}
         # Maps (rule number, number of a split or partition) to a file of the rule's rows, and the number of rows in it.
         self.files: dict[tuple[int, int], tuple[Split, int]] = {}
         # The memory that the groups take, by (rule number, number of a split or partition).
@@ -226,7 +226,7 @@ class ColumnarJob:
         partitioning = {rule: self.joins[rule][0].driver_output(part) for rule in numbers if rule in self.joins}
         partitioning |= {rule: self.deduplications[rule].output(part) for rule in numbers if rule in self.deduplications}
         numbers = [rule for rule in numbers if rule not in partitioning]
-        groups = {rule: GroupAccumulator(self._plans[rule]) for rule in numbers if not isinstance(self._emission(rule), RecordEmission)}
+        groups = {rule: GroupAccumulator(self._merger(rule)) for rule in numbers if not isinstance(self._emission(rule), RecordEmission)}
         reader = driving.reader.joined() if driving.joined else driving.reader
         again = None if driving.joined else self._again
         with ExitStack() as stack:
@@ -237,7 +237,7 @@ class ColumnarJob:
         for output in partitioning.values():
             output.end()
         for rule, accumulator in groups.items():
-            self.groups[rule] += accumulator.groups
+            self.groups[rule][part] = accumulator.groups
         self.scanned_rows.append(counter.count)
         if driving.lenient:
             self.bad[driving.lenient].add(bad)
@@ -273,13 +273,13 @@ class ColumnarJob:
         elif isinstance(self._emission(rule), RecordEmission):
             with self._file_of_rows(rule, part) as keep:
                 for bindings in matches:
-                    keep([expression.array(bindings) for expression in plan.groups])
+                    keep([expression.stored(bindings) for expression in plan.groups])
         else:
-            accumulator = GroupAccumulator(plan)
+            accumulator = GroupAccumulator(self._merger(rule))
             for bindings in matches:
                 accumulator.add_matches(bindings)
                 self._check_memory(rule, part, accumulator)
-            self.groups[rule] += accumulator.groups
+            self.groups[rule][part] = accumulator.groups
 
     def _deduplication_phases(self) -> Iterator[tuple[list[_Task], KeyDeduplication]]:
         for rule, deduplication in self.deduplications.items():
@@ -295,6 +295,16 @@ class ColumnarJob:
 
     def _emission(self, rule: int) -> Emission:
         return self._work.emissions[self._work.rules[rule].emission]
+
+    def _merger(self, rule: int) -> GroupMerger:
+        from bloompy_mr.flows.columns.odd_groups import GroupMerger
+
+        return GroupMerger(self._plans[rule], partial(self._work.begun().piece, rule))
+
+    def take_groups(self, rule: int, *, in_order: bool = False) -> SettledGroups:
+        """Remove the groups of a rule, and return them merged. The order in which the threads have ended does not matter."""
+        by_part = self.groups.pop(rule)
+        return self._merger(rule).settled([batch for part in sorted(by_part) for batch in by_part[part]], in_order=in_order)
 
     def _check_memory(self, rule: int, part: int, accumulator: GroupAccumulator) -> None:
         """Raise MemoryError if the groups of all rules have become too large for this process. A cluster keeps them on disk."""
@@ -377,15 +387,17 @@ class ColumnarJob:
 
     def _finished(self, rules: list[int], in_order: bool) -> tuple[list[RuleResult], list[PlainRow]]:
         """Merge the partial groups of some rules from all splits. Return the results, and the rows that Python has computed."""
-        from bloompy_mr.flows.columns.group_by import merged
         from bloompy_mr.flows.columns.result_columns import RuleResult
 
         results = []
+        rows: list[PlainRow] = []
         for rule in rules:
             if self.groups[rule]:
-                groups = merged(self._plans[rule], self.groups.pop(rule), in_order=in_order)
-                results.append(RuleResult(self._plans[rule], self._work.begun().pieces[rule], groups))
-        return results, []
+                arrays, odd = self.take_groups(rule, in_order=in_order)
+                rows += self._merger(rule).rows(odd)
+                if arrays is not None:
+                    results.append(RuleResult(self._plans[rule], self._work.begun().piece(rule), arrays))
+        return results, rows
 
     @staticmethod
     def _columns(emission: Emission, results: list[RuleResult], rows: list[PlainRow], in_order: bool) -> list[Any] | None:

@@ -21,10 +21,11 @@ from bloompy_mr.errors import DataError, InputError, JobFailed
 from bloompy_mr.flows.columnar_steps import job_state
 from bloompy_mr.flows.columnar_steps.in_threads import COUNTS, reason_for
 from bloompy_mr.flows.columnar_steps.job_state import ColumnarJob, ColumnarResult, plans_of
-from bloompy_mr.flows.columns.array_conversion import Array, RowFallback, as_numpy, from_numpy
+from bloompy_mr.flows.columns.array_conversion import Array, RowFallback, as_numpy, from_numpy, holding, to_python
 from bloompy_mr.flows.columns.files.block_codec import block_of, columns_in
-from bloompy_mr.flows.columns.group_by import GroupArrays, merged
+from bloompy_mr.flows.columns.group_by import GroupArrays
 from bloompy_mr.flows.columns.hash_partitions import HashPartitions, in_batches
+from bloompy_mr.flows.columns.odd_groups import GroupBatch, OddGroups
 from bloompy_mr.flows.columns.partial_aggregates import PartialAggregate
 from bloompy_mr.flows.formats.csv_layout import long_fields
 from bloompy_mr.flows.formats.intermediate_rows import END, framed, read_blocks
@@ -43,7 +44,7 @@ class _Footer(msgspec.Struct):
 
     Attributes:
         starts: the offset of each section, and the end of the last.
-        count: the number of records or groups.
+        count: the number of records, or of the groups in the first section. A second section has the `OddGroups`, if there are any.
         obstacle: why the rule must go by rows after all, or "". That is no failure of the job.
     """
 
@@ -147,11 +148,13 @@ class ColumnarStage(Work):
         if (self.rule, part) in state.files:
             file, footer.count = state.files[self.rule, part]
             return [_blocks_of(file.path)]
-        if not state.groups[self.rule]:
-            return [[]]
-        groups = merged(plan, state.groups[self.rule])
+        groups, odd = state.take_groups(self.rule)
+        odd_sections = [[block_of([holding(list(odd.items()))], 0)]] if odd else []
+        if groups is None:
+            return [[], *odd_sections]
         footer.count = groups.size
-        return [[block_of(columns, 0) for columns in (groups.keys, *([from_numpy(part.groups), *part.columns] for part in groups.parts))]]
+        tables = (groups.keys, *([from_numpy(part.groups), *part.columns] for part in groups.parts))
+        return [[block_of(columns, 0) for columns in tables], *odd_sections]
 
 
 def _partitions(side: HashPartitions) -> Iterator[Iterable[bytes]]:
@@ -220,7 +223,7 @@ def on_cluster(
                     for part, (file, footer) in enumerate(outputs):
                         state.files[rule, part] = Split(file.path, 0, footer.starts[-1]), footer.count
                 else:
-                    state.groups[rule] = _groups_in(outputs, task)
+                    state.groups[rule] = {0: _groups_in(outputs, task)}
         return state.result(unordered)
     except JobFailed as failure:
         if failure.status != "FAILED":
@@ -261,13 +264,15 @@ def _run_stages(
     return outputs
 
 
-def _groups_in(outputs: list[tuple[Split, _Footer]], task: TaskContext) -> list[GroupArrays]:
+def _groups_in(outputs: list[tuple[Split, _Footer]], task: TaskContext) -> list[GroupBatch]:
     if sum(file.length for file, _ in outputs) > job_state.MOST_BYTES:
         raise MemoryError(f"its groups need more than {job_state.MOST_BYTES >> 20} MB")
-    batches = []
+    batches: list[GroupBatch] = []
     for file, footer in outputs:
         if footer.count:
             keys, *parts = _section(file, 0, task)
             reductions = tuple(PartialAggregate(as_numpy(groups), tuple(columns)) for groups, *columns in parts)
             batches.append(GroupArrays(tuple(keys), footer.count, reductions))
+        if len(footer.starts) > 2:
+            batches += [OddGroups(to_python(pairs)) for (pairs,) in _section(file, 1, task)]
     return batches

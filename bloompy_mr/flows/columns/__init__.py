@@ -5,7 +5,7 @@ by raising one of two exceptions:
 
 - The compiler raises `NotColumnar` for a rule that it cannot translate. That rule is evaluated row by row.
 - At run time, this package raises `RowFallback` if pyarrow or numpy might treat a value differently from Python.
-  The affected rows are then evaluated row by row.
+  `odd_rows` narrows that down to a few rows, which Python computes. If Python raises an error, the whole step is repeated by rows.
 
 Where to begin:
 
@@ -14,6 +14,7 @@ Where to begin:
 - `group_accumulator` applies compiled rules to these tables.
 - `join_steps` joins with small collections, and `partitioned_joins` with large ones.
 - `group_by` holds the aggregated groups, and `group_rows` turns them into rows.
+- `mixed_arrays` holds the values that fit no single pyarrow type, and `odd_groups` the groups that have such values.
 - `array_conversion` converts between pyarrow, numpy and Python.
 
 pyarrow is an optional dependency, so the rest of bloompy imports the modules that use pyarrow only on demand.

@@ -18,6 +18,7 @@ from bloompy_mr.flows.columns.array_conversion import (
     concatenated,
     dictionary_encoded,
     from_numpy,
+    to_python,
     to_scalar,
 )
 from bloompy_mr.flows.columns.python_operators import is_array, require_no_nulls
@@ -66,6 +67,14 @@ class ColumnExpression:
             return pa.repeat(to_scalar(result), bindings.count)
         # A null that was read from a bool column is a plain None. A null in a computed bool stands for a TypeError, so it is rejected.
         return require_no_nulls(result) if self.kind is bool and not self.place else result
+
+    def stored(self, bindings: ColumnBindings) -> Array:
+        """Do as `array` does, but return a mixed array if the values need one."""
+        return bindings.stored(*self.place) if self.place else self.array(bindings)
+
+    def values(self, bindings: ColumnBindings) -> list[Any]:
+        """Return the result of `stored` as a list."""
+        return to_python(self.stored(bindings))
 
     def codes(self, bindings: ColumnBindings) -> Array:
         """Evaluate the expression to a dictionary-encoded array with one value for each row."""

@@ -6,8 +6,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Protocol
 
 from bloompy_mr.flows.columns.files.reader_dispatch import tables
-from bloompy_mr.flows.columns.group_by import GroupArrays, grouped, merged
-from bloompy_mr.flows.columns.rule_plans import ColumnPlan
+from bloompy_mr.flows.columns.odd_groups import GroupBatch, GroupMerger, OddGroups
 from bloompy_mr.flows.columns.table_cache import TableCache
 from bloompy_mr.flows.columns.tables import ColumnBindings, ColumnTable
 from bloompy_mr.flows.formats.reader import Bad, Ranges, Reader
@@ -16,6 +15,8 @@ from bloompy_mr.io.splits import Split
 
 _MIN_MERGE_THRESHOLD = 1_000_000
 """An accumulator does not merge its batches until it holds more than this many groups."""
+_ODD_GROUP_WEIGHT = 10
+"""A group of Python values takes the memory of about so many groups in arrays."""
 
 
 class TableConsumer(Protocol):
@@ -32,7 +33,7 @@ class TableConsumer(Protocol):
 
 
 class GroupAccumulator:
-    """Accumulates the groups of one rule. Call `add` for each table, and then pass `groups` to `merged`.
+    """Accumulates the groups of one rule. Call `add` for each table, and then pass `groups` to `GroupMerger.settled`.
 
     Attributes:
         used: the types of the input columns that the rule reads, by position.
@@ -40,35 +41,36 @@ class GroupAccumulator:
         size_bytes: the memory that these groups take.
     """
 
-    def __init__(self, plan: ColumnPlan) -> None:
+    def __init__(self, merger: GroupMerger) -> None:
+        plan = merger.plan
         self.used = plan.used
         self.may_match = plan.may_match
-        self.groups = list[GroupArrays]()
+        self.groups = list[GroupBatch]()
         self.size_bytes = 0
-        self._plan = plan
+        self._merger = merger
         self._group_count = 0
         self._merge_threshold = _MIN_MERGE_THRESHOLD
 
     def add(self, table: ColumnTable) -> None:
-        """Apply the rule to a table, and keep the resulting groups. Raises `RowFallback` if Python must process these rows."""
-        for bindings in self._plan.matches(table):
+        """Apply the rule to a table, and keep the resulting groups. Raises `RowFallback` if the rule raises an error."""
+        for bindings in self._merger.plan.matches(table):
             self.add_matches(bindings)
 
     def add_matches(self, bindings: ColumnBindings) -> None:
         """Group rows that have passed all joins and filters of the rule."""
-        self._keep(grouped(self._plan, bindings))
+        self._keep(self._merger.grouped(bindings))
         if self._group_count > self._merge_threshold:
             batches, self.groups = self.groups, []
             self._group_count = 0
             self.size_bytes = 0
-            self._keep(merged(self._plan, batches))
+            self._keep(self._merger.settled(batches).batches)
             # The threshold grows with the number of groups, so that a rule with many distinct keys does not merge after every table.
             self._merge_threshold = max(2 * self._group_count, _MIN_MERGE_THRESHOLD)
 
-    def _keep(self, batch: GroupArrays) -> None:
-        self.groups.append(batch)
-        self._group_count += batch.size
-        self.size_bytes += batch.size_bytes
+    def _keep(self, batches: list[GroupBatch]) -> None:
+        self.groups += batches
+        self._group_count += sum(batch.size * (_ODD_GROUP_WEIGHT if isinstance(batch, OddGroups) else 1) for batch in batches)
+        self.size_bytes += sum(batch.size_bytes for batch in batches)
 
 
 def gather(
@@ -87,7 +89,7 @@ def gather(
         cache: holds the tables that earlier ticks have read.
 
     Raises:
-        RowFallback: Python must process these rows.
+        RowFallback: a rule raises an error, or columns cannot hold this input.
         InputError: the split has a bad record that may not be skipped. Other errors of the reader propagate, too.
     """
     wanted = {index: kind for rule in rules.values() for index, kind in rule.used.items()}

@@ -78,7 +78,7 @@ class KeyDeduplication:
 
         def columns_of(table: ColumnTable) -> Iterator[list[Array]]:
             for bindings in self._plan.matches(table):
-                yield [self._plan.groups[position].array(bindings) for position in self._positions]
+                yield [self._plan.groups[position].stored(bindings) for position in self._positions]
 
         return PartitioningOutput(self._plan.used, self._rows.writer(split_number), columns_of)
 

@@ -22,13 +22,20 @@ _MAX_CUTS = 24
 
 
 def in_parts(
-    bindings: ColumnBindings, by_columns: Callable[[ColumnBindings], T], by_python: Callable[[ColumnBindings], T]
+    bindings: ColumnBindings,
+    by_columns: Callable[[ColumnBindings], T],
+    by_python: Callable[[ColumnBindings], T],
+    variants: Callable[[ColumnBindings], NumpyArray | None] = ColumnBindings.variant_numbers,
 ) -> Iterator[tuple[NumpyArray, T]]:
     """Apply `by_columns` to as many rows as possible, and `by_python` to the others. Yield the positions and the result of each part.
 
-    `by_columns` may see a row several times, so it must have no effect if it raises `RowFallback`.
+    Args:
+        by_columns: may see a row several times, so it must have no effect if it raises `RowFallback`.
+        by_python: is called at most once, with the rows in their order.
+        variants: numbers rows that have failed together, so that those with one number may succeed. It returns None if it cannot tell.
     """
     waiting = deque([np.arange(bindings.count)])
+    odd = []
     cuts = 0
     while waiting:
         rows = waiting.popleft()
@@ -36,13 +43,16 @@ def in_parts(
         try:
             result = by_columns(part)
         except RowFallback:
-            is_worth_cutting = len(rows) > FEW_ROWS and cuts < _MAX_CUTS
-            if is_worth_cutting:
+            if len(rows) > FEW_ROWS and cuts < _MAX_CUTS:
                 cuts += 1
-                waiting += _smaller_parts(rows, part.variant_numbers())
-                continue
-            result = by_python(part)
-        yield rows, result
+                waiting += _smaller_parts(rows, variants(part))
+            else:
+                odd.append(rows)
+        else:
+            yield rows, result
+    if odd:
+        rows = np.sort(np.concatenate(odd))
+        yield rows, by_python(bindings.only(rows))
 
 
 def _smaller_parts(rows: NumpyArray, variants: NumpyArray | None) -> list[NumpyArray]:

@@ -44,7 +44,7 @@ class PartitioningOutput:
         self._columns_of = columns_of
 
     def add(self, table: ColumnTable) -> None:
-        """Write what follows from a table. Raises `RowFallback` if Python must process these rows."""
+        """Write what follows from a table. Raises `RowFallback` if the rule raises an error."""
         for columns in self._columns_of(table):
             self._writer.add(columns)
 
@@ -110,7 +110,7 @@ class PartitionedJoin:
         writer.end()
 
     def _probe_columns(self, bindings: ColumnBindings) -> list[Array]:
-        return [*(probe.array(bindings) for probe in self._join.step.probes), *(bindings.stored(*place) for place in self._join.carried)]
+        return [*(probe.stored(bindings) for probe in self._join.step.probes), *(bindings.stored(*place) for place in self._join.carried)]
 
     # -- joining
 

@@ -26,7 +26,7 @@ class RecordOutput:
     Args:
         plan: the compiled rule, which must have no aggregates.
         at: the position of the column with each record's byte offset in its file; None if records always arrive in order.
-        keep: the callback that receives each batch of output records, as columns.
+        keep: the callback that receives each batch of output records, as columns, which may be mixed.
 
     Attributes:
         used: the types of the input columns that must be read, by position.
@@ -43,18 +43,19 @@ class RecordOutput:
         self._offsets = np.empty(0, np.int64)
 
     def add(self, table: ColumnTable) -> None:
-        """Apply the rule to a table. Raises `RowFallback` if Python must process these rows."""
+        """Apply the rule to a table. Raises `RowFallback` if the rule raises an error."""
         if (bindings := self._plan.bound(table)) is None:
             self.end()
             return
-        columns = [expression.array(bindings) for expression in self._plan.groups]
+        columns = [expression.stored(bindings) for expression in self._plan.groups]
         offsets = self._offsets_of(bindings)
         if table.among and self._columns and self._at is not None:
             # These rows belong between those of the previous table, so restore the order of the file.
             offsets = np.concatenate([self._offsets, offsets])
             order = np.argsort(offsets, kind="stable")
             self._columns = [
-                pc.take(concatenated(old_and_new), from_numpy(order)) for old_and_new in zip(self._columns, columns, strict=True)
+                pc.take(concatenated(old_and_new, may_mix=True), from_numpy(order))
+                for old_and_new in zip(self._columns, columns, strict=True)
             ]
             self._offsets = offsets[order]
         else:
