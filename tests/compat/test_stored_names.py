@@ -17,6 +17,8 @@ IN_JOBS = [
     *(f"bloompy_mr.jobs.jobfile:{name}" for name in ("_cached", "_made")),
     *(f"bloompy_mr.jobs.class_pickling:{name}" for name in ("_new_struct", "_new_enum", "_fill_enum")),
     "bloompy_mr.jobs.caller_state:CallerState",
+    *(f"bloompy_mr.flows.formats.partitioned_reader:{name}" for name in ("PartitionedReader", "StoredColumns")),
+    "bloompy_mr.flows.formats.partition_folders:TableFile",
     *Path(__file__).with_name("names_in_jobs.txt").read_text().split(),  # from flows, streaming, mrjob and executors of b20e3aaa
 ]
 

@@ -6,7 +6,7 @@ import os
 from collections.abc import Sequence
 from contextlib import suppress
 
-from attrs import frozen
+from attrs import evolve, frozen
 from msgspec.structs import replace
 
 from bloompy.schema import Column
@@ -145,7 +145,9 @@ class FormatAccess:
         if self.format == "rows":
             batches = IntermediateReader().read_piece(self.files, first, frozenset(), Bad())
             return next((len(row) for batch in batches for row in batch.rows), 0)
-        return len(self._csv_reader(()).first_fields(self.files, first))
+        # As in the reader, a delimiter that gives the declared number of fields comes first. Other delimiters may be part of a text.
+        widths = [len(evolve(self._csv_reader(()), delimiters=(delimiter,)).first_fields(self.files, first)) for delimiter in DELIMITERS]
+        return len(self.columns) if len(self.columns) in widths else min(widths)
 
     def _expected_in(self, file: TableFile) -> list[Column]:
         """Return the declared columns, of which those in the file's partition are optional."""
@@ -154,7 +156,9 @@ class FormatAccess:
     def _columns_for_counting(self, first: Split) -> list[Column]:
         """Return the columns that a reader needs to find the records, if the folders give all declared columns."""
         if self.format in ("csv", "tsv"):
-            return [Column(name.strip(), str | None) for name in self._csv_reader(()).first_fields(self.files, first)]
+            names = [name.strip() for name in self._csv_reader(()).first_fields(self.files, first)]
+            if usable_names := [name for name in names if names.count(name) == 1 or not self.options.header]:
+                return [Column(name, str | None) for name in usable_names]
         return [Column(self.columns[0].name, str | None)]
 
     def _csv_reader(self, columns: Sequence[Column]) -> CsvReader:

@@ -7,8 +7,13 @@ from pathlib import Path
 import pytest
 
 from bloompy import agg, interface, rule
+from bloompy.schema import Column
 from bloompy_mr import Flow, files
 from bloompy_mr.errors import InputError, JobError
+from bloompy_mr.flows.formats.parquet import ParquetReader
+from bloompy_mr.flows.formats.reader import Bad, RowShape
+from bloompy_mr.io.file_systems import LocalFiles
+from bloompy_mr.io.splits import Split
 from tests.flows import harness
 from tests.flows.harness import rows
 
@@ -98,6 +103,14 @@ def test_folders_give_columns(writer):
         rows("sales", "day: int")
 
 
+def test_the_reader_in_a_job_of_an_earlier_release_still_reads_folders():
+    Path("day=1/shop=NULL").mkdir(parents=True)
+    path = written(Path("day=1/shop=NULL/a.parquet"), "n: int", [(7,)])
+    reader = ParquetReader(RowShape((Column("day", int), Column("shop", str | None), Column("n", int))))
+    (batch,) = reader.read(LocalFiles(), Split(str(path), 0, path.stat().st_size), frozenset(range(3)), Bad())
+    assert batch.rows == [(1, None, 7)]
+
+
 def test_one_declaration_writes_one_type():
     schema = "price: Decimal | None, time: datetime | None, prices: tuple[Decimal, ...]"
     days = [[], [(None, None, ())], [(Decimal("1.5"), datetime.max, (Decimal(1),))], [(Decimal("123456.250"), None, (Decimal("0.01"),))]]
@@ -125,9 +138,13 @@ def test_a_name_that_would_lie_is_refused(name):
         written(Path(name), "n: int", [(1,)])
 
 
-def test_row_groups_that_cannot_match_are_not_read():
+@pytest.mark.parametrize("schema", ["n: int", "day: int, n: int"])
+def test_row_groups_that_cannot_match_are_not_read(schema, monkeypatch):
+    Path("day=1").mkdir()
+    monkeypatch.chdir("day=1")
+
     class Late(Flow, records=True):
-        given = files("a.parquet", "n: int")
+        given = files("a.parquet", schema)
         out = interface.output("-> n: int, first: int")
 
         @rule

@@ -48,6 +48,8 @@ def result(flow, **options):
         ("a.log", "x y\n", "day", {}, [("x y",)]),
         ("a.csv", "x;y\n", "a, day: int, b", {"header": False}, [("x", 1, "y")]),
         ("a.csv", "x;5;y\n", "a, day: int, b", {"header": False}, [("x", 5, "y")]),
+        ("a.csv", "x,a|b|c|d\n", "a, day: int, b", {"header": False}, [("x", 1, "a|b|c|d")]),
+        ("a.csv", "a,,\n1,,\n", "day: int", {}, [(1,)]),
         ("a.csv", "a;b\n1,5;2\n3;4\n", "day: int", {}, [(1,), (1,)]),
         ("a.csv", 'a,b\n"x\ny",2\n', "a, day: int", {"multiline": True}, [("x\ny", 1)]),
         ("a.csv", "Title\na;Day\nx;5\n", "a, day: int", {}, [("x", 5)]),
@@ -132,6 +134,21 @@ def test_the_suggested_declaration_has_the_folders(name, text):
     schema = infer_schema("t")
     assert dict(schema.columns) == {"n": "int", "m": "int", "sale_day": "date", "zip": "str", "year": "int | None"}
     assert schema.first_error("t") is None
+
+
+def test_the_manuals_mean_is_none_for_a_partition_without_values():
+    class Means(Flow, records=True):
+        sales = files("t", "day: int, price: float | None")
+        out = interface.output("day: int -> mean: float | None")
+
+        @rule
+        def average(self):
+            self.out <= (
+                (s.day, agg.sum(s.price or 0) / agg.sum(s.price is not None) if agg.sum(s.price is not None) else None) for s in self.sales
+            )
+
+    save({"day=1/a.csv": "n,price\n1,1.5\n2,\n", "day=2/a.csv": "n,price\n3,\n"})
+    assert result(Means()) == result(Means(), small=0, on=InProcess(Path("jobs"))) == [(1, 1.5), (2, None)]
 
 
 # -- skipping folders
