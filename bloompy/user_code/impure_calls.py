@@ -4,15 +4,27 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Collection, Iterator
-from types import FunctionType
-from typing import Any, NamedTuple
+from itertools import count, cycle
+from types import FunctionType, GeneratorType
+from typing import NamedTuple
 
-from bloompy.user_code.impure_functions import ADDRESS, DRAWS, FILE_METHODS, HASH, MACHINE, ImpureFunctions, Impurity, full_name, look_up
+from bloompy.user_code.impure_functions import (
+    ADDRESS,
+    CLOCK,
+    DRAWS,
+    FILE_METHODS,
+    HASH,
+    MACHINE,
+    OUTPUT,
+    ImpureFunctions,
+    Impurity,
+    full_name,
+    look_up,
+)
 from bloompy.user_code.objects import CONTAINERS, MISSING, SCALARS, is_plain_data
-from bloompy.user_code.ownership import home_of
 from bloompy.user_code.reached import BlindSpot, Reached
 from bloompy.user_code.variables import looks_up_computed_names
-from bloompy.user_code.walk import QUICK_ITEMS, THOROUGH_ITEMS, Walk
+from bloompy.user_code.walk import THOROUGH_ITEMS, Walk
 
 
 class ImpureCall(NamedTuple):
@@ -62,6 +74,18 @@ class ImpurityWalk(Walk):
         self.blind_spots.clear()
         return [spot for spot in spots if not self._is_allowed(spot.place) and not is_plain_data(spot.place.value)]
 
+    def may_vary(self) -> bool:
+        """Run the walk, and return whether it matters how often the code runs: it may draw, read a clock, print, or use up an iterator.
+
+        Any generator of random numbers counts, because its seed may be None, and so does `eval`.
+        """
+        return (
+            bool(self.new_calls((CLOCK, OUTPUT)))
+            or any(row is not None and row.impurity in DRAWS for row in map(_row_of, self.reached))
+            or any(type(reached.value) in (count, cycle, GeneratorType) and not reached.is_internal for reached in self.reached)
+            or any(looks_up_computed_names(spot.place.value) or spot.place.value is MISSING for spot in self.new_hiding_places())
+        )
+
     def _ends_at(self, reached: Reached) -> bool:
         if self._is_allowed(reached):
             return True
@@ -98,16 +122,6 @@ class ImpurityWalk(Walk):
                 is_certain = function.is_direct and "__wrapped__" not in vars(function.value)
                 if is_certain or not function.is_internal:
                     yield ImpureCall([*map(_last_name, function.chain()), method], MACHINE, is_certain)
-
-
-def may_draw(function: Any) -> bool:
-    """Return whether a function may draw random numbers. Any generator counts, because its seed may be None, and so does `eval`."""
-    walk = ImpurityWalk(max_items=QUICK_ITEMS)
-    walk.homes.add(home_of(str(function.__module__)))
-    walk.add(function)
-    walk.run()
-    draws = any(row is not None and row.impurity in DRAWS for row in map(_row_of, walk.reached))
-    return draws or any(looks_up_computed_names(spot.place.value) or spot.place.value is MISSING for spot in walk.new_hiding_places())
 
 
 def _row_of(reached: Reached) -> ImpureFunctions | None:

@@ -9,22 +9,22 @@ import builtins
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from importlib.util import find_spec
-from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, TypeAlias
 
+from bloompy.engine.names.references import add_rule, named_by_expressions
 from bloompy.engine.rows.tick_types import Environment
 from bloompy.engine.split_evaluation import JoinInputs
-from bloompy.ir.nodes import Global, Rule
-from bloompy.ir.rewrite import rebuild
-from bloompy.lang import support_functions
+from bloompy.ir.nodes import Expression
 from bloompy.schema import PlainRow
-from bloompy.user_code.impure_calls import may_draw
+from bloompy.user_code.impure_calls import ImpurityWalk
+from bloompy.user_code.walk import QUICK_ITEMS
 from bloompy_mr.credentials import FsSecret
-from bloompy_mr.flows.columns.return_types import declared_return_type, is_python_function
 from bloompy_mr.flows.formats.reader import Bad
 from bloompy_mr.flows.records.order_preserving_shuffle import ColumnCopyEmission, RecordEmission
 from bloompy_mr.flows.shuffle import DistinctEmission, GroupEmission, RepartitionEmission
 from bloompy_mr.io.file_systems import TaskFileSystem, files_of
 from bloompy_mr.io.splits import Split
+from bloompy_mr.jobs import task_context
 
 if TYPE_CHECKING:
     from bloompy_mr.flows.columns.join_tables import JoinTable, LargeInput
@@ -32,8 +32,9 @@ if TYPE_CHECKING:
     from bloompy_mr.flows.work import JobRule, LargeJoinInput, MapInput, RuleWork
 
 NO_PYARROW = "pyarrow is not installed (pip install 'bloompy[parquet]')"
+COUNTS = "calls a function that increments a counter"
+"""The counts are right only if the function is called for each row."""
 
-T = TypeVar("T")
 PlanOrReason: TypeAlias = "ColumnPlan | str"
 """The columnar plan of a rule, or the reason why the rule must run by rows."""
 Partners: TypeAlias = "Callable[[str], JoinTable | LargeInput]"
@@ -63,13 +64,8 @@ def plan_columns(
         sample_rows: returns a few rows of an input, from which column types can be inferred.
         secret: the secret for access to the file systems.
     """
-    called = {number: row_wise_call(job_rule.rule, environment) for number, job_rule in enumerate(work.rules)}
-    by_rows = {number: f"calls {function}" for number, function in called.items() if function}
     if find_spec("pyarrow") is None:
-        return dict.fromkeys(range(len(work.rules)), NO_PYARROW) | by_rows
-    # Return before importing pyarrow, because many tasks take less time than that import.
-    if len(by_rows) == len(work.rules):
-        return by_rows
+        return dict.fromkeys(range(len(work.rules)), NO_PYARROW)
     from bloompy_mr.flows.columns.files.reader_dispatch import kinds_of
     from bloompy_mr.flows.columns.join_tables import JoinTable, LargeInput, RowTable
 
@@ -92,12 +88,16 @@ def plan_columns(
 
         return of
 
-    plans = dict[int, PlanOrReason](by_rows)
+    plans = dict[int, PlanOrReason]()
     for map_input in work.inputs:
         kinds = kinds_of(map_input.reader, partial(sample_rows, map_input))
-        candidates = [number for number in map_input.rules if number not in by_rows]
-        plans |= {number: _plan_rule(work, number, kinds, environment, partner(work.rules[number])) for number in candidates}
+        plans |= {number: _plan_rule(work, number, kinds, environment, partner(work.rules[number])) for number in map_input.rules}
     return plans
+
+
+def computed_in_python(plans: Mapping[int, PlanOrReason]) -> tuple[str, ...]:
+    """Return the source text of each expression that Python computes in these plans, for lack of a kernel."""
+    return tuple(dict.fromkeys(text for plan in plans.values() if not isinstance(plan, str) for text in plan.in_python))
 
 
 def _in_memory(load: LargeJoinInput, kinds: Mapping[int, Any], secret: FsSecret) -> JoinTable:
@@ -111,28 +111,15 @@ def _in_memory(load: LargeJoinInput, kinds: Mapping[int, Any], secret: FsSecret)
     return JoinTable(columns, sum(table.count for table in pieces), load.collection.schema.key_indexes, load.kept_share)
 
 
-def _obstacle(function: Any) -> str:
-    """Return why `function` must be called for each row, or "" if one call for each distinct value is enough."""
-    if not declared_return_type(function):
-        return "which is not declared to return a str, int, float or bool"
-    return "which draws at random" if may_draw(function) else ""
+def _may_vary(environment: Environment, scope: str, expression: Expression) -> bool:
+    """Return whether each row needs an evaluation of its own. Raises `NotColumnar` for a counter, which only jobs by rows report."""
+    from bloompy_mr.flows.columns.expressions import NotColumnar
 
-
-def row_wise_call(rule: Rule, environment: Environment) -> str:
-    """Describe the first user function in `rule` that must be called for each row, with the reason. Return "" if there is none."""
-    functions = dict[str, None]()
-    scope = environment.scopes.get(rule.scope)
-
-    def look(node: T) -> T:
-        if scope and isinstance(node, Global):
-            function = scope.closure.get(node.name, scope.globals.get(node.name))
-            # The compiler adds calls of its support functions. The user has not written them, and cannot change them.
-            if is_python_function(function) and function.__module__ != support_functions.__name__ and (why := _obstacle(function)):
-                functions[f"{node.name}(), {why}"] = None
-        return node
-
-    rebuild(rule.query, look)
-    return next(iter(functions), "")
+    walk = ImpurityWalk(max_items=QUICK_ITEMS)
+    add_rule(walk, scope, named_by_expressions([expression]), environment)
+    if any(reached.value is task_context.count for reached in walk.run().reached):
+        raise NotColumnar(COUNTS)
+    return walk.may_vary()
 
 
 def _plan_rule(work: RuleWork, number: int, kinds: Mapping[int, Any] | None, environment: Environment, partner: Partners) -> PlanOrReason:
@@ -149,8 +136,10 @@ def _plan_rule(work: RuleWork, number: int, kinds: Mapping[int, Any] | None, env
     if any(load.aligned for load in work.loads):
         return "joins large inputs"
     scope = global_lookup(environment, job_rule.rule.scope)
+    may_vary = partial(_may_vary, environment, job_rule.rule.scope)
+    context = ColumnPlanContext(kinds, environment.parameters, scope, partner, environment.methods, may_vary)
     try:
-        return plan_of(job_rule.rule, job_rule.driver, ColumnPlanContext(kinds, environment.parameters, scope, partner))
+        return plan_of(job_rule.rule, job_rule.driver, context)
     except NotColumnar as error:
         return str(error)
 

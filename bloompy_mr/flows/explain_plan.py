@@ -29,7 +29,7 @@ from bloompy_fs.commands.byte_sizes import human
 from bloompy_mr.data.map_output_files import read_index
 from bloompy_mr.errors import TooLarge
 from bloompy_mr.flows.collection_data import CollectionData, WorkDirectory
-from bloompy_mr.flows.column_planning import first_rows
+from bloompy_mr.flows.column_planning import PlanOrReason, computed_in_python, first_rows
 from bloompy_mr.flows.columnar_steps.steps import ColumnarStep
 from bloompy_mr.flows.evaluation import FlowEvaluation
 from bloompy_mr.flows.formats.reader import Bad, Reader, RowBatch
@@ -74,12 +74,14 @@ class FlowStep:
         collections: the collections that the step reads from files, and the collections that it fills.
         seconds: how long the step took, or None before a run.
         times: how often the step ran. Each tick may repeat it.
+        in_python: the expressions that Python computes, although the step goes by columns.
     """
 
     where: str
     collections: tuple[StepCollection, ...]
     seconds: float | None = None
     times: int = 1
+    in_python: tuple[str, ...] = ()
 
     @property
     def title(self) -> str:
@@ -133,6 +135,8 @@ class FlowExplanation:
             for collection in step.collections:
                 yield title, collection.name, collection.what, collection.note
                 title = ""
+            for expression in step.in_python:
+                yield title, "", "", f"Python computes {expression}"
 
 
 def _aligned(lines: list[tuple[str, ...]]) -> Iterator[str]:
@@ -308,7 +312,7 @@ class _StepDescriber:
             how = f"{BY_COLUMNS}, " if last.by_columns else ""
             notes = [(self._heads[name], f"{how}{counted(last.rows[name], 'row')}") for name in last.fills if name in self._heads]
             files = [StepCollection(_display_name(name), human(size)) for name, size in last.reads.items()] if last.by_columns else []
-            return FlowStep("here", (*files, *self.heads(notes)), seconds, len(repeats))
+            return FlowStep("here", (*files, *self.heads(notes)), seconds, len(repeats), last.in_python)
         reads = [StepCollection(_display_name(name), human(size)) for name, size in last.reads.items()]
         tasks = "reused" if last.reused else f"{counted(last.maps, 'map')}, {counted(last.reduces, 'reduce')}"
         # The numbers of tasks go on the first line, if there is one.
@@ -317,7 +321,7 @@ class _StepDescriber:
         fills = [
             self._filled(name, f"{how}{human(last.rows[name])}{_slowest_note(name, repeats)}") for name in last.fills if COUNT not in name
         ]
-        return FlowStep("job", (*reads, *fills), seconds, len(repeats))
+        return FlowStep("job", (*reads, *fills), seconds, len(repeats), last.in_python)
 
     def _filled(self, name: str, note: str) -> StepCollection:
         """Describe a collection that a job fills.
@@ -337,6 +341,7 @@ class _StepDescriber:
         in_memory = [f"{_display_name(load.collection.name)}, {human(held[load.collection.name].size)}" for load in work.loads]
         reads = list[StepCollection]()
         modes = _execution_modes(work, inputs, context.work_directory)
+        in_python = computed_in_python(_plans_of(work, inputs, context.work_directory))
         by_threads = context.threads and set(modes) == {BY_COLUMNS}
         for map_input, splits in zip(work.inputs, inputs, strict=True):
             name = work.rules[map_input.rules[0]].driver.collection
@@ -357,13 +362,14 @@ class _StepDescriber:
             return FlowStep(
                 "here" if by_threads else "job",
                 (*reads, *[self._filled(emission.collection.name, BY_COLUMNS) for emission in visible.values()]),
+                in_python=in_python,
             )
         shuffled = _estimate_shuffle(work, inputs, context.work_directory)
         fills = [
             self._filled(emission.collection.name, f"{modes[i]}; {_describe_shuffle(emission, shuffled)}")
             for i, emission in visible.items()
         ]
-        return FlowStep("job", (*reads, *fills))
+        return FlowStep("job", (*reads, *fills), in_python=in_python)
 
 
 # -- wording
@@ -428,6 +434,15 @@ def _execution_modes(work: RuleWork, inputs: list[list[PlacedSplit]], place: Wor
     The text is "by columns" if all its rules run on pyarrow arrays. Otherwise it is "by rows", with the reason for the first rule that runs
     by rows.
     """
+    plans = _plans_of(work, inputs, place)
+    modes = list[str]()
+    for number in range(len(work.emissions)):
+        rule_plans = [plans[i] for i, rule in enumerate(work.rules) if rule.emission == number]
+        modes.append(next((_BY_ROWS + plan for plan in rule_plans if isinstance(plan, str)), BY_COLUMNS))
+    return modes
+
+
+def _plans_of(work: RuleWork, inputs: list[list[PlacedSplit]], place: WorkDirectory) -> Mapping[int, PlanOrReason]:
     executor = work.begun()
     task = TaskContext(0, 0, Path(place.directory), TaskProgress(), place.secret)
     executor.load(task, 0)
@@ -437,12 +452,7 @@ def _execution_modes(work: RuleWork, inputs: list[list[PlacedSplit]], place: Wor
         split = first_splits[map_input.first]
         return first_rows(map_input, task.files(split.path), split)
 
-    plans = executor.fittings(sample_rows)
-    modes = list[str]()
-    for number in range(len(work.emissions)):
-        rule_plans = [plans[i] for i, rule in enumerate(work.rules) if rule.emission == number]
-        modes.append(next((_BY_ROWS + plan for plan in rule_plans if isinstance(plan, str)), BY_COLUMNS))
-    return modes
+    return executor.fittings(sample_rows)
 
 
 # -- sampling the input

@@ -20,7 +20,6 @@ LITTLE_INPUT = "has too little input for columns on a cluster"
 _REMEDIES = {
     WITH_EARLY: "If you do not need them, leave out early=",
     "pyarrow is not installed": "Install it",
-    "is not declared to return": "Declare its result, as in `def title(url: str) -> str`",
     "joins by other values": "Declare the same type on both sides: int, str or date",
     "its groups need more than": "Group by fewer values, or filter the rows first",
     "may repeat a key": "If no record is there twice, declare the data set without an arrow",
@@ -57,7 +56,8 @@ class Ran:
         reused: whether the result came from an earlier run.
         slowest: the reduce task that ran longest after the last map ended, as (collection, task number in that collection, seconds).
         by_columns: whether the columnar engine ran the whole step.
-        why_by_rows: what kept it from that, such as "calls title()", or "".
+        why_by_rows: what kept it from that, such as "joins without an equality", or "".
+        in_python: the expressions that Python has computed in a step by columns.
     """
 
     fills: tuple[str, ...]
@@ -72,6 +72,7 @@ class Ran:
     slowest: tuple[str, int, float] | None = None
     by_columns: bool = False
     why_by_rows: str = ""
+    in_python: tuple[str, ...] = ()
 
     def __str__(self) -> str:
         where = f"{counted(self.maps, 'map')}, {counted(self.reduces, 'reduce')}" if self.by_job else "here"

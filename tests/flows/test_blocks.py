@@ -80,7 +80,8 @@ def test_guards_and_constants_of_the_class_go_by_columns(is_open, expected):
 
 
 def test_the_plan_names_the_function_that_the_user_wrote():
-    assert "by rows: calls halves()" in str(Halves().explain(small=0))
+    pytest.importorskip("pyarrow")
+    assert "Python computes halves(s.price)" in str(Halves().explain(small=0))
 
 
 def test_a_key_function_may_look_up_a_large_input(tmp_path):

@@ -44,7 +44,7 @@ TopUrls: needs no job
 2 here   top      top by country           if hits has at most 100 B, otherwise a job"""
     flow.run(small=100)
     assert " by columns, 5 rows" in str(flow.explain())
-    assert "by rows: calls parts(), which is not declared to return a str, int, float or bool" in str(Deep().explain(small=100))
+    assert "Python computes len(parts(v.url))" in str(Deep().explain(small=100))
     monkeypatch.setattr("bloompy_mr.flows.column_planning.find_spec", lambda _: None)
     assert "by rows: pyarrow is not installed (pip install 'bloompy[parquet]')" in str(TopUrls().explain(small=100))
 

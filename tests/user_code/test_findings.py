@@ -15,7 +15,7 @@ import pytest
 from bloompy import Bloom, std
 from bloompy.errors import DoubtfulTest, UsageError
 from bloompy.sim.exploring import Model
-from bloompy.user_code.impure_calls import may_draw
+from bloompy.user_code.impure_calls import ImpurityWalk
 from bloompy.user_code.ownership import Owner, owner_of, owner_of_file
 from bloompy.user_code.walk import QUICK_ITEMS, Walk
 from bloompy_paxos import replicated
@@ -291,6 +291,11 @@ def test_a_function_that_an_installed_package_calls_is_found():
 
 @pytest.mark.parametrize("way", [way.name for way in FROM_FUNCTIONS])
 def test_a_function_that_draws_is_called_for_each_row(way):
+    def may_draw(function):
+        walk = ImpurityWalk()
+        walk.add(function)
+        return walk.may_vary()
+
     assert may_draw(loaded([WAYS[way]], "random.random()").step0)
     assert "blind" in WAYS[way].tags or not may_draw(loaded([WAYS[way]], "x").step0)
 

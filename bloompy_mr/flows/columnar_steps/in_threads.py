@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Container, Sequence
 
+from bloompy_mr.flows.column_planning import COUNTS
 from bloompy_mr.flows.columnar_steps.job_state import ColumnarJob, ColumnarResult, plans_of
 from bloompy_mr.flows.columns.memory_reuse import memory_reused
 from bloompy_mr.flows.columns.table_cache import TableCache
@@ -12,9 +13,6 @@ from bloompy_mr.flows.work import RuleWork
 from bloompy_mr.io.splits import Split
 from bloompy_mr.jobs import task_context
 from bloompy_mr.jobs.work_interface import TaskContext
-
-COUNTS = "calls a function that increments a counter"
-"""The counts are right only if the function is called for each row."""
 
 
 def in_threads(
@@ -26,7 +24,7 @@ def in_threads(
     again: TableCache | None,
     unordered: Container[str],
 ) -> ColumnarResult | str:
-    """Run a job by columns, or return the reason why it cannot run in that way, such as "calls title()".
+    """Run a job by columns, or return the reason why it cannot run in that way.
 
     If the reason is a real error, the way by rows hits it too, and reports the row that caused it.
 

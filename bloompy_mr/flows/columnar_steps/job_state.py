@@ -21,7 +21,7 @@ from bloompy.engine.split_evaluation import unique
 from bloompy.schema import PlainRow
 from bloompy_mr.data.private_files import create_private
 from bloompy_mr.flows.collection_data import CollectionData, stored_columns
-from bloompy_mr.flows.column_planning import first_rows
+from bloompy_mr.flows.column_planning import computed_in_python, first_rows
 from bloompy_mr.flows.columns.table_cache import TableCache
 from bloompy_mr.flows.formats.column_blocks import ColumnBlockReader
 from bloompy_mr.flows.formats.intermediate_rows import END, ROWS_PER_BLOCK, IntermediateReader
@@ -66,11 +66,13 @@ class ColumnarResult:
         filled: the data of each computed collection, with its number of rows.
         bad: the skipped records of each data set that allows skipping.
         scanned_rows: how many rows the drivers have read.
+        in_python: the expressions that Python has computed.
     """
 
     filled: list[tuple[CollectionData, int]]
     bad: Mapping[str, Bad]
     scanned_rows: int
+    in_python: tuple[str, ...] = ()
 
 
 def plans_of(work: RuleWork, splits: Sequence[Split], task: TaskContext) -> dict[int, ColumnPlan] | str:
@@ -350,7 +352,7 @@ class ColumnarJob:
         """Return the result of the job. `unordered` names the collections whose order of rows nobody can notice."""
         emissions = [(i, emission) for i, emission in enumerate(self._work.emissions) if emission.collection != SKIPPED]
         filled = [self._filled(i, emission, emission.collection.name not in unordered) for i, emission in emissions]
-        return ColumnarResult(filled, self.bad, sum(self.scanned_rows))
+        return ColumnarResult(filled, self.bad, sum(self.scanned_rows), computed_in_python(self._plans))
 
     def _filled(self, number: int, emission: Emission, in_order: bool) -> tuple[CollectionData, int]:
         """Return the data of the collection that emission `number` fills, and its number of rows."""

@@ -18,8 +18,9 @@ from attrs import define, evolve, frozen
 
 from bloompy.machine import current_machine
 from bloompy_mr.errors import DataError, InputError, JobFailed
+from bloompy_mr.flows.column_planning import COUNTS
 from bloompy_mr.flows.columnar_steps import job_state
-from bloompy_mr.flows.columnar_steps.in_threads import COUNTS, reason_for
+from bloompy_mr.flows.columnar_steps.in_threads import reason_for
 from bloompy_mr.flows.columnar_steps.job_state import ColumnarJob, ColumnarResult, plans_of
 from bloompy_mr.flows.columns.array_conversion import Array, RowFallback, as_numpy, from_numpy, holding, to_python
 from bloompy_mr.flows.columns.files.block_codec import block_of, columns_in

@@ -21,7 +21,7 @@ from bloompy.ir.rewrite import rebuild, replaced
 from bloompy.ir.walk import has_aggregate
 from bloompy.schema import Column, schema_of
 from bloompy_mr.flows.collection_data import CollectionData, stored_bytes
-from bloompy_mr.flows.column_planning import NO_PYARROW, global_lookup, row_wise_call
+from bloompy_mr.flows.column_planning import NO_PYARROW, global_lookup
 from bloompy_mr.flows.columnar_steps.in_threads import in_threads
 from bloompy_mr.flows.columnar_steps.input_reduction import InputColumn, RuleInput, inputs_of
 from bloompy_mr.flows.columnar_steps.job_state import ColumnarResult, plans_of
@@ -66,6 +66,7 @@ class ColumnarStep:
         self._tell = context.report.telling(fills)
         self._unordered = unordered
         self._began = time.monotonic()
+        self._in_python: dict[str, None] = {}  # the expressions that Python has computed in any job of this step
         self._jobs: list[FinishedFlowJob] = []
         self._reduced: list[PlacedSplit] = []  # the files that only the join of this step reads
 
@@ -74,7 +75,8 @@ class ColumnarStep:
         jobs = self._jobs
         sizes = {data.collection.name: data.size if jobs else count for data, count in result.filled}
         ran = Ran(tuple(sizes), sources, sizes, bool(jobs), time.monotonic() - self._began, sum(len(job.parts) for job in jobs))
-        self._context.report.steps.append(evolve(ran, by_columns=True, reused=bool(jobs) and all(job.reused for job in jobs)))
+        ran = evolve(ran, by_columns=True, in_python=tuple(self._in_python))
+        self._context.report.steps.append(evolve(ran, reused=bool(jobs) and all(job.reused for job in jobs)))
 
     # -- running jobs
 
@@ -102,6 +104,7 @@ class ColumnarStep:
         if isinstance(result, str):
             self.obstacle = result
             return None
+        self._in_python |= dict.fromkeys(result.in_python)
         for name, bad in result.bad.items():
             context.report.skipped(name, bad, builder.shares[name])
         return result
@@ -196,9 +199,6 @@ class ColumnarStep:
 
     def join_job(self, head: CollectionRules, *, reduces_inputs: bool = True) -> JobBuilder | None:
         """Shrink the inputs of a head's rules, and return the job that joins them."""
-        for rule in head.rules:
-            if function := row_wise_call(rule, self._context.environment):
-                self.obstacle = f"calls {function}"
         rules = [self._with_own_names(rule, number) for number, rule in enumerate(head.rules)]
         if self.obstacle:
             return None
@@ -240,7 +240,7 @@ class ColumnarStep:
     def _reduce(self, rule: nodes.Rule, driver: nodes.Scan, as_rows: Container[str], is_ordered: bool) -> nodes.Rule:
         """Replace the inputs of a rule by smaller copies, and return the rule without the conditions that these have applied."""
         from bloompy_mr.flows.columns.expressions import NotColumnar
-        from bloompy_mr.flows.columns.python_conditions import is_transparent
+        from bloompy_mr.flows.columns.transparency import is_transparent
 
         held = self._held
         environment = self._context.environment

@@ -10,6 +10,7 @@ by raising one of two exceptions:
 Where to begin:
 
 - `rule_planner` compiles a rule into a plan, and `expression_compiler` compiles the expressions in it.
+- `kernels` computes the common expressions, and `operations` lets Python compute all others.
 - `files/` reads files into columnar tables, which `tables` defines.
 - `group_accumulator` applies compiled rules to these tables.
 - `join_steps` joins with small collections, and `partitioned_joins` with large ones.

@@ -1,27 +1,32 @@
-"""`ColumnExpression`, the compiled form of an expression, with constants and `x if c else y`."""
+"""`ColumnExpression`, the compiled form of an expression, with constants and the truth of values."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from datetime import date, datetime
 from typing import Any
 
 import numpy as np
 import pyarrow as pa
-from attrs import field, frozen
+from attrs import evolve, field, frozen
 
 from bloompy_mr.flows.columns.array_conversion import (
     ARROW_TYPES,
     Array,
+    NumpyArray,
     RowFallback,
     as_numpy,
-    concatenated,
+    dictionary_decoded,
     dictionary_encoded,
-    from_numpy,
+    is_dictionary,
     to_python,
     to_scalar,
 )
+from bloompy_mr.flows.columns.python_calls import call_for_rows
 from bloompy_mr.flows.columns.python_operators import is_array, require_no_nulls
+from bloompy_mr.flows.columns.python_values import PythonValues, Values, as_array, as_python, as_stored, kind_of
 from bloompy_mr.flows.columns.tables import ColumnBindings
 from bloompy_mr.flows.formats import arrow_compute as pc
 
@@ -30,7 +35,11 @@ _SURROGATE = re.compile(r"[\ud800-\udfff]")
 
 
 class NotColumnar(Exception):
-    """A rule cannot be evaluated by columns. The message is a short reason for `explain()`, such as "calls title()"."""
+    """A rule cannot be evaluated by columns. The message is a short reason for `explain()`, such as "joins without an equality"."""
+
+
+class NoKernel(Exception):
+    """No kernel computes an operation for operands of these types, so Python must."""
 
 
 @frozen
@@ -38,8 +47,9 @@ class ColumnExpression:
     """A compiled expression, which computes its value for all rows of a `ColumnBindings` at once.
 
     Attributes:
-        kind: the Python type of the values that are not None.
+        kind: the Python type of the values that are not None, or `object` if only the rows can tell.
         of: the function that evaluates the expression. It returns an array, or a single Python value for a constant.
+            It raises `RowFallback` if a value has another type than `kind`, or if the values fit no ordinary array.
         known: `(value,)` if the expression is a constant, and `()` otherwise.
         place: if the expression only reads a column, the name of its table and the position of the column.
         parts: if the expression is a tuple, its elements. Only the arguments of aggregates can be tuples.
@@ -48,6 +58,9 @@ class ColumnExpression:
         branches: for `x if c else y`, these are `c`, `x` and `y`. If `x` and `y` have different types, `kind` is `object`.
         may_hold: for a condition, a function that gets the least and greatest values of some columns, by their places. It returns False
             only if no row with such values satisfies the condition.
+        fallback: a function that returns the exact values even where `of` fails.
+        has_kernel: whether `of` is a faster way than `fallback`. Otherwise it only converts the result of `fallback`.
+        in_python: the source text of each part that Python computes for lack of a kernel.
     """
 
     kind: Any
@@ -59,6 +72,9 @@ class ColumnExpression:
     as_unscaled: Callable[[ColumnBindings], Any] | None = None
     branches: tuple[ColumnExpression, ...] = ()
     may_hold: Callable[[Mapping[tuple[str, int], tuple[Any, Any]]], bool] = field(default=lambda ranges: True)
+    fallback: Callable[[ColumnBindings], Values] | None = None
+    has_kernel: bool = True
+    in_python: tuple[str, ...] = ()
 
     def array(self, bindings: ColumnBindings) -> Array:
         """Evaluate the expression to an array with one value for each row, even if the expression is a constant."""
@@ -68,71 +84,85 @@ class ColumnExpression:
         # A null that was read from a bool column is a plain None. A null in a computed bool stands for a TypeError, so it is rejected.
         return require_no_nulls(result) if self.kind is bool and not self.place else result
 
-    def stored(self, bindings: ColumnBindings) -> Array:
-        """Do as `array` does, but return a mixed array if the values need one."""
-        return bindings.stored(*self.place) if self.place else self.array(bindings)
-
-    def values(self, bindings: ColumnBindings) -> list[Any]:
-        """Return the result of `stored` as a list."""
-        return to_python(self.stored(bindings))
-
     def codes(self, bindings: ColumnBindings) -> Array:
         """Evaluate the expression to a dictionary-encoded array with one value for each row."""
         if self.as_codes:
             return self.as_codes(bindings)
         return bindings.column(*self.place, as_codes=True) if self.place else dictionary_encoded(self.array(bindings))
 
+    def by_kernel(self, bindings: ColumnBindings) -> Values:
+        """Do as `exact` does, but raise `RowFallback` for an odd value."""
+        if self.place:
+            return bindings.column(*self.place, as_codes=bindings.has_codes(*self.place))
+        array = self.as_codes(bindings) if self.as_codes else self.array(bindings)
+        return as_python(array) if kind_of(array) is object else array
+
+    def exact(self, bindings: ColumnBindings) -> Values:
+        """Return Python's value for each row. Raises `RowFallback` only if Python raises an error, or if a lookup finds no row."""
+        if self.fallback is None:
+            return self.by_kernel(bindings)
+        if self.has_kernel:
+            with suppress(RowFallback):
+                return self.by_kernel(bindings)
+        return self.fallback(bindings)
+
+    def values(self, bindings: ColumnBindings) -> list[Any]:
+        """Return the result of `exact` as a list."""
+        values = self.exact(bindings)
+        return values.of_rows() if isinstance(values, PythonValues) else to_python(values)
+
+    def stored(self, bindings: ColumnBindings) -> Array:
+        """Return the result of `exact` as an array, which may be mixed."""
+        return as_stored(self.exact(bindings), self.kind if self.kind in ARROW_TYPES else object)
+
+
+def computed(exact: Callable[[ColumnBindings], Values], operands: Sequence[ColumnExpression], kind: Any = object) -> ColumnExpression:
+    """Return an expression without a kernel of its own, given the function for its exact values."""
+    return ColumnExpression(
+        kind,
+        lambda bindings: dictionary_decoded(as_array(exact(bindings), kind)),
+        as_codes=(lambda bindings: dictionary_encoded(as_array(exact(bindings), kind))) if kind in (str, object) else None,
+        fallback=exact,
+        has_kernel=False,
+        in_python=tuple(text for operand in operands for text in operand.in_python),
+    )
+
+
+def column(place: tuple[str, int], kind: Any) -> ColumnExpression:
+    """Compile the reading of a column."""
+    if kind is object:
+        return evolve(computed(lambda bindings: bindings.exact(*place), []), place=place)
+    return ColumnExpression(kind, lambda bindings: bindings.column(*place), place=place, fallback=lambda bindings: bindings.exact(*place))
+
 
 def constant(value: Any) -> ColumnExpression:
-    """Compile a constant. Raises `NotColumnar` for an integer that needs more than 64 bits, or a text that UTF-8 cannot encode."""
-    if type(value) is str and _SURROGATE.search(value):
-        raise NotColumnar("has a text with half a character")
-    if type(value) is int and not -_INT64_LIMIT <= value < _INT64_LIMIT:
-        raise NotColumnar("has a number beyond 64 bits")
-    return ColumnExpression(type(value), lambda _: value, (value,))
+    """Compile a constant. Kernels do not get an integer that needs more than 64 bits, or a text that UTF-8 cannot encode."""
+
+    def exact(bindings: ColumnBindings) -> PythonValues:
+        return PythonValues([value][: bindings.count], np.zeros(bindings.count, np.int64))
+
+    if (isinstance(value, str) and _SURROGATE.search(value)) or (isinstance(value, int) and not -_INT64_LIMIT <= value < _INT64_LIMIT):
+        return computed(exact, [])
+    return ColumnExpression(type(value), lambda _: value, (value,), fallback=exact)
 
 
-def as_condition(value: ColumnExpression) -> ColumnExpression:
-    """Adapt an expression for use as a condition: in a column of bools, None counts as False.
-
-    All other expressions stay unchanged, because a null in the result of a comparison stands for a TypeError.
-    """
-    if value.kind is bool and value.place:
-        return ColumnExpression(bool, lambda bindings: pc.coalesce(value.of(bindings), to_scalar(False)))
-    return value
+def condition_mask(value: ColumnExpression, bindings: ColumnBindings) -> NumpyArray:
+    """Return a mask of the rows for which an expression is true. Raises `RowFallback` as `ColumnExpression.exact` does."""
+    return truth_of(value.exact(bindings))
 
 
-def condition_mask(value: ColumnExpression, bindings: ColumnBindings) -> Any:
-    """Evaluate a condition, and return a numpy mask of the rows that satisfy it. Raises `RowFallback` if Python would raise TypeError."""
-    result = as_condition(value).of(bindings)
-    if value.known:
-        return np.full(bindings.count, bool(result))
-    if result.null_count:
-        raise RowFallback("None in a comparison")
-    return as_numpy(result).view(bool)
-
-
-def conditional(test: ColumnExpression, if_true: ColumnExpression, if_false: ColumnExpression) -> ColumnExpression:
-    """Compile `if_true if test else if_false`. As in Python, each branch sees only the rows that take it."""
-    if test.known:
-        return if_true if test.known[0] else if_false
-    if test.kind is not bool:
-        raise NotColumnar("takes the truth of another value than a comparison")
-    kinds = {if_true.kind, if_false.kind} - {type(None)}
-    kind = kinds.pop() if len(kinds) == 1 and kinds <= ARROW_TYPES.keys() else object
-
-    def of(bindings: ColumnBindings) -> Array:
-        if kind is object:
-            raise RowFallback("values of several types")
-        mask = condition_mask(test, bindings)
-        pieces: list[Array] = []
-        places = np.full(bindings.count, -1)  # where the value of each row is among the pieces
-        for branch, rows in ((if_true, np.flatnonzero(mask)), (if_false, np.flatnonzero(~mask))):
-            if len(rows) and branch.kind is kind:
-                places[rows] = np.arange(len(rows)) + sum(map(len, pieces))
-                pieces.append(branch.array(bindings.only(rows)))
-        pieces.append(pa.nulls(1, pieces[0].type if pieces else ARROW_TYPES[kind]))
-        values = concatenated(pieces)
-        return pc.take(values, from_numpy(np.where(places < 0, len(values) - 1, places)))
-
-    return ColumnExpression(kind, of, branches=(test, if_true, if_false))
+def truth_of(values: Values) -> NumpyArray:
+    """Return a mask of the values that are true."""
+    kind = kind_of(values)
+    if kind is object:
+        objects = as_python(values)
+        return np.array(call_for_rows(bool, [objects], len(objects.indices)).items, bool)[objects.indices]
+    if is_dictionary(values):
+        return truth_of(values.dictionary).take(as_numpy(values.indices))
+    if kind in (date, datetime):
+        return as_numpy(pc.is_valid(values)).view(bool)
+    if values.null_count:
+        # Without its bitmap, an array has an arbitrary value at each null.
+        filled = pa.Array.from_buffers(values.type, len(values), [None, *values.buffers()[1:]], offset=values.offset)
+        return truth_of(filled) & as_numpy(pc.is_valid(values)).view(bool)
+    return as_numpy(values).view(bool) if kind is bool else as_numpy(pc.binary_length(values) if kind is str else values) != 0

@@ -82,6 +82,8 @@ def grouped(plan: ColumnPlan, bindings: ColumnBindings) -> GroupArrays:
 
 def _column(expression: ColumnExpression, bindings: ColumnBindings, *, is_hashed: bool) -> Array:
     """Evaluate an expression. Texts come dictionary-encoded if they will be hashed anyway, or if their codes are at hand."""
+    if expression.kind is object and expression.place and bindings.has_codes(*expression.place):
+        return expression.codes(bindings)
     wants_codes = is_hashed or expression.as_codes or (expression.place and bindings.has_codes(*expression.place))
     return expression.codes(bindings) if expression.kind is str and wants_codes else expression.array(bindings)
 

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from copy import copy
-from typing import TypeAlias
+from typing import NamedTuple, TypeAlias
 
 import numpy as np
 from attrs import frozen
 
-from bloompy_mr.flows.columns.array_conversion import NumpyArray, from_mask
+from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, dictionary_encoded, from_mask
 from bloompy_mr.flows.columns.expressions import ColumnExpression
 from bloompy_mr.flows.columns.join_tables import JoinIndex, LargeInput
+from bloompy_mr.flows.columns.python_values import as_stored, kind_of
 from bloompy_mr.flows.columns.tables import ColumnBindings, ColumnTable
 
 MAX_PAIRS = 1 << 19
@@ -50,8 +51,14 @@ class Join:
         return result
 
 
-Step: TypeAlias = Join | Callable[[ColumnBindings], None]
-"""One step of a plan: a join, or a function that changes the bindings in place."""
+class Expansion(NamedTuple):
+    """A step that may multiply the rows. Its function takes the bindings and `max_pairs`, and yields the result in batches."""
+
+    batches: Callable[[ColumnBindings, int | None], Iterator[ColumnBindings]]
+
+
+Step: TypeAlias = Join | Expansion | Callable[[ColumnBindings], None]
+"""One step of a plan: a join, a loop, or a function that changes the bindings in place."""
 
 
 @frozen
@@ -107,15 +114,24 @@ def apply_steps(steps: Sequence[Step], bindings: ColumnBindings, max_pairs: int 
     for position, step in enumerate(steps):
         if not bindings.count:
             return
+        if isinstance(step, Expansion):
+            for expanded in step.batches(bindings, max_pairs):
+                yield from apply_steps(steps[position + 1 :], expanded, max_pairs)
+            return
         if not isinstance(step, Join):
             step(bindings)
         elif isinstance(step.partner, LargeInput):
             break
         else:
-            # Texts take long to look up, so each distinct one is looked up only once.
-            probes = [probe.codes(bindings) if probe.kind is str else probe.array(bindings) for probe in step.probes]
+            probes = [_probed(probe, bindings) for probe in step.probes]
             for joined in step.apply(bindings, step.partner.codes(probes, bindings.count), step.partner, max_pairs):
                 yield from apply_steps(steps[position + 1 :], joined, max_pairs)
             return
     if bindings.count:
         yield bindings
+
+
+def _probed(probe: ColumnExpression, bindings: ColumnBindings) -> Array:
+    """Return the values to look up, which may be mixed. Texts take long to look up, so each distinct one is looked up only once."""
+    values = probe.exact(bindings)
+    return dictionary_encoded(values) if kind_of(values) is probe.kind is str else as_stored(values, probe.kind)

@@ -13,7 +13,6 @@ from bloompy_mr.flows.columns.array_conversion import (
     RowFallback,
     as_numpy,
     concatenated,
-    dictionary_decoded,
     dictionary_encoded,
     from_numpy,
     is_dictionary,
@@ -89,15 +88,12 @@ def _has_few_values(numbers: NumpyArray) -> bool:
     return bool(np.count_nonzero(sample[1:] != sample[:-1]) < 0.8 * len(sample))
 
 
-def encode_keys(columns: Sequence[Array], count: int) -> tuple[tuple[Array, ...], NumpyArray, int]:
-    """Return the distinct keys as columns, the number of each row's key, and how many distinct keys there are.
-
-    Args:
-        columns: the key columns, dictionary-encoded. Only their codes count, so -0.0 differs from 0.0, and NaN is a key.
-        count: the number of rows.
-    """
-    numbers, examples = numbered([SortNumbers.of_codes(as_numpy(column.indices), len(column.dictionary)) for column in columns], count)
-    return tuple(dictionary_decoded(pc.take(column, from_numpy(examples))) for column in columns), numbers, len(examples)
+def compact_codes(codes: NumpyArray, limit: int) -> tuple[NumpyArray, NumpyArray]:
+    """Return the distinct codes, and the position of each element of `codes` among them. All codes must be less than `limit`."""
+    if not len(codes):
+        return codes, codes
+    numbers, examples = numbered([SortNumbers.of_codes(codes, limit)], len(codes))
+    return codes[examples], numbers
 
 
 def concatenated_keys(pieces: Sequence[Array]) -> Array:

@@ -1,9 +1,9 @@
-"""Compiles operators whose operands are compiled already. Each function checks the types, and raises `NotColumnar` for others."""
+"""Compiles operators whose operands are compiled already. Each function checks the types, and raises `NoKernel` for others."""
 
 from __future__ import annotations
 
 import ast
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from datetime import date, datetime
 from decimal import Decimal
 from functools import partial
@@ -16,7 +16,7 @@ from bloompy_mr.flows.columns.array_conversion import (
     RowFallback,
     from_python,
 )
-from bloompy_mr.flows.columns.expressions import ColumnExpression, NotColumnar, conditional, constant
+from bloompy_mr.flows.columns.expressions import ColumnExpression, NoKernel, constant
 from bloompy_mr.flows.columns.python_operators import is_array, require_no_nulls
 from bloompy_mr.flows.columns.tables import ColumnBindings
 from bloompy_mr.flows.formats import arrow_compute as pc
@@ -27,11 +27,9 @@ def arithmetic(op: type[ast.AST], left: ColumnExpression, right: ColumnExpressio
     kinds = {left.kind, right.kind}
     if left.known and right.known:
         return _fold_constants(op, left, right)
-    if branched := _in_branches(partial(arithmetic, op), left, right):
-        return branched
     if kinds - {int} == {Decimal}:
         if op not in decimal_operators.OPERATORS or not decimal_operators.is_context_exact():
-            raise NotColumnar("divides or rounds a Decimal in each row")
+            raise NoKernel
 
         def as_unscaled(bindings: ColumnBindings) -> decimal_operators.Unscaled:
             first, second = ((side.as_unscaled or side.of)(bindings) for side in (left, right))
@@ -41,11 +39,11 @@ def arithmetic(op: type[ast.AST], left: ColumnExpression, right: ColumnExpressio
     if kinds == {str} and op is ast.Add:
         return ColumnExpression(str, lambda bindings: python_operators.concatenate(left.of(bindings), right.of(bindings)))
     if not kinds <= {int, float} or op not in _ARITHMETIC_OPERATORS:
-        raise NotColumnar(f"calculates with {_type_names(left, right)}")
+        raise NoKernel
     if op in (ast.FloorDiv, ast.Mod) and kinds != {int}:
-        raise NotColumnar("divides floats with a remainder")
+        raise NoKernel
     if op is ast.Pow and not (right.known and type(right.known[0]) is int and right.known[0] >= 0):
-        raise NotColumnar("has a power other than one such as x ** 2")
+        raise NoKernel
     if op is ast.Pow:
         kind = left.kind
     elif op is ast.Div or float in kinds:
@@ -60,9 +58,9 @@ _ARITHMETIC_OPERATORS = {ast.Add, ast.Sub, ast.Mult, ast.Div, ast.FloorDiv, ast.
 
 
 def negative(value: ColumnExpression) -> ColumnExpression:
-    """Compile `-value` for a float. Raises `NotColumnar` for any other type."""
+    """Compile `-value` for a float. Raises `NoKernel` for any other type."""
     if value.kind is not float:
-        raise NotColumnar("has a minus before another value than a number")
+        raise NoKernel
     return (
         constant(-value.known[0])
         if value.known
@@ -71,25 +69,23 @@ def negative(value: ColumnExpression) -> ColumnExpression:
 
 
 def _fold_constants(op: type[ast.AST], left: ColumnExpression, right: ColumnExpression) -> ColumnExpression:
-    """Apply an operator to two constants at compile time. Raises `NotColumnar` if the operator raises an error."""
+    """Apply an operator to two constants at compile time. Raises `NoKernel` if the operator raises an error."""
     try:
         return constant(python_operators.apply_to_constants(op, *left.known, *right.known))
-    except Exception as error:  # The constants can have any type, so their operator can raise anything.
-        raise NotColumnar(f"raises {type(error).__name__}") from None
+    except Exception:  # The constants can have any type, so their operator can raise anything.
+        raise NoKernel from None
 
 
 def comparison(op: type[ast.AST], left: ColumnExpression, right: ColumnExpression) -> ColumnExpression:
     """Compile a comparison of two numbers, or of two values of the same comparable type."""
     kinds = {left.kind, right.kind}
     if op not in _COMPARISONS:
-        raise NotColumnar("uses `is` with another value than None")
+        raise NoKernel
     if left.known and right.known:
         return _fold_constants(op, left, right)
-    if branched := _in_branches(partial(comparison, op), left, right):
-        return branched
     has_decimals = Decimal in kinds and all(side.kind in (int, Decimal) or (side.known and side.kind is float) for side in (left, right))
     if not (has_decimals or kinds <= {int, float} or len(kinds) == 1 and kinds <= _COMPARABLE_TYPES):
-        raise NotColumnar(f"compares {_type_names(left, right)}")
+        raise NoKernel
     is_mixed = len(kinds) == 2
 
     def of(bindings: ColumnBindings) -> Array:
@@ -105,11 +101,6 @@ _COMPARABLE_TYPES = {str, date, datetime, Decimal}
 _COMPARISONS = {ast.Eq, ast.NotEq, ast.Lt, ast.LtE, ast.Gt, ast.GtE}
 
 
-def _type_names(*values: ColumnExpression) -> str:
-    """Return the types of some expressions for a message, such as "int and str"."""
-    return " and ".join(getattr(value.kind, "__name__", str(value.kind)) for value in values)
-
-
 def in_constants(value: ColumnExpression, constants: Any, negated: bool) -> ColumnExpression:
     """Compile `value in constants`, or `not in` if `negated`.
 
@@ -121,11 +112,11 @@ def in_constants(value: ColumnExpression, constants: Any, negated: bool) -> Colu
         or value.kind not in KEY_TYPES
         or set(map(type, constants)) != {value.kind}
     ):
-        raise NotColumnar("looks for a value among others than constants of its type")
+        raise NoKernel
     try:
         values = from_python(list(constants))
     except RowFallback:
-        raise NotColumnar("looks for a value among numbers beyond 64 bits, or texts with half a character") from None
+        raise NoKernel from None
 
     def of(bindings: ColumnBindings) -> Array:
         # The constants never include None, so a null gives False, as in Python.
@@ -133,46 +124,6 @@ def in_constants(value: ColumnExpression, constants: Any, negated: bool) -> Colu
         return pc.invert(is_member) if negated else is_member
 
     return ColumnExpression(bool, of)
-
-
-def boolean_operation(function: Callable[..., Array], *values: ColumnExpression) -> ColumnExpression:
-    """Compile `and`, `or` or `not`, which `function` implements on arrays. The operands must be bools that are not constant."""
-    if any(value.kind is not bool or value.known for value in values):
-        raise NotColumnar("takes the truth of another value than a comparison")
-    return ColumnExpression(bool, lambda bindings: function(*[value.of(bindings) for value in values]))
-
-
-def short_circuit(is_and: bool, left: ColumnExpression, right: ColumnExpression) -> ColumnExpression:
-    """Compile `left and right`, or `left or right`."""
-    function = python_operators.logical_and if is_and else python_operators.logical_or
-    eager = boolean_operation(function, left, right)
-    test = ColumnExpression(bool, lambda bindings: require_no_nulls(left.of(bindings)))
-    lazy = conditional(test, right, constant(False)) if is_and else conditional(test, constant(True), right)
-
-    def of(bindings: ColumnBindings) -> Array:
-        try:
-            return eager.of(bindings)
-        except RowFallback:  # The left side may be a guard, as in `n != 0 and x / n > 1`.
-            return lazy.of(bindings)
-
-    combine = all if is_and else any
-    return ColumnExpression(bool, of, may_hold=lambda ranges: combine(side.may_hold(ranges) for side in (left, right)))
-
-
-def _in_branches(
-    operation: Callable[[ColumnExpression, ColumnExpression], ColumnExpression], left: ColumnExpression, right: ColumnExpression
-) -> ColumnExpression | None:
-    """Move an operation into the branches of an operand that may not fit into one array, as `price if c else 0` does not.
-
-    Return None if there is no such operand.
-    """
-    if left.branches and left.kind in (object, Decimal):
-        test, if_true, if_false = left.branches
-        return conditional(test, operation(if_true, right), operation(if_false, right))
-    if right.branches and right.kind in (object, Decimal):
-        test, if_true, if_false = right.branches
-        return conditional(test, operation(left, if_true), operation(left, if_false))
-    return None
 
 
 def _may_hold(op: type[ast.AST], left: ColumnExpression, right: ColumnExpression, ranges: Mapping[Any, tuple[Any, Any]]) -> bool:

@@ -10,7 +10,6 @@ from typing import Any
 from bloompy.engine.split_evaluation import PartitionedRule
 from bloompy.schema import PlainRow, Schema
 from bloompy_mr.flows.columns.array_conversion import (
-    ARROW_TYPES,
     Array,
     RowFallback,
     concatenated,
@@ -61,7 +60,7 @@ class RuleResult:
             head = self._plan.head_plan(dict(enumerate(map(kind_of, columns))))
         except NotColumnar as error:
             raise RowFallback(str(error)) from None
-        if head.large_joins or any(expression.kind not in ARROW_TYPES for expression in head.groups):
+        if head.large_joins:
             raise RowFallback("values of other types")
         if (bindings := head.bound(ColumnTable(dict(enumerate(columns)), self.size))) is None:
             raise RowFallback("no rows")

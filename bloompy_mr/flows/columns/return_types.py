@@ -1,8 +1,6 @@
 """Reads the declared return type of a user's function.
 
-That type decides whether a rule that calls the function can be evaluated by columns, and whether its result may be a time.
-
-This module does not import pyarrow, so the planner can use it before deciding whether to load pyarrow at all.
+That type says whether its result may be a time. This module does not import pyarrow.
 """
 
 from __future__ import annotations
@@ -15,8 +13,6 @@ from functools import cache
 from types import FunctionType
 from typing import Any
 
-from bloompy_mr.flows.formats.type_conversion import without_none
-
 _Cached = type(cache(len))
 """The type of a function that is decorated with `functools.cache` or `lru_cache`."""
 
@@ -24,14 +20,6 @@ _Cached = type(cache(len))
 def is_python_function(function: Any) -> bool:
     """Return whether this is a function written in Python, with or without a cache, as opposed to a built-in or a class."""
     return isinstance(function, FunctionType | _Cached)
-
-
-def declared_return_type(function: Any) -> type | None:
-    """Return the declared return type of a function, without `| None`. Return None unless that type is int, float, str or bool."""
-    with suppress(Exception):  # An annotation may use a name that is imported only for type checkers.
-        return_type, _ = without_none(typing.get_type_hints(function).get("return"))
-        return return_type if return_type in (int, float, str, bool) else None
-    return None
 
 
 def rules_out_times(function: Any) -> bool:

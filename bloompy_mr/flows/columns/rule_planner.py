@@ -1,9 +1,9 @@
 """Compiles a rule into a `ColumnPlan`. Begin with `plan_of`.
 
-One `for` clause of the rule, the driver, reads the large input a table at a time. Each other clause joins a collection, iterates over the
-words of a string, or binds a single value. Of the joins that are possible, the one with the fewest expected matches comes next.
+One `for` clause of the rule, the driver, reads the large input a table at a time. Each other clause joins a collection, loops over a
+Python value, or binds a single value. Of the joins that are possible, the one with the fewest expected matches comes next.
 
-Conditions keep their order, because one may guard the next. But a transparent one (see `python_conditions`) is also tried as soon as its
+Conditions keep their order, because one may guard the next. But a transparent one (see `transparency`) is also tried as soon as its
 variables are bound. If that fails, nothing is lost, and it waits for its turn.
 """
 
@@ -25,6 +25,7 @@ from bloompy.ir.nodes import (
     Aggregate,
     Clause,
     Condition,
+    Const,
     Exists,
     Expression,
     Get,
@@ -37,20 +38,21 @@ from bloompy.ir.nodes import (
     Scan,
     Select,
 )
-from bloompy.ir.walk import free_names, walk
+from bloompy.ir.walk import free_names, target_names, walk
 from bloompy.ir.walk import parts as parts_in
+from bloompy.stages.generated_rule_helper_calls import calling
 from bloompy.values.partial_aggregates import partial_of
 from bloompy_mr.flows.columns.array_conversion import ARROW_TYPES, KEY_TYPES, RowFallback
 from bloompy_mr.flows.columns.expression_compiler import ColumnarCompiler
-from bloompy_mr.flows.columns.expressions import ColumnExpression, NotColumnar, condition_mask
-from bloompy_mr.flows.columns.join_steps import Join, OuterJoin, SemiJoin, Step
+from bloompy_mr.flows.columns.expressions import ColumnExpression, NotColumnar, column, computed, condition_mask
+from bloompy_mr.flows.columns.guarded_lookups import with_guarded_keys
+from bloompy_mr.flows.columns.join_steps import Expansion, Join, OuterJoin, SemiJoin, Step
 from bloompy_mr.flows.columns.join_tables import JoinTable, LargeInput
-from bloompy_mr.flows.columns.python_conditions import source_text
-from bloompy_mr.flows.columns.python_operators import require_no_nulls
+from bloompy_mr.flows.columns.late_types import checked_arguments
+from bloompy_mr.flows.columns.loop_steps import bind_words, items_for, loop
 from bloompy_mr.flows.columns.rule_plans import DRIVER, ColumnPlan, LargeJoin, Place
-from bloompy_mr.flows.columns.string_methods import split_words
 from bloompy_mr.flows.columns.supported_aggregates import SUM_OF_BRANCHES, AggregateFunction, is_supported
-from bloompy_mr.flows.columns.tables import ColumnBindings, ColumnTable
+from bloompy_mr.flows.columns.tables import ColumnBindings
 from bloompy_mr.flows.head_expressions import grouping_and_aggregates, head_over
 
 _TUPLE = re.compile(r"\((_\d+, ?)+(_\d+)?\)")
@@ -69,12 +71,15 @@ class ColumnPlanContext:
         parameters: the values of the flow's params, by name.
         scope: returns the value of a global name. Raises `NotColumnar` if the name is unknown.
         partner: returns a collection to join with, given its name. May raise `NotColumnar`.
+        methods, may_vary: as for `ColumnarCompiler`.
     """
 
     kinds: Mapping[int, Any]
     parameters: Mapping[str, Any]
     scope: Callable[[str], Any]
     partner: Callable[[str], JoinTable | LargeInput]
+    methods: Mapping[str, Any]
+    may_vary: Callable[[Expression], bool]
 
 
 def plan_of(rule: Rule, driver: Scan, context: ColumnPlanContext) -> ColumnPlan:
@@ -97,6 +102,7 @@ def plan_of(rule: Rule, driver: Scan, context: ColumnPlanContext) -> ColumnPlan:
 
 
 def _plan(rule: Rule, driver: Scan, context: ColumnPlanContext) -> ColumnPlan:
+    rule = evolve(rule, query=with_guarded_keys(rule.query, context.may_vary))
     tables = _Tables(context, {DRIVER: context.kinds.get})
     planner = _ColumnPlanner(tables, _variables_of(DRIVER, driver), rule.query.body, driver)
     steps = planner.steps()
@@ -104,11 +110,9 @@ def _plan(rule: Rule, driver: Scan, context: ColumnPlanContext) -> ColumnPlan:
     # Plan the head's lookups before compiling its expressions, because the expressions read the tables that the lookups bind.
     for expression in (*grouping, *calls):
         steps += planner.reads(expression)
-    groups = tuple(map(planner.expressions.value, grouping))
-    for column, compiled in zip(grouping, groups, strict=True):
-        if compiled.kind not in ARROW_TYPES:
-            raise NotColumnar(f"yields {source_text(column)}, which has {'several types' if compiled.branches else _OTHER_TYPE}")
+    groups = tuple(map(planner.head_value, grouping))
     aggregates = tuple(map(planner.aggregate, calls))
+    steps += planner.head_steps
     used = {index: tables.kind(name, index) for name, index in tables.read_from(0) if name == DRIVER}
     return ColumnPlan(
         used,
@@ -117,6 +121,7 @@ def _plan(rule: Rule, driver: Scan, context: ColumnPlanContext) -> ColumnPlan:
         tuple(tables.large_joins(steps)),
         tuple(steps),
         tuple(planner.filters),
+        tuple(tables.in_python),
         head_planner=partial(_plan_head, rule, context),
     )
 
@@ -147,6 +152,7 @@ class _Tables:
         partial: the names of the tables that outer joins bind.
         cuts: for each large join so far, the names of the tables that are bound before it, and the columns that the steps have read
             since the previous large join.
+        in_python: as for `ColumnarCompiler`.
     """
 
     context: ColumnPlanContext
@@ -154,6 +160,7 @@ class _Tables:
     used: set[Place] = field(factory=set)
     partial: set[str] = field(factory=set)
     cuts: list[tuple[frozenset[str], frozenset[Place]]] = field(factory=list)
+    in_python: dict[str, None] = field(factory=dict)
     _numbers: Iterator[int] = field(factory=lambda: count(1))
 
     def new_name(self) -> str:
@@ -176,7 +183,7 @@ class _Tables:
             # Begin a new set of used columns, so that we can tell later which of them the partitions must carry.
             self.cuts.append((frozenset(self.kinds), frozenset(self.used)))
             self.used.clear()
-        self.kinds[name] = partner.kind
+        self.kinds[name] = partner.kind if isinstance(partner, LargeInput) else partial(_kind_in_memory, partner)
         index = partner if isinstance(partner, LargeInput) else partner.index(columns)
         return Join(name, index, columns, tuple(probes[column] for column in columns))
 
@@ -202,11 +209,19 @@ class _Tables:
                 yield LargeJoin(step, position, step.partner.name, partner_used, carried)
 
 
+def _kind_in_memory(table: JoinTable, index: int) -> Any:
+    """Return the type of a column, or `object` if only Python can compute with its values."""
+    with suppress(NotColumnar):
+        return table.kind(index) or object
+    return object
+
+
 def _variables_of(name: str, clause: Scan | Iterate) -> dict[str, tuple[str, int | None]]:
     """Return the table name and the column for each variable of a `for` clause. The column is None for a whole row."""
+    if isinstance(clause, Iterate):  # Each variable of a loop is the only column of a table.
+        return {variable: (f"{name}.{variable}", 0) for variable in target_names(clause.target)}
     if isinstance(clause.target, str):
-        # In `for row in self.users`, the variable is a whole row. In `for word in text.split()`, it is the only column.
-        return {clause.target: (name, 0 if isinstance(clause, Iterate) else None)}
+        return {clause.target: (name, None)}
     if not all(isinstance(part, str) for part in clause.target):
         raise NotColumnar("takes columns apart")
     return {str(part): (name, index) for index, part in enumerate(clause.target)}
@@ -222,6 +237,7 @@ class _ColumnPlanner:
     Attributes:
         expressions: the compiler for the expressions of these clauses.
         filters: the conditions that every result satisfies.
+        head_steps: the steps that compute columns for the head. They must follow all others.
     """
 
     def __init__(
@@ -237,12 +253,23 @@ class _ColumnPlanner:
         self._names = dict(bound)
         for name, clause in self._waiting.items():
             self._names |= _variables_of(name, clause)
-        self.expressions = ColumnarCompiler(self._names, tables.kind, tables.context.parameters, tables.context.scope, tables.used)
+        context = tables.context
+        self.expressions = ColumnarCompiler(
+            self._names,
+            tables.kind,
+            context.parameters,
+            context.scope,
+            tables.used,
+            methods=context.methods,
+            may_vary=context.may_vary,
+            in_python=tables.in_python,
+        )
+        self.head_steps: list[Step] = []
         self.filters: list[ColumnExpression] = []
 
     def _is_bound(self, node: Expression) -> bool:
         """Return whether all variables in an expression are bound by the steps planned so far."""
-        table_names = (self._names[variable][0] for variable in free_names(node) if variable in self._names)
+        table_names = (self._names[variable][0].partition(".")[0] for variable in free_names(node, True) if variable in self._names)
         return all(name not in self._waiting for name in table_names)
 
     def steps(self) -> list[Step]:
@@ -259,28 +286,64 @@ class _ColumnPlanner:
             elif early := [condition for condition in conditions if id(condition) not in tried and self._can_try(condition.test)]:
                 tried[id(early[0])] = token = object()
                 steps.append(_early_filter_step(self.expressions.condition(early[0].test), token))
-            elif ready := [name for name, clause in self._waiting.items() if isinstance(clause, Iterate) and self._is_bound(clause.source)]:
-                steps += self.reads(cast(Iterate, self._waiting[ready[0]]).source)
-                steps.append(self._iterate(ready[0]))
             else:
-                steps.append(self._join())
+                steps += self._next_clause()
         return steps
+
+    def _next_clause(self) -> list[Step]:
+        """Return the steps for one more `for` clause.
+
+        A loop waits for the clauses before it, whose conditions may guard it, unless no join is possible without it.
+        """
+        sources = {name: clause.source for name, clause in self._waiting.items() if isinstance(clause, Iterate)}
+        ready = [name for name, source in sources.items() if self._is_bound(source)]
+        if next(iter(self._waiting)) not in ready:
+            try:
+                return [self._join()]
+            except NotColumnar:
+                if not ready:
+                    raise
+        return [*self.reads(sources[ready[0]]), self._iterate(ready[0])]
 
     def _can_try(self, test: Expression) -> bool:
         has_reads = any(isinstance(node, Lookup | Get | Member | Exists) for node in walk(test))
         return self._is_bound(test) and not has_reads and self.expressions.is_transparent(test)
 
     def _iterate(self, name: str) -> Step:
-        """Return the step for a `for` clause over `text.split()` or over a single value, as in `for x in [value]`."""
-        match self._waiting.pop(name):
-            case Iterate(str(), Python("_0()", (Python("_0.split", (text,)),))) if (value := self.expressions.value(text)).kind is str:
-                self._tables.kinds[name] = lambda _: str
-                return lambda bindings: _bind_words(bindings, name, value)
-            case Iterate(str(), Python("(_0,)" | "[_0]", (element,))):
-                value = self.expressions.value(element)
-                self._tables.kinds[name] = lambda _: value.kind
-                return lambda bindings: bindings.bind(name, ColumnTable({0: value.array(bindings)}, bindings.count))
-        raise NotColumnar("has a `for` over other values than those of split()")
+        """Return the step for a `for` clause over a Python value."""
+        clause = cast(Iterate, self._waiting.pop(name))
+        tables = {variable: table for variable, (table, _) in _variables_of(name, clause).items()}
+        match clause:
+            case Iterate(str(variable), Python("(_0,)" | "[_0]", (element,))):
+                return self._let(tables.get(variable, name), self.expressions.value(element))
+            case Iterate(str(variable), Python("_0()", (Python("_0.split", (text,)),))) if (
+                value := self.expressions.value(text)
+            ).kind is str:
+                self._tables.kinds[tables.get(variable, name)] = lambda _: str
+                return lambda bindings: bind_words(bindings, tables.get(variable, name), value)
+        lists = self.expressions.value(calling(items_for, Const(clause.target), clause.source, span=clause.source.span))
+        self._tables.kinds |= dict.fromkeys(tables.values(), lambda _: object)
+        return Expansion(partial(loop, clause.target, tables, lists))
+
+    def _let(self, name: str, value: ColumnExpression) -> Step:
+        """Return a step that binds a table whose only column has the values of an expression."""
+        kind = value.kind if value.kind in ARROW_TYPES else object
+        self._tables.kinds[name] = lambda _: kind
+        return lambda bindings: bindings.bind_values(name, value.exact(bindings), kind)
+
+    def head_value(self, node: Expression) -> ColumnExpression:
+        """Compile a column of the head, or an argument of an aggregate.
+
+        Grouping divides its rows by the types in the bound columns, and tries a part again if it has odd values. So a value becomes such a
+        column first if its type may vary, or if Python computes it.
+        """
+        value = self.expressions.value(node)
+        may_mix = value.kind not in ARROW_TYPES or (value.kind is Decimal and value.branches)
+        if value.place or not (may_mix or value.in_python):
+            return value
+        name = self._tables.new_name()
+        self.head_steps.append(self._let(name, value))
+        return column((name, 0), self._tables.kind(name, 0))
 
     def _join(self, is_subquery: bool = False) -> Join:
         """Return the step that joins one more collection, and remove the join's conditions.
@@ -324,7 +387,7 @@ class _ColumnPlanner:
         The condition must have the form `column == expression`, or the reverse. The expression's variables must be bound already.
         """
         match condition.test:
-            case Python("_0 == _1", (left, right)):
+            case Python("_0 == _1", (left, right)) if self.expressions.is_repeatable(condition.test):
                 for column_side, probe in ((left, right), (right, left)):
                     name, position = self.expressions.place(column_side) or ("", 0)
                     if isinstance(scan := self._waiting.get(name), Scan) and self._is_bound(probe):
@@ -332,21 +395,23 @@ class _ColumnPlanner:
 
     def aggregate(self, node: Aggregate) -> tuple[AggregateFunction, tuple[ColumnExpression, ...]]:
         """Return the function and the compiled arguments of an aggregate."""
+        if node.function == "sum" and not node.user and self.expressions.is_repeatable(node.arguments[0]):
+            addend = self.expressions.value(node.arguments[0])
+            if addend.branches and addend.kind in (object, Decimal) and is_supported(SUM_OF_BRANCHES, addend.branches):
+                return SUM_OF_BRANCHES, addend.branches
         values = tuple(map(self._argument, node.arguments))
         if node.user:
             decorated = self._tables.context.scope(node.function)
             return partial_of(node.function, getattr(decorated, "__wrapped__", decorated)), values
-        has_branches = node.function == "sum" and values[0].branches and values[0].kind in (object, Decimal)
-        if has_branches and is_supported(SUM_OF_BRANCHES, values[0].branches):
-            return SUM_OF_BRANCHES, values[0].branches
-        return node.function if is_supported(node.function, values) else partial_of(node.function), values
+        checked = checked_arguments(node.function, values)
+        return (partial_of(node.function), values) if checked is None else (node.function, checked)
 
     def _argument(self, node: Expression) -> ColumnExpression:
         """Compile an argument of an aggregate. Unlike other expressions, it may be a tuple."""
         match node:
             case Python(template, parts) if _TUPLE.fullmatch(template):
-                return ColumnExpression(tuple, _reject_tuple, parts=tuple(map(self.expressions.value, parts)))
-        return self.expressions.value(node)
+                return ColumnExpression(tuple, _reject_tuple, parts=tuple(map(self.head_value, parts)))
+        return self.head_value(node)
 
     def reads(self, node: Expression) -> list[Step]:
         """Return a step for each new lookup, test with `in` and subquery in an expression, the innermost first."""
@@ -387,16 +452,11 @@ class _ColumnPlanner:
         value = self.expressions.value(node)
         partner = self._tables.context.partner(collection)
         is_empty = isinstance(partner, JoinTable) and not partner.count
+        if value.kind is object:  # Only the rows can tell its type. A value of another type than the partner's is an odd key.
+            value = computed(value.exact, [value], partner.kind(position))
         if value.kind not in KEY_TYPES or not (is_empty or partner.kind(position) is value.kind):
             raise NotColumnar("joins by other values than integers, texts and dates")
         return value
-
-
-def _bind_words(bindings: ColumnBindings, name: str, text: ColumnExpression) -> None:
-    """Repeat each row once for each word in its `text`, and bind the words as the table `name`."""
-    rows, words = split_words(require_no_nulls(text.array(bindings)))
-    bindings.take(rows)
-    bindings.bind(name, ColumnTable({0: words}, len(words)))
 
 
 def _reject_tuple(_: ColumnBindings) -> Any:

@@ -49,6 +49,7 @@ class ColumnPlan:
         groups: the expressions by which the rule groups. These are all columns of the head that contain no aggregate.
         aggregates: the function and the arguments of each distinct aggregate in the head.
         large_joins: the joins with large collections, in order. `matches` stops before the first one.
+        in_python: the source text of each expression that Python computes for lack of a kernel.
     """
 
     used: Mapping[int, Any]
@@ -57,6 +58,7 @@ class ColumnPlan:
     large_joins: tuple[LargeJoin, ...]
     _steps: tuple[Step, ...]
     _filters: tuple[ColumnExpression, ...] = ()
+    in_python: tuple[str, ...] = ()
     _head_planner: Callable[[Mapping[int, Any]], ColumnPlan] | None = None
 
     def head_plan(self, kinds: Mapping[int, Any]) -> ColumnPlan:

@@ -16,11 +16,14 @@ from bloompy_mr.flows.columns.array_conversion import (
     dictionary_decoded,
     dictionary_encoded,
     from_numpy,
+    from_python,
     is_dictionary,
     to_python,
     uniform,
 )
+from bloompy_mr.flows.columns.key_numbering import compact_codes
 from bloompy_mr.flows.columns.mixed_arrays import is_mixed, taken, variant_numbers
+from bloompy_mr.flows.columns.python_values import PythonValues, Values, as_array, as_python, as_stored, has_kind, picked
 from bloompy_mr.flows.formats import arrow_compute as pc
 
 
@@ -85,6 +88,37 @@ class ColumnTable:
         """Return some rows of a column as Python values."""
         return to_python(self.stored(index, row_numbers))
 
+    def exact(self, index: int, row_numbers: NumpyArray | None) -> Values:
+        """Return some rows of a column, whatever their types are. A column in dictionary encoding stays so."""
+        if self.has_codes(index):
+            return self.selected(index, row_numbers, True)
+        if index in self._columns:
+            return self.stored(index, row_numbers)
+        # A subclass holds this column as Python objects.
+        used, indices = compact_codes(np.arange(self.count) if row_numbers is None else row_numbers, self.count)
+        return PythonValues(self.values(index, used), indices)
+
+
+class _ObjectTable(ColumnTable):
+    """A table with one column of Python objects. Some of its rows may still fit into an array of the type `kind`."""
+
+    def __init__(self, items: list[Any], kind: Any) -> None:
+        super().__init__({}, len(items))
+        self._items = items
+        self._kind = kind
+
+    def selected(self, index: int, row_numbers: NumpyArray | None, as_codes: bool) -> Array:
+        if row_numbers is not None:  # Usually no row fits, and then the first one shows that.
+            from_python(self.values(index, row_numbers[:1]))
+        values = as_array(self.exact(index, row_numbers), self._kind)
+        return dictionary_encoded(values) if as_codes else dictionary_decoded(values)
+
+    def stored(self, index: int, row_numbers: NumpyArray | None = None) -> Array:
+        return as_stored(self.exact(index, row_numbers), self._kind)
+
+    def values(self, index: int, row_numbers: NumpyArray | None) -> list[Any]:
+        return self._items if row_numbers is None else picked(self._items, row_numbers)
+
 
 def table_of(rows: Sequence[Sequence[Any]], wanted: Mapping[int, Any], among: bool = False) -> ColumnTable:
     """Convert Python rows into a table.
@@ -148,6 +182,11 @@ class ColumnBindings:
         table, row_numbers = self._matched(name)
         return table.stored(index, row_numbers)
 
+    def exact(self, name: str, index: int) -> Values:
+        """Return a column in the form in which it is at hand, which may be Python objects."""
+        table, row_numbers = self._matched(name)
+        return table.exact(index, row_numbers)
+
     def variant_numbers(self) -> NumpyArray | None:
         """Return the variant of each result row in the first column in which they differ, or None if there is no such column."""
         for table, row_numbers in self._tables.values():
@@ -203,3 +242,11 @@ class ColumnBindings:
         # These are new dicts, because a copy of these bindings may share the old ones.
         self._tables = self._tables | {name: (table, row_numbers)}
         self._column_cache = dict(self._column_cache)
+
+    def bind_values(self, name: str, values: Values, kind: Any = object) -> None:
+        """Bind a table whose only column has a value for each result row. `kind` is the type that kernels expect there."""
+        if has_kind(values, kind):
+            self.bind(name, ColumnTable({0: values}, self.count))
+        else:
+            items, indices = as_python(values)
+            self.bind(name, _ObjectTable(items, kind), indices)

@@ -43,6 +43,7 @@ starts_with, ends_with, match_substring_regex = (
 utf8_trim, utf8_ltrim, utf8_rtrim, ascii_trim = (
     _with_options(name, pc.TrimOptions) for name in ("utf8_trim", "utf8_ltrim", "utf8_rtrim", "ascii_trim")
 )
+binary_length = _without_options("binary_length")
 match_substring = _with_options("match_substring", pc.MatchSubstringOptions)
 find_substring = _with_options("find_substring", pc.MatchSubstringOptions)
 utf8_slice = _with_options("utf8_slice_codeunits", pc.SliceOptions)

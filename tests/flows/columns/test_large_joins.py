@@ -21,6 +21,7 @@ from bloompy_fs.cluster import LocalCluster as LocalFileSystem
 from bloompy_mr import Flow, LocalCluster, files
 from bloompy_mr.flows import evaluation, report
 from bloompy_mr.flows.job_runner import FlowJobRunner
+from bloompy_mr.jobs import task_context
 from tests.campaigns.seeds import Seeds
 from tests.flows.inprocess import InProcess
 
@@ -276,6 +277,7 @@ def test_regular_keys_fill_all_partitions_evenly(make) -> None:
 
 
 def doubled(number):
+    task_context.count("doubled")
     return 2 * number
 
 
@@ -292,7 +294,7 @@ class ByRows(Flow, records=True):
 def test_the_report_says_why_much_input_went_by_rows(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     save("left.csv", "key x", [(number, 1) for number in range(300)])
     save("right.csv", "key y", [(number, 1) for number in range(200)])
-    assert "out is joined by rows, which is much slower than by columns: calls doubled()" in str(ByRows().explain(small=0))
+    assert "out is joined by rows, which is much slower than by columns: calls a function that increments" in str(ByRows().explain(small=0))
     assert "joined partition by partition" in str(Pairs().explain(small=0))
     assert ByRows().run(small=0).advice == []
     monkeypatch.setattr(report, "COSTLY_BYTES", 1_000)
@@ -300,8 +302,8 @@ def test_the_report_says_why_much_input_went_by_rows(monkeypatch: pytest.MonkeyP
     run = flow.run(small=0)
     [advice] = run.advice
     assert advice.startswith("out: ")
-    assert "by rows, which is much slower than by columns, because a rule calls doubled(), which is not declared to return" in advice
-    assert "Declare its result" in advice
+    assert "by rows, which is much slower than by columns, because a rule calls a function that increments a counter" in advice
+    assert "Count with agg.count()" in advice
     assert advice in str(run)
     assert advice in str(flow.explain())
     assert Pairs().run(small=0).advice == []
@@ -347,7 +349,7 @@ def test_a_real_cluster_joins_by_columns_through_a_file_system(monkeypatch: pyte
     assert Counter(map(tuple, flow.out)) == Counter(map(tuple, expected.out))
 
 
-def test_the_reason_for_rows_quotes_the_rule() -> None:
+def test_the_plan_quotes_the_rule() -> None:
     class Labelled(Flow, records=True):
         left = files("left.csv", "key: int, x: int")
         right = files("right.csv", "key: int, y: int")
@@ -355,11 +357,11 @@ def test_the_reason_for_rows_quotes_the_rule() -> None:
 
         @rule
         def rules(self):
-            self.out <= (a.x if len(self.right(key=a.key)) > 1 else "few" for a in self.left)
+            self.out <= (hex(a.x + len(self.right(key=a.key))) for a in self.left)
 
     save("left.csv", "key x", [(number, 1) for number in range(300)])
     save("right.csv", "key y", [(1, 1), (1, 2)])
-    reason = "by rows: yields a.x if len(…) > 1 else 'few', which has several types"
+    reason = "Python computes hex(a.x + len(…))"
     flow = Labelled()
     assert reason in str(flow.explain(small=100))
     flow.run(small=100)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import builtins
 import warnings
 from contextlib import suppress
@@ -17,7 +18,9 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
+from bloompy.ir.ast_templates import parsed
 from bloompy.ir.nodes import Const, Global, Python, Variable
+from bloompy.lang.expression_templates import split
 from bloompy.values.aggregates import AGGREGATES
 from bloompy.values.partial_aggregates import partial_of
 from bloompy_mr.data.named_zones import as_instant
@@ -27,7 +30,7 @@ pytest.importorskip("pyarrow")
 
 from bloompy_mr.flows.columns.array_conversion import RowFallback, from_python, to_python
 from bloompy_mr.flows.columns.expression_compiler import ColumnarCompiler
-from bloompy_mr.flows.columns.expressions import NotColumnar, constant
+from bloompy_mr.flows.columns.expressions import constant
 from bloompy_mr.flows.columns.files.csv_writer import _format_column
 from bloompy_mr.flows.columns.group_by import grouped, merged
 from bloompy_mr.flows.columns.group_rows import rows_of, states_of
@@ -56,6 +59,18 @@ OF_ONE += [f"_0[{begin}:{end}]" for begin, end in product(["", -9, -2, 0, 1, 9],
 FUNCTIONS = ["int", "float", "len"]
 
 
+def node_of(tree: ast.expr, parts: tuple[Any, ...]) -> Any:
+    """Return an expression with a node for each operation, as a rule has it."""
+    if isinstance(tree, ast.Name):
+        return parts[int(tree.id[1:])] if tree.id[0] == "_" else Global(tree.id)
+    if isinstance(tree, ast.Constant):
+        return Const(tree.value)
+    if isinstance(tree, ast.Attribute):
+        return Python(f"_0.{tree.attr}", (node_of(tree.value, parts),))
+    query: Any = SimpleNamespace(read=lambda part: node_of(part, parts), passed_tests=(), names=SimpleNamespace(is_rewritten=False))
+    return Python(*split(tree, query))
+
+
 def compare_with_python(template: str, kinds: tuple[type, ...], others: list[tuple[Any, Any]]) -> int:
     """Check a template on all values of its columns, and return how many results the columns gave.
 
@@ -65,9 +80,9 @@ def compare_with_python(template: str, kinds: tuple[type, ...], others: list[tup
     """
     names = {f"c{i}": ("table", i) for i in range(len(kinds))}
     compiler = ColumnarCompiler(names, lambda _, i: kinds[i], {}, vars(builtins).__getitem__)
-    try:
-        expression = compiler.value(Python(template, (*map(Variable, names), *(node for node, _ in others))))
-    except NotColumnar:
+    parts = (*map(Variable, names), *(node for node, _ in others))
+    expression = compiler._compiled(node_of(parsed(template), parts))
+    if expression.in_python or expression.kind is object:
         return 0
     results = 0
     for row in product(*([*VALUES[kind], None] for kind in kinds)):

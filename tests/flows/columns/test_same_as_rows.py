@@ -393,7 +393,7 @@ def test_functions_see_each_value_once_unless_they_count_or_draw(tmp_path: Path,
     module = imported(program)
     found, by_columns = rows(module.P(), lambda one: one.run(small=0, workers=1))
     assert found == ["['a', 1000]", "['b', 500]"]
-    assert by_columns == (not more)
+    assert by_columns == ("count" not in more)
     assert (len(module.CALLS) < 3000) == (not more)  # before a job begins, its first rows are tried
 
 

@@ -14,7 +14,7 @@ import pytest
 pytest.importorskip("pyarrow")
 
 from bloompy import agg, interface, rule
-from bloompy_mr import Flow, files
+from bloompy_mr import Flow, count, files
 from bloompy_mr.flows import evaluation, flow
 from bloompy_mr.flows.job_runner import FlowJobRunner
 from tests.campaigns.seeds import Seeds
@@ -105,7 +105,7 @@ def test_a_number_as_a_condition_holds_where_it_is_not_0(tmp_path: Path) -> None
 
 
 class Mixed(Flow, records=True):
-    """Takes a third more time of processors without being done in two parts, over 90 MB: one rule calls a function that declares no result."""
+    """Takes a third more time of processors without being done in two parts, over 90 MB: one rule calls a function that increments a counter."""
 
     rows = files("none", "a, i: int, bad: int")
     counts = interface.output("a -> n: int, sum: int")
@@ -120,6 +120,7 @@ class Mixed(Flow, records=True):
 
 
 def shouted(text: str) -> Any:
+    count("shouted")
     return text.upper()
 
 

@@ -1,0 +1,130 @@
+"""Finds the kernel for an operator, an attribute or a call. Begin with `kernel_of`.
+
+A kernel computes a whole column with pyarrow or numpy. It gives exactly Python's result, or raises `RowFallback`.
+No rule depends on a kernel, since Python computes whatever has none. So add one only for an operation with many distinct inputs.
+"""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Callable
+from decimal import Decimal
+from functools import partial, reduce
+from typing import Any
+
+import pyarrow as pa
+
+from bloompy.ir.ast_templates import hole, parsed
+from bloompy.ir.nodes import Expression, Python
+from bloompy_mr.flows.columns import python_operators
+from bloompy_mr.flows.columns.array_conversion import ARROW_TYPES, Array
+from bloompy_mr.flows.columns.branching import negation, short_circuit
+from bloompy_mr.flows.columns.date_parts import DATE_METHODS, date_part, date_part_type
+from bloompy_mr.flows.columns.expressions import ColumnExpression, NoKernel, constant
+from bloompy_mr.flows.columns.operator_compiler import arithmetic, comparison, in_constants, negative
+from bloompy_mr.flows.columns.python_operators import require_no_nulls
+from bloompy_mr.flows.columns.string_methods import WHITESPACE, in_lower_case, in_upper_case
+from bloompy_mr.flows.formats import arrow_compute as pc
+
+_LONGEST_TEXT = 2**31
+_STRIP_METHODS: dict[str, Callable[[Array, str], Array]] = {"strip": pc.utf8_trim, "lstrip": pc.utf8_ltrim, "rstrip": pc.utf8_rtrim}
+_AFFIX_METHODS: dict[str, Callable[[Array, str], Array]] = {"startswith": pc.starts_with, "endswith": pc.ends_with}
+
+
+def kernel_of(node: Python, operand: Callable[[Expression], ColumnExpression]) -> ColumnExpression:
+    """Return the kernel for a node, or raise `NoKernel`. `operand` compiles a part of the node, and may raise that, too."""
+
+    def child(tree: ast.expr) -> ColumnExpression:
+        return operand(part(tree))
+
+    def part(tree: ast.expr) -> Expression:
+        if (number := hole(tree)) is None:
+            raise NoKernel
+        return node.parts[number]
+
+    match parsed(node.template):
+        case ast.UnaryOp(ast.USub(), inner):
+            # Subtraction checks for overflow. It would be wrong for floats: `0 - 0.0` is 0.0, not -0.0.
+            return arithmetic(ast.Sub, constant(0), child(inner)) if child(inner).kind in (int, Decimal) else negative(child(inner))
+        case ast.BinOp(left, op, right):
+            return arithmetic(type(op), child(left), child(right))
+        case ast.Compare(left, ops, rights):
+            # A chain such as `a < b < c` becomes `a < b and b < c`.
+            sides = [*map(child, [left, *rights])]
+            return reduce(partial(short_circuit, True), map(_compare, ops, sides, sides[1:]))
+        case ast.Subscript(owner, ast.Slice(lower, upper, None)) if child(owner).kind is str:
+            match child(lower).known if lower else (0,), child(upper).known if upper else (_LONGEST_TEXT,):
+                case (int(begin),), (int(end),) if max(abs(begin), abs(end)) <= _LONGEST_TEXT:
+                    return _applied(str, pc.utf8_slice, child(owner), begin, end)
+        case ast.Attribute(owner, name) if name not in DATE_METHODS and date_part_type(name, child(owner).kind):
+            return _applied(int, date_part, child(owner), name)
+        case ast.Call(function, arguments, []):
+            values = [*map(child, arguments)]
+            if method := _method_of(part(function)):
+                name, receiver = method
+                if not operand(receiver).known:
+                    return _method_call(name, operand(receiver), _constants(values))
+            return _function_call(_constants([child(function)])[0], values)
+    raise NoKernel
+
+
+def _method_of(callee: Expression) -> tuple[str, Expression] | None:
+    """For an expression such as `text.lower`, return the name of the method and its object."""
+    if isinstance(callee, Python) and (name := callee.template.removeprefix("_0.")).isidentifier():
+        return name, callee.parts[0]
+    return None
+
+
+def _constants(values: list[ColumnExpression]) -> list[Any]:
+    if not all(value.known for value in values):
+        raise NoKernel
+    return [value.known[0] for value in values]
+
+
+def _applied(kind: type, function: Callable[..., Array], value: ColumnExpression, *constants: Any) -> ColumnExpression:
+    """Return a kernel that calls a function with an array without nulls, and with some constants. Its result has the type `kind`."""
+    return ColumnExpression(kind, lambda bindings: function(require_no_nulls(value.array(bindings)), *constants))
+
+
+def _compare(op: ast.cmpop, left: ColumnExpression, right: ColumnExpression) -> ColumnExpression:
+    """Compile one comparison: `in`, a test for None, or an operator such as `<`."""
+    if isinstance(op, ast.In | ast.NotIn) and left.known and left.kind is right.kind is str:
+        contains = _applied(bool, pc.match_substring, right, *left.known)
+        return contains if isinstance(op, ast.In) else negation(contains)
+    if isinstance(op, ast.In | ast.NotIn):
+        return in_constants(left, _constants([right])[0], isinstance(op, ast.NotIn))
+    # An order such as `x < None` is a TypeError in Python. `comparison` rejects it.
+    if right.kind is type(None) and not left.known and isinstance(op, ast.Is | ast.IsNot | ast.Eq | ast.NotEq):
+        test = pc.is_null if isinstance(op, ast.Is | ast.Eq) else pc.is_valid
+        return ColumnExpression(bool, lambda bindings: test(left.array(bindings)))
+    return comparison(type(op), left, right)
+
+
+def _method_call(name: str, value: ColumnExpression, arguments: list[Any]) -> ColumnExpression:
+    """Compile a call of a method with constant arguments."""
+    if name in DATE_METHODS and not arguments and (kind := date_part_type(name, value.kind)):
+        return _applied(kind, date_part, value, name)
+    if value.kind is not str:
+        raise NoKernel
+    match name, arguments:
+        case "startswith" | "endswith", [str(affix)]:
+            return _applied(bool, _AFFIX_METHODS[name], value, affix)
+        case "lower" | "upper", []:
+            return _applied(str, in_lower_case if name == "lower" else in_upper_case, value)
+        case "strip" | "lstrip" | "rstrip", [] | [str()]:
+            return _applied(str, _STRIP_METHODS[name], value, *arguments or [WHITESPACE])
+        case "replace", [str(old), str(new)] if old:
+            return _applied(str, pc.replace_substring, value, old, new)
+    raise NoKernel
+
+
+def _function_call(function: Any, arguments: list[ColumnExpression]) -> ColumnExpression:
+    """Compile a call of a built-in function."""
+    match arguments:
+        case [value] if function is len and value.kind is str:
+            return _applied(int, lambda texts: pc.cast(pc.utf8_length(texts), pa.int64()), value)
+        case [value] if function is value.kind and function in (int, float):
+            return _applied(function, lambda numbers: numbers, value)
+        case [value] if (function is int or function is float) and value.kind is str:
+            return _applied(function, python_operators.parse_numbers, value, ARROW_TYPES[function])
+    raise NoKernel
