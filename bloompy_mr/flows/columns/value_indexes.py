@@ -24,8 +24,12 @@ Find: TypeAlias = Callable[[Array], NumpyArray]
 
 SHORT_ROWS = 1 << 14
 """Up to this length, building a hash table costs less than searching it for one batch."""
-MAX_SPAN = 1 << 23
+MAX_SPAN = 1 << 25
 """Integers within this span get a table with a slot for each possible value."""
+_SHORT_SPAN = 1 << 19
+_MAX_SLOTS_PER_ROW = 6
+"""Beyond `_SHORT_SPAN`, a table with more slots for each row is mostly empty. Each of its slots then takes one byte instead of four."""
+_BLOCK_BITS = 7
 _ABSENT = from_numpy(np.array([-1], np.int32))[0]
 
 
@@ -91,13 +95,39 @@ def _kept_index(column: Array) -> Find | None:
     below = int(numbers.min()) - 1
     if abs(below) < 2**62 and (span := int(numbers.max()) - below) <= MAX_SPAN:
         # The first and the last slot stay empty, and take all values outside the span. A difference that overflows is outside, too.
-        slots = np.full(span + 2, -1, np.int32)
-        slots[numbers - below] = np.arange(len(numbers))
-        return lambda values: slots.take(_integers(values) - below, mode="clip")
+        is_dense = span <= max(_SHORT_SPAN, _MAX_SLOTS_PER_ROW * len(numbers))
+        find = (_dense_table if is_dense else _sparse_table)(numbers - below, span + 2)
+        return lambda values: find(_integers(values) - below)
     if len(column) <= SHORT_ROWS:
         return None
     table = _HashTable(numbers)
     return lambda values: table.find(_integers(values))
+
+
+def _dense_table(places: NumpyArray, size: int) -> Callable[[NumpyArray], NumpyArray]:
+    """Index numbers below `size` by a table of their rows."""
+    slots = np.full(size, -1, np.int32)
+    slots[places] = np.arange(len(places), dtype=np.int32)
+    return lambda wanted: slots.take(wanted, mode="clip")
+
+
+def _sparse_table(places: NumpyArray, size: int) -> Callable[[NumpyArray], NumpyArray]:
+    """Index numbers below `size` by their ranks. A slot has the rank of its number within a block of 128 slots, or 0 if it is empty."""
+    distinct, rows = np.unique(places, return_index=True)
+    blocks = distinct >> _BLOCK_BITS
+    counts = np.bincount(blocks)
+    rank_before = np.cumsum(counts) - counts - 1
+    slots = np.zeros(size, np.uint8)
+    slots[distinct] = np.arange(len(distinct)) - rank_before[blocks]
+
+    def find(wanted: NumpyArray) -> NumpyArray:
+        ranks = slots.take(wanted, mode="clip")
+        hits = np.flatnonzero(ranks != 0)
+        found = np.full(len(wanted), -1, np.int32)
+        found[hits] = rows.take(rank_before.take(wanted.take(hits) >> _BLOCK_BITS) + ranks.take(hits))
+        return found
+
+    return find
 
 
 def _integers(values: Array) -> NumpyArray:
