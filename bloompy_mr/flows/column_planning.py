@@ -102,12 +102,11 @@ def computed_in_python(plans: Mapping[int, PlanOrReason]) -> tuple[str, ...]:
 
 def _in_memory(load: LargeJoinInput, kinds: Mapping[int, Any], secret: FsSecret) -> JoinTable:
     """Read files of columns into one table."""
-    from bloompy_mr.flows.columns.array_conversion import concatenated, from_python
     from bloompy_mr.flows.columns.files.reader_dispatch import tables
-    from bloompy_mr.flows.columns.join_tables import JoinTable
+    from bloompy_mr.flows.columns.join_tables import JoinTable, whole_column
 
     pieces = [table for split in load.splits for _, table in tables(load.reader, files_of(split.path, secret), split, kinds, Bad())]
-    columns = {i: concatenated([table.stored(i) for table in pieces] or [from_python([], kind)], may_mix=True) for i, kind in kinds.items()}
+    columns = {i: whole_column(pieces, i, kind) for i, kind in kinds.items()}
     return JoinTable(columns, sum(table.count for table in pieces), load.collection.schema.key_indexes, load.kept_share)
 
 

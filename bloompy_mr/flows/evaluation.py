@@ -336,7 +336,7 @@ class FlowEvaluation:
         """Let rules read the files of those data sets of a head that repeat no key. Return whether that completes the head."""
         for name in head.inputs:
             data = self.held[name]
-            is_open = (data.may_repeat or name.endswith(READ)) and name not in self._checked and data.weight > steps.ROW_BYTES
+            is_open = (data.may_repeat or name.endswith(READ)) and name not in self._checked and data.weight > steps.row_bytes_of(data)
             if not is_open or not self._is_worth_columns(head.inputs):
                 continue
             self._checked.add(name)

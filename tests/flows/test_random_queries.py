@@ -119,7 +119,7 @@ class Query:
             row = f"r{next(self.numbers)}"
             text += f" for {row} in self.{random.choice('abcd')}"
             for _ in range(random.choice([1, 1, 1, 2]) if rows else 0):
-                columns = random.choice([["id", "ref"], ["id", "ref"], ["id", "maybe"], ["word"], ["day"]])
+                columns = random.choice([["id", "ref"], ["id", "ref"], ["id", "maybe"], ["word"], ["day"], ["rate", "price"], ["rate"], ["x"]])
                 text += f" if {row}.{random.choice(columns)} == {random.choice(rows)}.{random.choice(columns)}"
             rows = [*rows, row]
             if random.random() < 0.55:

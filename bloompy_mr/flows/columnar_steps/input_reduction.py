@@ -119,10 +119,7 @@ def inputs_of(
                 elif implied := _implied(condition.test, is_own):
                     rule_input.implied.append(nodes.Condition(implied))
             yield rule_input
-    sources = [loop.source for loop in loops if isinstance(loop, nodes.Iterate)]
-    for node in (
-        node for expression in (*query.head, *sources, *(condition.test for condition in conditions)) for node in walk(expression)
-    ):
+    for node in expressions_in(query):
         match node:
             case nodes.Exists(body):
                 yield from inputs_of(nodes.Select((), body), schemas, is_transparent, targets, equals)
@@ -130,6 +127,19 @@ def inputs_of(
                 positions = schemas[collection].key_indexes
                 probes = zip(positions, (_column(part, targets) for part in columns_of(key, len(positions)) or ()), strict=False)
                 yield RuleInput(nodes.Scan("_", collection), equals={i: equals.get(probe, {probe}) for i, probe in probes if probe})
+
+
+def expressions_in(query: nodes.Select) -> Iterator[nodes.Expression]:
+    """Yield all expressions of a query with their parts, but not those inside its subqueries."""
+    sources = (clause.source for clause in query.body if isinstance(clause, nodes.Iterate))
+    tests = (clause.test for clause in query.body if isinstance(clause, nodes.Condition))
+    for expression in (*query.head, *sources, *tests):
+        yield from walk(expression)
+
+
+def has_only_columns(key: nodes.Expression) -> bool:
+    """Return whether a key is a column, or a tuple of columns."""
+    return all(isinstance(part, nodes.Field | nodes.Variable) for part in _elements(key, (ast.Tuple,)) or [key])
 
 
 def _column(node: nodes.Expression, targets: Mapping[str, nodes.Clause]) -> InputColumn | None:

@@ -322,7 +322,8 @@ class ColumnarJob:
         with self._file_of_rows(rule, part) as keep:
             emission = self._emission(rule)
             is_ordered = not isinstance(emission, ColumnCopyEmission) or emission.is_ordered
-            output = RecordOutput(self._plans[rule], offset_column_of(driving.reader) if is_ordered else None, keep)
+            offset_column = offset_column_of(driving.reader) if is_ordered else None
+            output = RecordOutput(self._plans[rule], offset_column, keep, keeps_codes=isinstance(emission, ColumnCopyEmission))
             yield output
             output.end()
 

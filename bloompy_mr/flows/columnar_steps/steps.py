@@ -23,7 +23,7 @@ from bloompy.schema import Column, schema_of
 from bloompy_mr.flows.collection_data import CollectionData, stored_bytes
 from bloompy_mr.flows.column_planning import NO_PYARROW, global_lookup
 from bloompy_mr.flows.columnar_steps.in_threads import in_threads
-from bloompy_mr.flows.columnar_steps.input_reduction import InputColumn, RuleInput, inputs_of
+from bloompy_mr.flows.columnar_steps.input_reduction import InputColumn, RuleInput, expressions_in, has_only_columns, inputs_of
 from bloompy_mr.flows.columnar_steps.job_state import ColumnarResult, plans_of
 from bloompy_mr.flows.formats.reader import Bad
 from bloompy_mr.flows.read_sets import columns_read_by, read_by, reads
@@ -46,6 +46,11 @@ COLUMN_FACTOR = 8
 """Columns take about an eighth of the memory of rows. So the copies of a rule's inputs stay in memory up to so many times `small`."""
 _CLIENT_FACTOR = 4
 """Files of up to so many times `small` are copied by the caller's process, even with a cluster. A job would take longer to start."""
+
+
+def row_bytes_of(data: CollectionData) -> int:
+    """Return the size up to which a columnar step reads an input as rows. Parquet has columns already, so its limit is lower."""
+    return ROW_BYTES // 8 if data.found is not None and data.found.reader.packed else ROW_BYTES
 
 
 class ColumnarStep:
@@ -224,17 +229,24 @@ class ColumnarStep:
         return builder
 
     def _with_own_names(self, rule: nodes.Rule, number: int) -> nodes.Rule:
-        """Turn a rule's lookups into joins, and give each read its own name, since each may need other rows and columns."""
-        names: list[str] = []
+        """Turn a rule's lookups into joins, and give each read its own name, since each may need other rows and columns.
+
+        Lookups by the same columns count as one read. In a rule with subqueries they do not, since each has its own variables.
+        """
+        names: dict[object, str] = {}
+        rule = lookups_as_joins(rule, {name: data.collection.schema for name, data in self._held.items()})
+        shares_lookups = not any(isinstance(node, nodes.Exists) for node in expressions_in(rule.query))
 
         def change(node: Any) -> Any:
             if not isinstance(node, nodes.Scan | nodes.Member | nodes.Lookup | nodes.Get):
                 return node
-            names.append(f"{node.collection}'input {number}.{len(names)}")
-            self._held[names[-1]] = self._held[node.collection]
-            return evolve(node, collection=names[-1])
+            read = object()
+            if shares_lookups and not isinstance(node, nodes.Scan) and has_only_columns(node.key):
+                read = node.collection, node.key
+            name = names.setdefault(read, f"{node.collection}'input {number}.{len(names)}")
+            self._held[name] = self._held[node.collection]
+            return evolve(node, collection=name)
 
-        rule = lookups_as_joins(rule, {name: data.collection.schema for name, data in self._held.items()})
         return evolve(rule, query=rebuild(rule.query, change))
 
     def _reduce(self, rule: nodes.Rule, driver: nodes.Scan, as_rows: Container[str], is_ordered: bool) -> nodes.Rule:
@@ -251,6 +263,7 @@ class ColumnarStep:
             inputs = list(inputs_of(rule.query, schemas, lambda test: is_transparent(test, scope, environment.parameters)))
         except NotColumnar:  # The rule uses an unknown name, as its plan will say.
             return rule
+        inputs = list({rule_input.scan.collection: rule_input for rule_input in inputs}.values())  # Lookups may share their input.
         # Of equal inputs, those of the rule itself stay ahead of those of its subqueries, which they can reduce.
         inputs.sort(
             key=lambda rule_input: (
@@ -270,7 +283,9 @@ class ColumnarStep:
             if rule_input.scan == driver and rule_input is inputs[-1]:
                 continue
             is_filtered = bool(rule_input.conditions or rule_input.implied or matches)
-            may_fit = rule_input.scan != driver and not data.column_kinds and ROW_BYTES < data.weight <= COLUMN_FACTOR * memory_bytes
+            may_fit = (
+                rule_input.scan != driver and not data.column_kinds and row_bytes_of(data) < data.weight <= COLUMN_FACTOR * memory_bytes
+            )
             # A condition can fail on a row that the rule never tests. The second attempt leaves the conditions to the rule.
             for attempt in [rule_input] * (is_filtered or may_fit) + [RuleInput(rule_input.scan)] * (is_filtered and may_fit):
                 rest = attempt.without_conditions(rule)

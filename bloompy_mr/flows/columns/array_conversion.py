@@ -37,7 +37,7 @@ ARROW_TYPES[Decimal] = decimals.decimal_type(0)
 The type of an actual array may be more specific: a timestamp can have a time zone, and a decimal can have decimal places.
 """
 KEY_TYPES = (int, str, date)
-"""The types that joins and `in` support.
+"""The types that joins and `in` compare without a conversion.
 
 Two equal values of such a type are interchangeable. Floats are excluded, because 0.0 and -0.0 are equal but not interchangeable.
 """

@@ -14,6 +14,7 @@ import pyarrow as pa
 
 from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, as_numpy, concatenated, from_numpy, python_type_of, to_scalar
 from bloompy_mr.flows.columns.files.block_codec import block_of, columns_in
+from bloompy_mr.flows.columns.join_keys import as_integers, converted_kind
 from bloompy_mr.flows.columns.mixed_arrays import is_mixed
 from bloompy_mr.flows.columns.odd_keys import divided_keys
 from bloompy_mr.flows.formats import arrow_compute as pc
@@ -45,7 +46,7 @@ class HashPartitions:
 
     Args:
         count: the number of partitions, at most 65,536.
-        key_width: how many of the first columns form the key. They must have one of the `KEY_TYPES`.
+        key_width: how many of the first columns form the key.
         directory: a private directory for the files.
     """
 
@@ -168,7 +169,7 @@ _WORD_MASKS = np.array([(1 << 8 * length) - 1 for length in range(_WORD_BYTES + 
 
 
 def hashes_of(columns: Sequence[Array]) -> NumpyArray:
-    """Return a hash for each row of some columns of integers, texts or dates. Equal rows get equal hashes, in whichever batch they are."""
+    """Return a hash for each row of some columns. Equal rows get equal hashes, in whichever batch they are."""
     # The high bits of a product depend on all bits of its factors. The low bits do not.
     return wide_hashes_of(columns) >> np.uint64(32)
 
@@ -183,6 +184,8 @@ def wide_hashes_of(columns: Sequence[Array]) -> NumpyArray:
 
 def words_of(column: Array) -> NumpyArray:
     """Return 64 bits for each value. Odd keys are rare, so all get the same bits."""
+    if kind := converted_kind(column):
+        column = as_integers(column, kind)
     if is_mixed(column):
         rows, usual, _ = divided_keys(column)
         words = np.full(len(column), MULTIPLIER)

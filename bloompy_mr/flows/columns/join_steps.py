@@ -63,7 +63,7 @@ Step: TypeAlias = Join | Expansion | Callable[[ColumnBindings], None]
 
 @frozen
 class OuterJoin(Join):
-    """A lookup by key that keeps the rows without a match. It has a default, or Python may skip it."""
+    """A lookup by key that keeps the rows without a match. It has a default, Python may skip it, or it serves `in`."""
 
     def apply(self, bindings: ColumnBindings, codes: NumpyArray, index: JoinIndex, max_pairs: int | None) -> Iterator[ColumnBindings]:
         """Yield all rows as one batch."""
@@ -72,9 +72,14 @@ class OuterJoin(Join):
         yield result
 
 
+def bind_membership(looked_up: str, answers: str, negated: bool, bindings: ColumnBindings) -> None:
+    """Bind the table `answers`, whose only column says whether the outer join `looked_up` has found a row."""
+    bindings.bind(answers, ColumnTable({0: from_mask((bindings.row_numbers(looked_up) >= 0) != negated)}, bindings.count))
+
+
 @frozen
 class SemiJoin(Join):
-    """A test such as `key in self.users` or `any(…)`. It keeps all rows, and binds a table whose only column has the answers.
+    """A subquery such as `any(…)`. It keeps all rows, and binds a table whose only column has the answers.
 
     Attributes:
         answers: the name of that table.

@@ -11,6 +11,7 @@ from functools import cached_property
 from typing import Any
 
 import numpy as np
+import pyarrow as pa
 from attrs import frozen
 
 from bloompy_mr.flows.columns.array_conversion import (
@@ -18,9 +19,13 @@ from bloompy_mr.flows.columns.array_conversion import (
     Array,
     NumpyArray,
     RowFallback,
+    as_numpy,
     column_of,
+    concatenated,
+    dictionary_encoded,
     from_numpy,
     from_python,
+    is_dictionary,
     python_type_of,
 )
 from bloompy_mr.flows.columns.expressions import NotColumnar
@@ -68,12 +73,14 @@ class JoinTable(ColumnTable):
 
     def kind(self, index: int) -> Any:
         """Return the Python type of a column."""
-        return python_type_of(self.stored(index).type)
+        column = self._array(index)
+        return python_type_of((column.dictionary if is_dictionary(column) else column).type)
 
     def index(self, columns: tuple[int, ...]) -> JoinIndex:
         """Return an index on the columns at these positions."""
         if columns not in self._indexes:
-            self._indexes[columns] = JoinIndex(self, columns, is_reused=True)
+            has_key = bool(self.key_indexes) and set(columns).issuperset(self.key_indexes)
+            self._indexes[columns] = JoinIndex(self, columns, is_reused=True, is_unique=has_key)
         return self._indexes[columns]
 
     def fan_out(self, columns: tuple[int, ...]) -> float:
@@ -81,6 +88,18 @@ class JoinTable(ColumnTable):
         if set(columns).issuperset(self.key_indexes) or (rows_per_value := self.index(columns).rows_per_value) == 1:
             return self._kept_share
         return rows_per_value
+
+
+def whole_column(tables: Sequence[ColumnTable], index: int, kind: Any) -> Array:
+    """Concatenate one column of some tables. The result may be mixed. If a table has codes for its texts, the result has, too."""
+    if not any(table.has_codes(index) for table in tables) or kind is not str or any(table.mixed_columns for table in tables):
+        return concatenated([table.stored(index) for table in tables] or [from_python([], kind)], may_mix=True)
+    pieces = [table.column(index, as_codes=True) for table in tables]
+    # pyarrow cannot unite dictionaries that have None.
+    united = dictionary_encoded(concatenated([piece.dictionary for piece in pieces]))
+    new_codes = np.split(as_numpy(united.indices), np.cumsum([len(piece.dictionary) for piece in pieces[:-1]], dtype=int))
+    codes = np.concatenate([new.take(as_numpy(piece.indices)) for new, piece in zip(new_codes, pieces, strict=True)])
+    return pa.DictionaryArray.from_arrays(from_numpy(codes), united.dictionary)
 
 
 class RowTable(JoinTable):
@@ -119,14 +138,16 @@ class JoinIndex:
     Args:
         positions: the indexed columns. Without any, all rows match.
         is_reused: whether many batches will search the index.
+        is_unique: whether the caller knows that no two rows have the same values in these columns.
 
     Attributes:
         table: the table.
     """
 
-    def __init__(self, table: ColumnTable, positions: Sequence[int], is_reused: bool = False) -> None:
+    def __init__(self, table: ColumnTable, positions: Sequence[int], is_reused: bool = False, is_unique: bool = False) -> None:
         self.table = table
-        self._columns = [table.stored(position) for position in positions]
+        self._is_unique = is_unique
+        self._columns = [table.column(i, as_codes=True) if table.has_codes(i) else table.stored(i) for i in positions]
         self._finders = [index_of(column, is_reused) for column in self._columns]
         # For each further column, an index of the pairs of the code so far and the code of that column's value, each as one number.
         self._pair_finders: list[Find] = []
@@ -137,11 +158,15 @@ class JoinIndex:
     @cached_property
     def _runs(self) -> tuple[NumpyArray, NumpyArray, NumpyArray] | None:
         """`(order, starts, counts)`: the rows with code `c` are `order[starts[c] : starts[c] + counts[c]]`. None if codes are unique."""
+        if self._is_unique:
+            return None
         codes = self.codes(self._columns, self.table.count)
         if np.array_equal(codes, np.arange(len(codes))):
             return None
         counts = np.bincount(codes)
-        return np.argsort(codes, kind="stable"), np.cumsum(counts) - counts, counts
+        # Sorting each code together with its row number is several times as fast as a stable `argsort`.
+        order = np.sort(codes.astype(np.int64) << 32 | np.arange(len(codes))) & 0xFFFFFFFF
+        return order, np.cumsum(counts) - counts, counts
 
     @property
     def rows_per_value(self) -> float:

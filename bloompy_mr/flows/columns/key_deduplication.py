@@ -11,6 +11,7 @@ from typing import Any
 import numpy as np
 
 from bloompy_mr.flows.columns.array_conversion import (
+    ARROW_TYPES,
     KEY_TYPES,
     Array,
     RowFallback,
@@ -34,7 +35,7 @@ def can_deduplicate(plan: ColumnPlan, key_indexes: Sequence[int]) -> bool:
 
 def count_if_distinct(tables: Iterable[ColumnTable], kinds: Mapping[int, Any]) -> int | None:
     """Return the number of rows if no two have the same key, or None if two may have. `kinds` has the type of each key column."""
-    if not all(kind in KEY_TYPES for kind in kinds.values()):
+    if not all(kind in ARROW_TYPES for kind in kinds.values()):
         return None
     pieces = [np.empty(0, np.uint64)]
     count = 0

@@ -13,11 +13,15 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
-from bloompy_mr.flows.columns.array_conversion import Array, from_python
+import numpy as np
+import pyarrow as pa
+
+from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, as_numpy, from_mask, from_pieces, from_python
 from bloompy_mr.flows.columns.hash_partitions import HashPartitions, PartitionWriter, joined_batches, partition_count
 from bloompy_mr.flows.columns.join_steps import MAX_PAIRS, Join
 from bloompy_mr.flows.columns.join_tables import JoinIndex
-from bloompy_mr.flows.columns.rule_plans import ColumnPlan, LargeJoin
+from bloompy_mr.flows.columns.mixed_arrays import is_mixed
+from bloompy_mr.flows.columns.rule_plans import ColumnPlan, LargeJoin, Place
 from bloompy_mr.flows.columns.tables import ColumnBindings, ColumnTable
 from bloompy_mr.flows.formats.reader import Ranges
 
@@ -110,7 +114,11 @@ class PartitionedJoin:
         writer.end()
 
     def _probe_columns(self, bindings: ColumnBindings) -> list[Array]:
-        return [*(probe.stored(bindings) for probe in self._join.step.probes), *(bindings.stored(*place) for place in self._join.carried)]
+        """Return the probes, the carried columns, and for each partial table whether the rows have a match in it."""
+        join = self._join
+        is_matched = {name: bindings.row_numbers(name) >= 0 for name in join.partial}
+        carried = (_carried_column(bindings, place, is_matched.get(place[0])) for place in join.carried)
+        return [*(probe.stored(bindings) for probe in join.step.probes), *carried, *map(from_mask, is_matched.values())]
 
     # -- joining
 
@@ -122,7 +130,7 @@ class PartitionedJoin:
             table = ColumnTable(dict(zip(self._partner_columns, partner_batch, strict=True)), len(partner_batch[0]))
             index = JoinIndex(table, step.columns)
             for batch in self._read_probes(partition):
-                bindings = _bindings_of(self._join.carried, batch[key_width:], len(batch[0]))
+                bindings = _bindings_of(self._join, batch[key_width:], len(batch[0]))
                 for joined in step.apply(bindings, index.codes(batch[:key_width], bindings.count), index, MAX_PAIRS):
                     yield from self._plan.matches_after(self._join, joined)
 
@@ -140,12 +148,24 @@ class PartitionedJoin:
         self.probe_side.discard()
 
 
-def _bindings_of(places: Sequence[tuple[str, int]], columns: Sequence[Array], count: int) -> ColumnBindings:
-    """Return bindings with these columns. Each place is the name of a table and the position of a column in it."""
-    tables: dict[str, dict[int, Array]] = {}
-    for (name, position), column in zip(places, columns, strict=True):
+def _carried_column(bindings: ColumnBindings, place: Place, is_matched: NumpyArray | None) -> Array:
+    """Return a column of the bindings. A row without a match gets None, which no expression will see."""
+    if is_matched is None or is_matched.all():
+        return bindings.stored(*place)
+    matched = np.flatnonzero(is_matched)
+    values = bindings.only(matched).stored(*place)
+    nulls = pa.nulls(bindings.count - len(matched), pa.int64() if is_mixed(values) else values.type)
+    return from_pieces([(matched, values), (np.flatnonzero(~is_matched), nulls)])
+
+
+def _bindings_of(join: LargeJoin, columns: Sequence[Array], count: int) -> ColumnBindings:
+    """Return the bindings for a batch of the probe side, given its columns after the probes."""
+    tables: dict[str, dict[int, Array]] = {name: {} for name in join.partial}
+    for (name, position), column in zip(join.carried, columns, strict=False):
         tables.setdefault(name, {})[position] = column
+    is_matched = dict(zip(join.partial, columns[len(join.carried) :], strict=True))
     bindings = ColumnBindings("", ColumnTable({}, count))
     for name, table_columns in tables.items():
-        bindings.bind(name, ColumnTable(table_columns, count))
+        row_numbers = np.where(as_numpy(is_matched[name]), np.arange(count), -1) if name in is_matched else None
+        bindings.bind(name, ColumnTable(table_columns, count), row_numbers, is_partial=name in is_matched)
     return bindings

@@ -42,11 +42,11 @@ from bloompy.ir.walk import free_names, target_names, walk
 from bloompy.ir.walk import parts as parts_in
 from bloompy.stages.generated_rule_helper_calls import calling
 from bloompy.values.partial_aggregates import partial_of
-from bloompy_mr.flows.columns.array_conversion import ARROW_TYPES, KEY_TYPES, RowFallback
+from bloompy_mr.flows.columns.array_conversion import ARROW_TYPES, RowFallback
 from bloompy_mr.flows.columns.expression_compiler import ColumnarCompiler
 from bloompy_mr.flows.columns.expressions import ColumnExpression, NotColumnar, column, computed, condition_mask
 from bloompy_mr.flows.columns.guarded_lookups import with_guarded_keys
-from bloompy_mr.flows.columns.join_steps import Expansion, Join, OuterJoin, SemiJoin, Step
+from bloompy_mr.flows.columns.join_steps import Expansion, Join, OuterJoin, SemiJoin, Step, bind_membership
 from bloompy_mr.flows.columns.join_tables import JoinTable, LargeInput
 from bloompy_mr.flows.columns.late_types import checked_arguments
 from bloompy_mr.flows.columns.loop_steps import bind_words, items_for, loop
@@ -142,6 +142,17 @@ class _Equality(NamedTuple):
     probe: ColumnExpression
 
 
+def _preferred(candidates: dict[str, dict[int, _Equality]]) -> dict[str, dict[int, _Equality]]:
+    """Leave equalities of floats and decimals to filters if a join can do without them. A filter copes with NaN and with many digits."""
+    safe = {
+        name: {position: equality for position, equality in equalities.items() if equality.probe.kind not in (float, Decimal)}
+        for name, equalities in candidates.items()
+    }
+    if all(equality.probe.known for equalities in safe.values() for equality in equalities.values()):
+        return candidates
+    return {name: equalities for name, equalities in safe.items() if equalities}
+
+
 @define
 class _Tables:
     """The tables that the steps of one rule and of its subqueries bind, and the columns that they read.
@@ -204,9 +215,7 @@ class _Tables:
                 carried = tuple(place for place in read_later if place[0] in bound_before)
                 for name, index in carried:
                     self.kind(name, index)  # Partitions can carry only arrays.
-                    if name in self.partial:
-                        raise NotColumnar("uses a lookup that may find no row beside a further large input")
-                yield LargeJoin(step, position, step.partner.name, partner_used, carried)
+                yield LargeJoin(step, position, step.partner.name, partner_used, carried, tuple(sorted(self.partial & bound_before)))
 
 
 def _kind_in_memory(table: JoinTable, index: int) -> Any:
@@ -264,6 +273,8 @@ class _ColumnPlanner:
             may_vary=context.may_vary,
             in_python=tables.in_python,
         )
+        # The table for each collection and key. So `self.users[name].age if name in self.users else 0` needs only one join.
+        self._looked_up: dict[tuple[str, Expression], str] = {}
         self.head_steps: list[Step] = []
         self.filters: list[ColumnExpression] = []
 
@@ -360,6 +371,7 @@ class _ColumnPlanner:
                     candidates.setdefault(name, {}).setdefault(equality.position, equality)
             except NotColumnar as error:  # The condition can still be a filter, if another one joins.
                 obstacle = error
+        candidates = _preferred(candidates)
         if not candidates:
             # A subquery without conditions ends at its first row, however many there are.
             is_bare = is_subquery and not self._conditions
@@ -417,16 +429,21 @@ class _ColumnPlanner:
         """Return a step for each new lookup, test with `in` and subquery in an expression, the innermost first."""
         steps = [step for part in parts_in(node) for step in self.reads(part)]
         tables = self._tables
-        if isinstance(node, Lookup | Get) and node not in self.expressions.lookups:
+        if isinstance(node, Lookup | Get | Member) and (node.collection, node.key) not in self._looked_up:
             join = self._join_by_key(node)
-            self.expressions.lookups[node] = join.name
+            self._looked_up[node.collection, node.key] = join.name
             tables.partial.add(join.name)
             steps.append(OuterJoin(join.name, join.partner, join.columns, join.probes))
+        if isinstance(node, Lookup | Get):
+            self.expressions.lookups[node] = self._looked_up[node.collection, node.key]
         elif isinstance(node, Member | Exists) and node not in self.expressions.tests:
-            join, further = (self._join_by_key(node), []) if isinstance(node, Member) else self._subquery(node)
             answers = self.expressions.tests[node] = tables.new_name()
+            if isinstance(node, Member):
+                steps.append(partial(bind_membership, self._looked_up[node.collection, node.key], answers, node.negated))
+            else:
+                join, further = self._subquery(node)
+                steps.append(SemiJoin(join.name, join.partner, join.columns, join.probes, answers, node.negated, tuple(further)))
             tables.kinds[answers] = lambda _: bool
-            steps.append(SemiJoin(join.name, join.partner, join.columns, join.probes, answers, node.negated, tuple(further)))
         return steps
 
     def _subquery(self, node: Exists) -> tuple[Join, list[Step]]:
@@ -435,6 +452,7 @@ class _ColumnPlanner:
         join = inner._join(is_subquery=True)
         large_joins = len(self._tables.cuts)
         further = inner.steps()
+        self._tables.partial.difference_update(inner._looked_up.values())  # These tables are bound only inside the subquery.
         if len(self._tables.cuts) > large_joins:
             raise NotColumnar("joins a further large input inside any(…) or all(…)")
         return join, further
@@ -454,8 +472,10 @@ class _ColumnPlanner:
         is_empty = isinstance(partner, JoinTable) and not partner.count
         if value.kind is object:  # Only the rows can tell its type. A value of another type than the partner's is an odd key.
             value = computed(value.exact, [value], partner.kind(position))
-        if value.kind not in KEY_TYPES or not (is_empty or partner.kind(position) is value.kind):
-            raise NotColumnar("joins by other values than integers, texts and dates")
+        if value.kind not in ARROW_TYPES:
+            raise NotColumnar(f"joins by values of {_OTHER_TYPE}")
+        if not is_empty and partner.kind(position) is not value.kind:
+            raise NotColumnar("joins by values of different types")
         return value
 
 

@@ -29,6 +29,7 @@ class LargeJoin:
         collection: the name of the large collection.
         partner_used: the types of those columns of the collection that the rule reads, by position.
         carried: the columns that are bound before the step, and read after it.
+        partial: the names of those of their tables in which a result row may have no match.
     """
 
     step: Join
@@ -36,6 +37,7 @@ class LargeJoin:
     collection: str
     partner_used: Mapping[int, Any]
     carried: tuple[Place, ...]
+    partial: tuple[str, ...]
 
 
 @frozen

@@ -8,6 +8,7 @@ from typing import Any
 import numpy as np
 
 from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, as_numpy, concatenated, from_numpy
+from bloompy_mr.flows.columns.expressions import ColumnExpression
 from bloompy_mr.flows.columns.rule_plans import ColumnPlan
 from bloompy_mr.flows.columns.tables import ColumnBindings, ColumnTable
 from bloompy_mr.flows.formats import arrow_compute as pc
@@ -15,6 +16,8 @@ from bloompy_mr.flows.formats.csv_reader import CsvReader
 from bloompy_mr.flows.formats.partitioned_reader import PartitionedReader
 from bloompy_mr.flows.formats.reader import Reader
 from bloompy_mr.flows.formats.text_pieces import LineReader
+
+_MAX_CODED_TEXT_BYTES = 40
 
 
 class RecordOutput:
@@ -27,17 +30,19 @@ class RecordOutput:
         plan: the compiled rule, which must have no aggregates.
         at: the position of the column with each record's byte offset in its file; None if records always arrive in order.
         keep: the callback that receives each batch of output records, as columns, which may be mixed.
+        keeps_codes: whether `keep` also takes dictionary-encoded columns.
 
     Attributes:
         used: the types of the input columns that must be read, by position.
     """
 
-    def __init__(self, plan: ColumnPlan, at: int | None, keep: Callable[[Sequence[Array]], object]) -> None:
+    def __init__(self, plan: ColumnPlan, at: int | None, keep: Callable[[Sequence[Array]], object], keeps_codes: bool = False) -> None:
         self.used: Mapping[int, Any] = {**plan.used, **({} if at is None else {at: int})}
         self.may_match = plan.may_match
         self._plan = plan
         self._at = at
         self._keep = keep
+        self._keeps_codes = keeps_codes
         # The records that are held back, and the byte offset of the input line of each.
         self._columns = list[Array]()
         self._offsets = np.empty(0, np.int64)
@@ -47,7 +52,7 @@ class RecordOutput:
         if (bindings := self._plan.bound(table)) is None:
             self.end()
             return
-        columns = [expression.stored(bindings) for expression in self._plan.groups]
+        columns = [self._column(expression, bindings) for expression in self._plan.groups]
         offsets = self._offsets_of(bindings)
         if table.among and self._columns and self._at is not None:
             # These rows belong between those of the previous table, so restore the order of the file.
@@ -62,6 +67,15 @@ class RecordOutput:
             self.end()
             self._columns = columns
             self._offsets = offsets
+
+    def _column(self, expression: ColumnExpression, bindings: ColumnBindings) -> Array:
+        if self._keeps_codes and expression.kind is str and expression.place and bindings.has_codes(*expression.place):
+            codes = expression.codes(bindings)
+            texts = codes.dictionary
+            # The size of the result decides how it is partitioned, so codes must not hide long texts.
+            if 4 * len(texts) <= len(codes) and texts.nbytes <= _MAX_CODED_TEXT_BYTES * len(texts):
+                return codes
+        return expression.stored(bindings)
 
     def end(self) -> None:
         """Pass the records that are held back to the callback."""

@@ -15,6 +15,7 @@ import pyarrow as pa
 
 from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, as_numpy, from_numpy, is_dictionary
 from bloompy_mr.flows.columns.hash_partitions import MULTIPLIER, wide_hashes_of
+from bloompy_mr.flows.columns.join_keys import as_integers, converted_kind, require_no_nan
 from bloompy_mr.flows.columns.mixed_arrays import is_mixed
 from bloompy_mr.flows.columns.odd_keys import divided_keys
 from bloompy_mr.flows.formats import arrow_compute as pc
@@ -34,7 +35,16 @@ _ABSENT = from_numpy(np.array([-1], np.int32))[0]
 
 
 def index_of(column: Array, is_reused: bool) -> Find:
-    """Index a column of integers, texts or dates. `is_reused` says whether many batches will search it. All arrays may be mixed."""
+    """Index a column. `is_reused` says whether many batches will search it. All arrays may be mixed, or dictionary-encoded."""
+    if is_dictionary(column):
+        find_code = index_of(column.dictionary, is_reused)
+        row_of_code = np.full(len(column.dictionary) + 1, -1)  # The last slot is for the code -1.
+        row_of_code[as_numpy(column.indices)] = np.arange(len(column))
+        return lambda values: row_of_code[find_code(values)]
+    if kind := converted_kind(column):
+        require_no_nan(column)
+        find_integers = _usual_index(as_integers(column, kind), is_reused)
+        return lambda values: find_integers(as_integers(values, kind))
     if not is_mixed(column):
         return _with_odd_keys(_usual_index(column, is_reused), {})
     rows, usual, odd = divided_keys(column)
