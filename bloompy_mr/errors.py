@@ -123,7 +123,7 @@ class TooLarge(BloomError):
 
     Args:
         rules: the rules that cannot be evaluated.
-        why: the reason, such as "uses agg.rank".
+        why: the reason, such as "depends on its own result".
         sizes: the sizes of their inputs, in bytes.
     """
 

@@ -19,7 +19,7 @@ from bloompy.values.hashing import digest
 
 # The first bits of a 64-bit hash choose a HyperLogLog register, and the remaining bits give the hash's rank.
 _INDEX_BITS = 12
-_REST_BITS = 64 - _INDEX_BITS
+REST_BITS = 64 - _INDEX_BITS
 REGISTERS = 1 << _INDEX_BITS
 _HASH_BYTES = 8
 
@@ -70,8 +70,8 @@ def _register_and_rank(hashed: bytes) -> tuple[int, int]:
 
     The first bits of the hash choose the register. The rank is the position of the first 1 in the remaining bits, counting from 1.
     """
-    register, rest = divmod(int.from_bytes(hashed, "big"), 1 << _REST_BITS)
-    return register, _REST_BITS + 1 - rest.bit_length()
+    register, rest = divmod(int.from_bytes(hashed, "big"), 1 << REST_BITS)
+    return register, REST_BITS + 1 - rest.bit_length()
 
 
 def estimate(state: bytes) -> int:

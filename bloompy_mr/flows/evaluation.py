@@ -16,6 +16,7 @@ rules without aggregates. This module uses these terms:
 
 A rule that joins large inputs runs by columns if it can (see `columnar_steps`).
 Otherwise it needs an extra job for each of these joins. That job repartitions both sides (see `shuffle_joins`).
+A rule that ranks many rows is divided into several parts (see `ranking`).
 """
 
 from __future__ import annotations
@@ -77,6 +78,7 @@ LEAST_TASK_BYTES = 4 << 20
 LEAST_FILE_BYTES = 2 << 20
 """Rules over a smaller data set go by rows, which takes about as long as importing pyarrow."""
 _NO_EQUALITY = "joins its inputs without an equality"
+_WHOLE_ROWS_BESIDE_RANK = "has whole rows or a subquery in one expression with agg.rank"
 _MAX_JOIN_REDUCES = 256
 """A join by rows divides its inputs into at most this many partitions."""
 
@@ -121,6 +123,7 @@ class FlowEvaluation:
         # For each head whose large joins cannot run by columns, the reason.
         self.join_obstacles: dict[str, str] = {}
         self._checked: set[str] = set()  # the data sets in which we have looked for repeated keys
+        self._ranked_here: set[str] = set()  # the heads with `agg.rank` that are left to the ordinary engine
         self._passed_on: set[str] = set()  # the collections that only other rules read
         self._unordered: set[str] = set()  # those of them that only aggregates read, so that their order shows nowhere
         # The driver's side of a large join is repartitioned into an internal collection. This dict maps each such collection to the user's
@@ -207,7 +210,10 @@ class FlowEvaluation:
                 all_inputs = inputs | {name: self.held[name] for name in read}
                 is_planned_as_job = part[0].name in self._progress_by_head
                 is_small = self._fits(all_inputs.values(), self._context.small)
-                if is_small and self._suits_columns(part, read):
+                if part[0].ranks:
+                    if self._ranks_in_steps(part, {name: self.held[name] for name in read}):
+                        continue
+                elif is_small and self._suits_columns(part, read):
                     if chosen:  # Evaluate those first, since this part may read them.
                         continue
                     if self._check_keys(part[0]) or not self._join_by_columns(part[0]):
@@ -236,8 +242,8 @@ class FlowEvaluation:
 
     def _suits_columns(self, part: tuple[CollectionRules, ...], read: Iterable[str]) -> bool:
         """Return whether a part with the small inputs `read` still has so many rows that columns are faster."""
-        head, *others = part
-        if not self._context.threads or others or head.name in head.inputs or head.ranks or not all(map(_scans, head.rules)):
+        head = part[0]
+        if not self._context.threads or not _is_driven(part):
             return False
         if self._context.environment.debug:  # Only the ordinary engine checks the types of derived rows.
             return False
@@ -264,7 +270,7 @@ class FlowEvaluation:
         Raises:
             TooLarge: no job can evaluate the part, and its inputs are too large for this process.
         """
-        why = self._obstacle(part)
+        why = self._obstacle(part) or (_WHOLE_ROWS_BESIDE_RANK if part[0].ranks else "")
         if why and not self._fits(inputs.values(), max(self._context.small, SMALL_BYTES)):
             if why == _NO_EQUALITY and part[0].name not in self.join_obstacles:
                 del self._progress_by_head[part[0].name]  # Filters may leave so little that columns can join it.
@@ -280,13 +286,44 @@ class FlowEvaluation:
         (head, *others) = part
         if others or head.name in head.inputs:
             return "depends on its own result"
-        if head.ranks:
-            return "uses agg.rank"
         if not all(map(_scans, head.rules)):
             return "has no `for` over a collection"
         progresses = [self._choose_driver(rule) for rule in head.rules]
         self._progress_by_head[head.name] = [progress for progress in progresses if progress is not None]
         return "" if all(progresses) else _NO_EQUALITY
+
+    # -- ranks
+
+    def _ranks_in_steps(self, part: tuple[CollectionRules, ...], inputs: Mapping[str, CollectionData]) -> bool:
+        """Return whether a part with `agg.rank` has too many rows for the ordinary engine, and `_rank` can take it."""
+        context = self._context
+        most_bytes = context.small if context.threads else max(context.small, SMALL_BYTES)
+        is_large = not self._fits(inputs.values(), most_bytes) or self._suits_columns(part, inputs)
+        return is_large and _is_driven(part) and part[0].name not in self._ranked_here
+
+    def _rank(self, head: CollectionRules) -> None:
+        """Replace a head with `agg.rank` by its steps, or compute it if it is such a step."""
+        from bloompy_mr.flows.ranking import RankingStep, ranking_steps
+
+        position = self._parts.index((head,))
+        if not isinstance(head, RankingStep):
+            if heads := ranking_steps(head):
+                self._parts[position : position + 1] = [(step_head,) for step_head in heads]
+                self._collections = {**self._collections, **{step_head.name: step_head.collection for step_head in heads}}
+            else:
+                self._ranked_here.add(head.name)
+            return
+        source = self.held[head.inputs[0]]
+        step = ColumnarStep(self._context, self.held, [head.name])
+        if source.column_kinds and (ranked := step.ranked(source, head.collection, head.order, head.per)):
+            self.held[head.name] = ranked
+        elif source.weight <= max(self._context.small, SMALL_BYTES):
+            self._ranked_here.add(head.name)
+            return
+        else:
+            head.add_to(builder := JobBuilder(self.held, self._context.reduces))
+            self.submit(builder, step.obstacle or "ranks the result of a step by rows")
+        del self._parts[position]
 
     # -- jobs
 
@@ -297,6 +334,9 @@ class FlowEvaluation:
         """
         ready = [head for part in self._parts for head in part if all(name in self.held for other in part for name in other.inputs)]
         for head in ready:
+            if head.ranks:
+                self._rank(head)
+                return
             if self._check_keys(head):
                 self._parts.remove((head,))
                 return
@@ -570,6 +610,12 @@ def _split_by_columnar(work: RuleWork) -> tuple[list[int], list[int]] | None:
     numbers = [number for number, emission in enumerate(work.emissions) if emission.collection != SKIPPED]
     parts = [number for number in numbers if number not in by_rows], [number for number in numbers if number in by_rows]
     return parts if all(parts) else None
+
+
+def _is_driven(part: tuple[CollectionRules, ...]) -> bool:
+    """Return whether a part is one head without recursion, each of whose rules scans a collection."""
+    head, *others = part
+    return not others and head.name not in head.inputs and all(map(_scans, head.rules))
 
 
 def _scans(rule: Rule) -> list[Scan]:

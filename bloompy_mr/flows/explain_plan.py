@@ -36,7 +36,7 @@ from bloompy_mr.flows.formats.reader import Bad, Reader, RowBatch
 from bloompy_mr.flows.records.merged_duplicates_report import COUNT
 from bloompy_mr.flows.records.order_preserving_shuffle import RecordEmission
 from bloompy_mr.flows.report import LITTLE_INPUT, Ran, Run, root
-from bloompy_mr.flows.rule_normalization import INVARIANT, NEXT, READ, CollectionRules, NormalForm, groups_of
+from bloompy_mr.flows.rule_normalization import INVARIANT, NEXT, RANKED, READ, CollectionRules, NormalForm, groups_of
 from bloompy_mr.flows.run_context import FlowRunContext
 from bloompy_mr.flows.shared_scans import JobBuilder
 from bloompy_mr.flows.shuffle import Emission, RepartitionEmission
@@ -297,7 +297,7 @@ class _StepDescriber:
         """
         # For each displayed name: its descriptions, as an ordered set, and its first note.
         lines: dict[str, tuple[dict[str, None], str]] = {}
-        for head, note in [(head, note) for head, note in noted_heads if COUNT not in head.name]:
+        for head, note in [(head, note) for head, note in noted_heads if COUNT not in head.name and RANKED not in head.name]:
             head = self._heads.get(head.name, head)
             descriptions, _ = lines.setdefault(_display_name(head.name), ({}, note))
             if description := _describe_rules(head):
@@ -311,8 +311,9 @@ class _StepDescriber:
         if not last.by_job:
             how = f"{BY_COLUMNS}, " if last.by_columns else ""
             notes = [(self._heads[name], f"{how}{counted(last.rows[name], 'row')}") for name in last.fills if name in self._heads]
+            ranked = [self._filled(name, f"{how}{counted(last.rows[name], 'row')}") for name in last.fills if RANKED in name]
             files = [StepCollection(_display_name(name), human(size)) for name, size in last.reads.items()] if last.by_columns else []
-            return FlowStep("here", (*files, *self.heads(notes)), seconds, len(repeats), last.in_python)
+            return FlowStep("here", (*files, *ranked, *self.heads(notes)), seconds, len(repeats), last.in_python)
         reads = [StepCollection(_display_name(name), human(size)) for name, size in last.reads.items()]
         tasks = "reused" if last.reused else f"{counted(last.maps, 'map')}, {counted(last.reduces, 'reduce')}"
         # The numbers of tasks go on the first line, if there is one.
@@ -330,6 +331,8 @@ class _StepDescriber:
         """
         if name in self._heads:
             return StepCollection(_display_name(name), _describe_rules(self._heads[name]), note)
+        if RANKED in name:
+            return StepCollection(_display_name(name), "rows to rank", note)
         return StepCollection(
             _display_name(name), "changes for the next tick" if name.endswith(NEXT) else "sent to the rows that they join", note
         )

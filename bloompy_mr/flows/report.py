@@ -22,6 +22,7 @@ _REMEDIES = {
     "pyarrow is not installed": "Install it",
     "joins by other values": "Declare the same type on both sides: int, str or date",
     "its groups need more than": "Group by fewer values, or filter the rows first",
+    "ranks more than": "Rank fewer rows or columns, or find the best ones with agg.top",
     "may repeat a key": "If no record is there twice, declare the data set without an arrow",
     "has failed by columns": "Look at the error of that job, and check that all TaskTrackers have pyarrow",
     "met rows": "Filter such rows out with an earlier condition, or clean the input",

@@ -2,7 +2,7 @@
 
 In normal form, each collection is filled in one of two ways:
 
-- by a single aggregating rule, whose groups are the collection's keys; or
+- by a single aggregating rule, whose groups are the collection's keys, or which uses `agg.rank`; or
 - by rules without aggregates, whose duplicate rows are merged.
 
 Any other rule fills an internal collection first. A rule without aggregates then copies the rows to the original collection.
@@ -30,6 +30,8 @@ BEFORE = "'before"
 """The suffix for the rows that a collection holds at the start of a tick. Tables have such rows, and so do scratches that `<+` fills."""
 NEXT = "'next"
 """The infix in names such as `name'next3`. That collection holds the changes to `name` that rule 3 requests for the next tick."""
+RANKED = "'ranked "
+"""The infix in names such as `name'ranked 1`. That collection holds the matches of a rule for `name`, with their first rank."""
 INVARIANT = "'invariant "
 """The prefix in names such as `'invariant 3`. That collection holds the rows that violate the invariant with rule number 3."""
 
@@ -53,7 +55,7 @@ class CollectionRules:
 
     @cached_property
     def ranks(self) -> bool:
-        """Whether a rule uses `agg.rank`, which needs all rows in one process."""
+        """Whether a rule uses `agg.rank`."""
         return any(ranks_rows(rule.query) for rule in self.rules)
 
     @cached_property
@@ -145,7 +147,7 @@ class _FlowNormalizer:
     def _heads(self, name: str, rules: list[Rule]) -> Iterator[CollectionRules]:
         """Yield the collection `name` with its rules in normal form. Any internal collections that it needs are yielded first."""
         collection = self.collections[name]
-        if len(rules) == 1 and (not aggregates(rules[0].query) or _groups_are_keys(rules[0].query, collection.schema)):
+        if len(rules) == 1 and (not aggregates(query := rules[0].query) or ranks_rows(query) or _groups_are_keys(query, collection.schema)):
             yield CollectionRules(collection, tuple(rules))
             return
         plain = []
@@ -189,7 +191,7 @@ def groups_of(query: Select) -> tuple[int, ...]:
 
 def _groups_are_keys(query: Select, schema: Schema) -> bool:
     """Return whether the groups of a query are the keys of `schema`, so that the query yields only one row for each key."""
-    return not schema.lattices and not ranks_rows(query) and (schema.all_key or groups_of(query) == schema.key_indexes)
+    return not schema.lattices and (schema.all_key or groups_of(query) == schema.key_indexes)
 
 
 def _keyed_by_groups(query: Select, schema: Schema) -> Schema:

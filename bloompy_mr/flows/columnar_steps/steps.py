@@ -11,6 +11,7 @@ import tempfile
 import time
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from importlib.util import find_spec
+from itertools import chain
 from pathlib import Path
 from typing import Any
 
@@ -20,9 +21,10 @@ from bloompy.ir import nodes
 from bloompy.ir.rewrite import rebuild, replaced
 from bloompy.ir.walk import has_aggregate
 from bloompy.schema import Column, schema_of
-from bloompy_mr.flows.collection_data import CollectionData, stored_bytes
+from bloompy_mr.flows.collection_data import CollectionData, stored_bytes, stored_columns
 from bloompy_mr.flows.column_planning import NO_PYARROW, global_lookup
-from bloompy_mr.flows.columnar_steps.in_threads import in_threads
+from bloompy_mr.flows.columnar_steps import job_state
+from bloompy_mr.flows.columnar_steps.in_threads import in_threads, reason_for
 from bloompy_mr.flows.columnar_steps.input_reduction import InputColumn, RuleInput, expressions_in, has_only_columns, inputs_of
 from bloompy_mr.flows.columnar_steps.job_state import ColumnarResult, plans_of
 from bloompy_mr.flows.formats.reader import Bad
@@ -168,6 +170,30 @@ class ColumnarStep:
             return None
         [(data, count)] = result.filled
         return evolve(data, collection=source.collection, kept_share=count / max(result.scanned_rows, 1))
+
+    # -- ranks
+
+    def ranked(
+        self, source: CollectionData, collection: nodes.Collection, order: Sequence[int], per: Sequence[int]
+    ) -> CollectionData | None:
+        """Compute and report a `RankingStep`, whose input is in files of columns. This process sorts them, even with a cluster."""
+        from bloompy_mr.flows.columns.array_conversion import RowFallback
+        from bloompy_mr.flows.columns.ranks import with_ranks
+
+        place = self._context.work_directory
+        if source.size > job_state.MOST_BYTES:
+            self.obstacle = f"ranks more than {job_state.MOST_BYTES >> 20} MB"
+            return None
+        try:
+            columns = with_ranks(chain.from_iterable(source.blocks(place)), order, per)
+        except RowFallback as error:
+            self.obstacle = reason_for(error)
+            return None
+        with tempfile.TemporaryDirectory() as directory:
+            data = stored_columns(collection, columns, place.directory if self._context.threads else directory)
+            self._share(data, directory)
+        self.report(ColumnarResult([(data, len(columns[0]))], {}, 0), {source.collection.name: source.size})
+        return data
 
     # -- data sets with keys
 

@@ -16,11 +16,12 @@ import pyarrow as pa
 from bloompy.base.gc_pause import gc_paused
 from bloompy.values import sketches
 from bloompy.values.deterministic_sorting import place_of
+from bloompy.values.hashing import digests
 from bloompy_mr.flows.columns import exact_sums
 from bloompy_mr.flows.columns.array_conversion import MAX_EXACT_INTEGER, Array, NumpyArray, RowFallback, as_numpy, from_numpy, to_python
 from bloompy_mr.flows.columns.expressions import ColumnExpression
 from bloompy_mr.flows.columns.group_by import GroupArrays
-from bloompy_mr.flows.columns.key_numbering import numbered
+from bloompy_mr.flows.columns.key_numbering import distinct_rows, numbered
 from bloompy_mr.flows.columns.partial_aggregates import PartialAggregate
 from bloompy_mr.flows.columns.row_order import SortNumbers, rows_at, sorted_rows
 from bloompy_mr.flows.columns.rule_plans import ColumnPlan
@@ -149,6 +150,8 @@ def _finished(function: AggregateFunction, arguments: _Arguments, parts: list[Pa
             return list(map(frozenset, _values_by_group(partial, arguments, size)))
         case "count_distinct":
             return from_numpy(np.bincount(partial.groups, minlength=size))
+        case "approx_distinct":
+            return _estimated_counts(partial, arguments, size)
         case "percentile":
             rows, _ = _percentile_rows(partial, arguments[1].known[0], size)
             return _argument_values(partial.at(rows).columns, arguments[:1])[0]
@@ -194,3 +197,21 @@ def _percentile_rows(partial: PartialAggregate, q: float, size: int) -> tuple[Nu
     count_numbers, examples = numbered([from_numpy(counts)], size)
     places = np.array([place_of(q, count) for count in counts[examples].tolist()])
     return order.rows[starts + places[count_numbers]], np.add.reduceat(order.is_first, starts, dtype=np.int64)
+
+
+def _estimated_counts(partial: PartialAggregate, arguments: _Arguments, size: int) -> Array:
+    """Return what `sketches.estimate` gives for each group. A value that occurs in many groups is hashed only once."""
+    value_numbers, examples = numbered(partial.columns, len(partial.groups))
+    pieces = np.array_split(examples, len(examples) // _CONVERTED_VALUES + 1)
+    values = (_as_list(_argument_values(partial.at(rows).columns, arguments)[0]) for rows in pieces)
+    hashes = np.frombuffer(b"".join(map(b"".join, map(digests, values))), ">u8").astype(np.uint64)[value_numbers]
+    rows = distinct_rows([SortNumbers.of_codes(partial.groups, size), SortNumbers(hashes, 2**64)], len(hashes), in_order=True)
+    counts = np.bincount(partial.groups[rows], minlength=size)
+    ends = np.cumsum(counts)
+    for group in np.flatnonzero(counts * hashes.itemsize >= sketches.REGISTERS):  # The sketch of a smaller group is exact.
+        indexes, rests = np.divmod(hashes[rows[ends[group] - counts[group] : ends[group]]], np.uint64(1 << sketches.REST_BITS))
+        _, bit_lengths = np.frexp(rests.astype(np.float64))  # A float holds so few bits exactly.
+        registers = np.zeros(sketches.REGISTERS, np.uint8)
+        np.maximum.at(registers, indexes.view(np.int64), (sketches.REST_BITS + 1 - bit_lengths).astype(np.uint8))
+        counts[group] = sketches.estimate(registers.tobytes())
+    return from_numpy(counts)

@@ -50,6 +50,8 @@ class PartialAggregate:
         return np.cumsum(counts) - counts
 
 
+_KNOCKOUT_ROUNDS = 12
+
 Reduction = Callable[[PartialAggregate, int], PartialAggregate]
 """A function that reduces the values of each group. Its second argument is the number of groups."""
 
@@ -92,8 +94,30 @@ def reduce_max(partial: PartialAggregate, size: int) -> PartialAggregate:
 
 def _reduce_extreme(partial: PartialAggregate, size: int, better: np.ufunc) -> PartialAggregate:
     """Reduce each group to its minimum or maximum. `better` is `np.minimum` or `np.maximum`."""
+    if partial.columns[0].type == pa.string():
+        partial = _without_beaten_texts(partial, size, pc.less if better is np.minimum else pc.greater)
+        if len(partial.groups) == size:
+            return partial
     keys, to_values = _sort_keys(partial.columns[0])
     return PartialAggregate(np.arange(size), (to_values(_extreme_by_group(partial.groups, keys, size, better)),))
+
+
+def _without_beaten_texts(partial: PartialAggregate, size: int, beats: pc.Function) -> PartialAggregate:
+    """Return a good text of each group, in the order of the groups, followed by those that may be better. That saves sorting the others.
+
+    Each round chooses one text of each group, and keeps only those that beat it, which are usually about half.
+    """
+    (texts,) = partial.columns
+    if texts.null_count:
+        raise RowFallback("None has no order")
+    best = np.empty(size, np.int64)
+    rows = np.arange(len(texts))
+    for _ in range(_KNOCKOUT_ROUNDS):
+        groups = partial.groups[rows]
+        best[groups] = rows
+        is_better = as_numpy(beats(rows_at(texts, rows), rows_at(texts, best[groups]))).view(bool)
+        rows = rows[is_better][::-1]  # The next round chooses from the other end, in case the texts are sorted.
+    return partial.at(np.append(best, rows))
 
 
 def _sort_keys(column: Array) -> tuple[NumpyArray, Callable[[NumpyArray], Array]]:

@@ -106,8 +106,8 @@ def sort_numbers(column: Array, *, in_order: bool = True) -> SortNumbers:
         if np.isnan(values).any():
             raise RowFallback("NaN has no order")
         # Adding 0.0 turns -0.0 into 0.0. The bits of a float then sort like an integer, except that negative ones are in reverse.
-        bits = (values + 0.0).view(np.int64)
-        values = bits ^ (bits >> 63 & 2**63 - 1)
+        values = (values + 0.0).view(np.int64)
+        values[values < 0] ^= 2**63 - 1
     elif values.itemsize < 8:
         values = values.astype(np.int64)
     least = values.min()
