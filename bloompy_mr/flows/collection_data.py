@@ -201,7 +201,7 @@ def stored_columns(collection: Collection, columns: Sequence[Any], directory: st
     """Write at least one row, given as pyarrow arrays, to a file in a local directory. Records get their hidden column here."""
     from bloompy_mr.flows.columns.array_conversion import dictionary_decoded, to_python
     from bloompy_mr.flows.columns.files.block_codec import block_of
-    from bloompy_mr.flows.columns.result_columns import kind_of
+    from bloompy_mr.flows.columns.result_columns import expected_kind
 
     count = len(columns[0])
     descriptor, path = tempfile.mkstemp(".rows", dir=directory)
@@ -210,7 +210,7 @@ def stored_columns(collection: Collection, columns: Sequence[Any], directory: st
             out.write(block_of([dictionary_decoded(column.slice(first, _BLOCK_ROWS)) for column in columns], first))
         out.write(END)
         split = Split(path, 0, out.tell())
-    kinds = tuple(map(kind_of, columns))
+    kinds = tuple(map(expected_kind, columns))
     reader = ColumnBlockReader(kinds=(*kinds, int) if holds_records(collection.schema) else kinds)
     # Limits such as `small` must not reject columns whose rows they would accept. Those can be up to three times smaller.
     sample = list(zip(*[to_python(column.slice(0, _SAMPLE_ROWS)) for column in columns], strict=True))

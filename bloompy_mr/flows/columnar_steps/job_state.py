@@ -24,7 +24,7 @@ from bloompy_mr.flows.collection_data import CollectionData, stored_columns
 from bloompy_mr.flows.column_planning import computed_in_python, first_rows
 from bloompy_mr.flows.columns.table_cache import TableCache
 from bloompy_mr.flows.formats.column_blocks import ColumnBlockReader
-from bloompy_mr.flows.formats.intermediate_rows import END, ROWS_PER_BLOCK, IntermediateReader
+from bloompy_mr.flows.formats.intermediate_rows import END, ROWS_PER_BLOCK, IntermediateReader, read_blocks
 from bloompy_mr.flows.formats.reader import Bad
 from bloompy_mr.flows.input_file_collections import DataSetFiles
 from bloompy_mr.flows.records.order_preserving_shuffle import ColumnCopyEmission, RecordEmission
@@ -379,13 +379,15 @@ class ColumnarJob:
         return CollectionData.of(emission.collection, rows), len(rows)
 
     def _reader_of_records(self, rules: list[int]) -> IntermediateReader:
-        """Return the reader for the files of some rules. If all yield the same types, later steps can read the columns as they are."""
-        from bloompy_mr.flows.columns.array_conversion import ARROW_TYPES
+        """Return the reader for the files of some rules. Later steps expect the types of the first block, and others are odd to them."""
+        from bloompy_mr.flows.columns.files.block_codec import columns_in
+        from bloompy_mr.flows.columns.result_columns import expected_kind
 
-        plans = [self._plans[rule] for rule in rules if rule in self._plans and self._plans[rule].groups]
-        all_kinds = {tuple(expression.kind for expression in plan.groups) for plan in plans}
-        if len(all_kinds) == 1 and ARROW_TYPES.keys() >= set(kinds := all_kinds.pop()):
-            return ColumnBlockReader(kinds=(*kinds, int))
+        for (rule, _), (split, count) in sorted(self.files.items()):
+            if rule in rules and count:
+                with self._task.files(split.path).open(split.path) as source:
+                    kinds = tuple(map(expected_kind, columns_in(next(read_blocks(source, split.path)))))
+                return IntermediateReader() if None in kinds else ColumnBlockReader(kinds=kinds)
         return IntermediateReader()
 
     def _finished(self, rules: list[int], in_order: bool) -> tuple[list[RuleResult], list[PlainRow]]:

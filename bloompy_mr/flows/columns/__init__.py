@@ -14,7 +14,7 @@ Where to begin:
 - `files/` reads files into columnar tables, which `tables` defines.
 - `group_accumulator` applies compiled rules to these tables.
 - `join_steps` joins with small collections, and `partitioned_joins` with large ones.
-- `group_by` holds the aggregated groups, and `group_rows` turns them into rows.
+- `group_by` holds the aggregated groups, `group_rows` finishes them, and `result_columns` makes a collection of them.
 - `mixed_arrays` holds the values that fit no single pyarrow type, and `odd_groups` the groups that have such values.
 - `array_conversion` converts between pyarrow, numpy and Python.
 

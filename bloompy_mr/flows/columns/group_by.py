@@ -93,7 +93,7 @@ def _reduced_columns(
 ) -> list[Array]:
     """Return the input for the reduction `name` of an aggregate. The constants `n` and `q` get no column."""
     if name == "for Python":
-        return [element.array(bindings) for element in elements_of(arguments)]
+        return [element.stored(bindings) for element in elements_of(arguments)]
     values = [_column(element, bindings, is_hashed=name in ("different", "all")) for element in elements_of(arguments[:1])]
     if name != "leading":
         return values

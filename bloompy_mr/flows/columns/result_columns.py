@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 from decimal import Decimal
 from itertools import chain
 from typing import Any
@@ -11,6 +12,7 @@ from bloompy.engine.split_evaluation import PartitionedRule
 from bloompy.schema import PlainRow, Schema
 from bloompy_mr.flows.columns.array_conversion import (
     Array,
+    NumpyArray,
     RowFallback,
     concatenated,
     from_python,
@@ -24,9 +26,13 @@ from bloompy_mr.flows.columns.expressions import NotColumnar
 from bloompy_mr.flows.columns.group_by import GroupArrays
 from bloompy_mr.flows.columns.group_rows import Values, finished_columns, zip_rows
 from bloompy_mr.flows.columns.key_numbering import distinct_rows, require_plain_floats
+from bloompy_mr.flows.columns.mixed_arrays import PACKED, variants_of
+from bloompy_mr.flows.columns.python_values import PythonValues, picked
 from bloompy_mr.flows.columns.row_order import rows_at
 from bloompy_mr.flows.columns.rule_plans import ColumnPlan
 from bloompy_mr.flows.columns.tables import ColumnTable
+
+_TRIED_VALUES = 100
 
 
 class RuleResult:
@@ -53,22 +59,57 @@ class RuleResult:
 
     def columns(self) -> list[Array]:
         """Return the rows of the rule as columns, which may be mixed. Raises `RowFallback` if they must be rows."""
-        columns = list(map(_as_array, self._values))
-        if self._is_final:
-            return columns
+        if not self._is_final:
+            self._compute_head()
+        return list(map(_as_array, self._values))
+
+    def _compute_head(self) -> None:
+        """Replace the values of the groups by those of the rule's head."""
+        table = _GroupTable(self._values, self.size)
         try:
-            head = self._plan.head_plan(dict(enumerate(map(kind_of, columns))))
+            head = self._plan.head_plan(table.kinds)
         except NotColumnar as error:
             raise RowFallback(str(error)) from None
-        if head.large_joins:
+        if head.large_joins or (bindings := head.bound(table)) is None:
+            raise RowFallback("a lookup beside an aggregate")
+        results = [expression.exact(bindings) for expression in head.groups]
+        self._values = [values.of_rows() if isinstance(values, PythonValues) else values for values in results]
+        self.size = bindings.count
+        self._is_final = True
+
+
+class _GroupTable(ColumnTable):
+    """The keys and the finished aggregates of some groups. A column that fits no array stays a list.
+
+    Attributes:
+        kinds: the type of each column, by position.
+    """
+
+    def __init__(self, columns: Sequence[Values], count: int) -> None:
+        arrays = {}
+        for position, values in enumerate(columns):
+            with suppress(RowFallback):
+                arrays[position] = _as_array(values)
+        super().__init__(arrays, count)
+        self._lists = {position: values for position, values in enumerate(columns) if position not in arrays}
+        self.kinds = dict.fromkeys(self._lists, object) | {position: expected_kind(array) for position, array in arrays.items()}
+
+    def column(self, index: int, as_codes: bool = False) -> Array:
+        if index in self._lists:
             raise RowFallback("values of other types")
-        if (bindings := head.bound(ColumnTable(dict(enumerate(columns)), self.size))) is None:
-            raise RowFallback("no rows")
-        return [expression.array(bindings) for expression in head.groups]
+        return super().column(index, as_codes)
+
+    def values(self, index: int, row_numbers: NumpyArray | None) -> list[Any]:
+        if index not in self._lists:
+            return super().values(index, row_numbers)
+        return self._lists[index] if row_numbers is None else picked(self._lists[index], row_numbers)
 
 
-def kind_of(column: Array) -> Any:
-    """Return the Python type that rules can expect of a column."""
+def expected_kind(column: Array) -> Any:
+    """Return the Python type of most values that kernels can read in a column, or None if there are none."""
+    if is_mixed(column):
+        variants = [variant for _, variant in variants_of(column) if variant.type != PACKED]
+        return python_type_of(max(variants, key=len).type) if variants else None
     return python_type_of(column.type.value_type if is_dictionary(column) else column.type)
 
 
@@ -76,15 +117,17 @@ def _as_array(values: Values) -> Array:
     if not isinstance(values, list):
         return values
     kinds = set(map(type, values))
-    # A sum such as `agg.sum(price or 0)` is an integer in the groups without a price.
-    return holding(values, *kinds - {int}) if kinds in ({int, float}, {int, Decimal}) else from_python(values)
+    if kinds in ({int, float}, {int, Decimal}):  # A sum such as `agg.sum(price or 0)` is an integer in the groups without a price.
+        return holding(values, *kinds - {int})
+    from_python(values[:_TRIED_VALUES])  # Means of decimals fit no array, and the first ones show that.
+    return from_python(values)
 
 
 def united(results: Sequence[RuleResult], rows: Sequence[PlainRow]) -> list[Array]:
-    """Return the results of some rules, and some further rows, as one set of columns. Raises `RowFallback` if their types differ."""
+    """Return the results of some rules, and some further rows, as one set of columns. Raises `RowFallback` if they must be rows."""
     pieces = [result.columns() for result in results]
-    kinds = list(map(kind_of, pieces[0]))
-    if None in kinds or any(list(map(kind_of, piece)) != kinds for piece in pieces):
+    kinds = list(map(expected_kind, pieces[0]))
+    if None in kinds:
         raise RowFallback("values of other types")
     if rows:
         pieces.append([holding(values, kind) for values, kind in zip(zip(*rows, strict=True), kinds, strict=True)])

@@ -412,11 +412,13 @@ class _ColumnPlanner:
             if addend.branches and addend.kind in (object, Decimal) and is_supported(SUM_OF_BRANCHES, addend.branches):
                 return SUM_OF_BRANCHES, addend.branches
         values = tuple(map(self._argument, node.arguments))
+        if not node.user and (checked := checked_arguments(node.function, values)) is not None:
+            return node.function, checked
+        self._tables.in_python[f"{'' if node.user else 'agg.'}{node.function}(…)"] = None
         if node.user:
             decorated = self._tables.context.scope(node.function)
             return partial_of(node.function, getattr(decorated, "__wrapped__", decorated)), values
-        checked = checked_arguments(node.function, values)
-        return (partial_of(node.function), values) if checked is None else (node.function, checked)
+        return partial_of(node.function), values
 
     def _argument(self, node: Expression) -> ColumnExpression:
         """Compile an argument of an aggregate. Unlike other expressions, it may be a tuple."""

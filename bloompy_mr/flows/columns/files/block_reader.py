@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from bloompy_mr.flows.columns.files.block_codec import columns_in
+from bloompy_mr.flows.columns.python_values import as_stored, kind_of
 from bloompy_mr.flows.columns.tables import ColumnTable
 from bloompy_mr.flows.formats.column_blocks import ColumnBlockReader
 from bloompy_mr.flows.formats.intermediate_rows import read_blocks
@@ -27,4 +28,6 @@ def tables(
         for payload in read_blocks(source, split.path):
             arrays = columns_in(payload)[: len(reader.kinds)]
             columns = dict(zip(reader.kinds_by_position, arrays, strict=True))
-            yield source.tell() / split.length, ColumnTable({position: columns[position] for position in wanted}, len(arrays[0]))
+            # The type of a column that Python has computed can differ from block to block.
+            typed = {i: columns[i] if kind_of(columns[i]) is kind else as_stored(columns[i], kind or object) for i, kind in wanted.items()}
+            yield source.tell() / split.length, ColumnTable(typed, len(arrays[0]))
