@@ -318,9 +318,9 @@ def _may_have_hexadecimal(data: bytes) -> bool:
 
     We first search for the letter x alone, because that search is fast, and most data has no x.
     """
-    characters = np.frombuffer(data, np.uint8)
-    # Python's search for two characters takes ten times as long as this.
-    return any(letter in data and (characters[np.flatnonzero(characters == letter) - 1] == ord("0")).any() for letter in b"xX")
+    # Compare the pairs of bytes at even and at odd offsets. Python's search for two characters takes twenty times as long.
+    pairs = [np.frombuffer(data, "<u2", (len(data) - start) // 2, start) for start in (0, 1)]
+    return any((some == ord("0") + (letter << 8)).any() for letter in b"xX" if letter in data for some in pairs)
 
 
 def _check_supported(data: bytes, form: TextFormat, layout: CsvLayout) -> None:
@@ -340,7 +340,9 @@ def _check_supported(data: bytes, form: TextFormat, layout: CsvLayout) -> None:
     check_characters(data)
     if b"\\" in data and has_escaped_quotes(data.decode(errors="replace"), layout.dialect):
         raise RowFallback("a backslash before a quote")
-    if layout.width > 1 and layout.header and layout.header.encode() in data:
+    # The data often lacks one of the header's bytes, and the search for single bytes is much faster.
+    header = layout.header.encode() if layout.header and layout.width > 1 else b""
+    if header and all(byte in data for byte in set(header)) and header in data:
         raise RowFallback("a header among the records")
 
 

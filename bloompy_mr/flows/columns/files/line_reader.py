@@ -13,10 +13,11 @@ from typing import Any
 import numpy as np
 import pyarrow as pa
 
-from bloompy_mr.flows.columns.array_conversion import RowFallback, from_numpy
+from bloompy_mr.flows.columns.array_conversion import from_numpy
 from bloompy_mr.flows.columns.files.csv_parser import TextTableParser, kinds_in, tables_of
+from bloompy_mr.flows.columns.files.piece_cutting import smaller_pieces
 from bloompy_mr.flows.columns.string_methods import string_array_of
-from bloompy_mr.flows.columns.tables import ColumnTable
+from bloompy_mr.flows.columns.tables import ColumnTable, table_of
 from bloompy_mr.flows.formats import arrow_compute as pc
 from bloompy_mr.flows.formats.csv_layout import CsvLayout
 from bloompy_mr.flows.formats.reader import Bad, RowBatch
@@ -54,9 +55,6 @@ def tables(
     Args:
         wanted: the types of the columns that the rules read, by position.
         bad: counts the good records and the skipped ones.
-
-    Raises:
-        RowFallback: the file has bytes that are not valid in its encoding.
     """
     read_tables = _text_tables if holds_texts(reader) else _typed_tables
     return read_tables(reader, files, split, wanted, bad)
@@ -82,25 +80,36 @@ def _text_tables(
 ) -> Iterator[tuple[float, ColumnTable]]:
     """Yield tables for a column that holds strings, each with the fraction of the split that has been read."""
     for number, file_split in enumerate(split.pieces):
-        path = string_array_of(reader.shape.name(file_split.path).encode())
         for chunk, done in chunks_in(files, file_split, PIECE_BYTES):
-            texts = string_array_of(_utf8_lines(TextPiece(files, file_split, chunk, done)))
-            # If `reader.together` is set, the rules only split the text into words. Line boundaries then do not matter, so the whole piece
-            # stays one row.
-            if not reader.together:
-                texts = pc.split_pattern(texts, "\n").values
-                bad.good += len(texts)
-            paths = pa.DictionaryArray.from_arrays(from_numpy(np.zeros(len(texts), np.int32)), path)
-            yield (number + done) / len(split.pieces), ColumnTable({_TEXT: texts, _FILE: paths}, len(texts))
+            for table in _tables_of_texts(reader, TextPiece(files, file_split, chunk, done), wanted, bad):
+                yield (number + done) / len(split.pieces), table
+
+
+def _tables_of_texts(reader: LineReader, piece: TextPiece, wanted: Mapping[int, Any], bad: Bad) -> Iterator[ColumnTable]:
+    """Yield the lines of a piece. The row reader gets those near invalid bytes."""
+    try:
+        texts = string_array_of(_utf8_lines(piece))
+    except UnicodeEncodeError:
+        parts = smaller_pieces(piece)
+        for part in parts:
+            yield from _tables_of_texts(reader, part, wanted, bad)
+        if not parts:
+            yield table_of(reader.shape.rows(piece.records([piece.lines]), piece.split.path, frozenset(wanted), bad), wanted)
+        return
+    # If `reader.together` is set, the rules only split the text into words. Line boundaries then do not matter, so the whole piece
+    # stays one row.
+    if not reader.together:
+        texts = pc.split_pattern(texts, "\n").values
+        bad.good += len(texts)
+    path = string_array_of(reader.shape.name(piece.split.path).encode())
+    paths = pa.DictionaryArray.from_arrays(from_numpy(np.zeros(len(texts), np.int32)), path)
+    yield ColumnTable({_TEXT: texts, _FILE: paths}, len(texts))
 
 
 def _utf8_lines(piece: TextPiece) -> bytes:
-    """Return the lines of a piece in UTF-8, with an LF between them but none at the end. Raises `RowFallback` for invalid bytes."""
+    """Return the lines of a piece in UTF-8, with an LF between them but none at the end. Raises UnicodeEncodeError for invalid bytes."""
     data = piece.chunk.data
     # ASCII data without a CR is in the right form already, and need not be decoded.
     if piece.chunk.form.encoding == UNICODE and data.isascii() and b"\r" not in data:
         return data.removesuffix(b"\n")
-    try:
-        return piece.text[:-1].encode()
-    except UnicodeEncodeError:
-        raise RowFallback("bytes that are no characters") from None
+    return piece.text[:-1].encode()
