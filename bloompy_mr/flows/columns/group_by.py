@@ -18,6 +18,7 @@ from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, as_nump
 from bloompy_mr.flows.columns.decimal_operators import NegativeZero
 from bloompy_mr.flows.columns.expressions import ColumnExpression, condition_mask
 from bloompy_mr.flows.columns.key_numbering import concatenated_keys, numbered, require_plain_floats
+from bloompy_mr.flows.columns.mixed_arrays import is_mixed
 from bloompy_mr.flows.columns.partial_aggregates import PartialAggregate, reduce_sum, sum_of_integers
 from bloompy_mr.flows.columns.row_order import rows_at
 from bloompy_mr.flows.columns.rule_plans import ColumnPlan
@@ -141,8 +142,13 @@ def merged(plan: ColumnPlan, batches: Sequence[GroupArrays], *, in_order: bool =
             partials = [batch.parts[len(parts)] for batch in batches]
             groups = np.concatenate([new_numbers[partial.groups] for partial, new_numbers in zip(partials, renumberings, strict=True)])
             values = tuple(
-                concatenated(pieces, may_mix=True) if name == "for Python" else concatenated_keys(pieces)
+                concatenated(pieces, may_mix=True) if name in ("sum", "for Python") else concatenated_keys(pieces)
                 for pieces in zip(*[partial.columns for partial in partials], strict=True)
             )
-            parts.append(reduction(name, function, arguments)(PartialAggregate(groups, values), len(examples)))
+            unreduced = PartialAggregate(groups, values)
+            if function == SUM_OF_BRANCHES and is_mixed(values[0]):
+                # A branch that no row of a group has taken has the sum 0 there, whose decimal places must not count.
+                counts = [as_numpy(batch.parts[len(parts) - 1].columns[0])[batch.parts[len(parts)].groups] for batch in batches]
+                unreduced = unreduced.at(np.flatnonzero(np.concatenate(counts)))
+            parts.append(reduction(name, function, arguments)(unreduced, len(examples)))
     return GroupArrays(keys, len(examples), tuple(parts))

@@ -183,7 +183,7 @@ def _sums_or_zeros(counts: NumpyArray, sums: Array) -> Values:
 def _means(counts: NumpyArray, sums: Array) -> Values:
     """Return the mean of each group, given its count and its sum."""
     # Divide very large integer sums in Python, which rounds only the quotient. numpy would first round each sum to a float.
-    if pa.types.is_decimal(sums.type) or (sums.type == pa.int64() and np.abs(as_numpy(sums)).max() > MAX_EXACT_INTEGER):
+    if sums.type not in (pa.int64(), pa.float64()) or (sums.type == pa.int64() and np.abs(as_numpy(sums)).max() > MAX_EXACT_INTEGER):
         return [total / count for total, count in zip(to_python(sums), counts.tolist(), strict=True)]
     return from_numpy(as_numpy(sums) / counts)
 

@@ -6,12 +6,14 @@ import os
 import tempfile
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import date
+from hashlib import blake2b
 from threading import Lock
 from typing import NamedTuple
 
 import numpy as np
 import pyarrow as pa
 
+from bloompy_mr.data.serialization import encoded
 from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, as_numpy, concatenated, from_numpy, python_type_of, to_scalar
 from bloompy_mr.flows.columns.files.block_codec import block_of, columns_in
 from bloompy_mr.flows.columns.join_keys import as_integers, converted_kind
@@ -183,12 +185,13 @@ def wide_hashes_of(columns: Sequence[Array]) -> NumpyArray:
 
 
 def words_of(column: Array) -> NumpyArray:
-    """Return 64 bits for each value. Odd keys are rare, so all get the same bits."""
+    """Return 64 bits for each value."""
     if kind := converted_kind(column):
         column = as_integers(column, kind)
     if is_mixed(column):
-        rows, usual, _ = divided_keys(column)
-        words = np.full(len(column), MULTIPLIER)
+        rows, usual, odd = divided_keys(column)
+        words = np.empty(len(column), np.uint64)
+        words[list(odd)] = np.frombuffer(b"".join(blake2b(encoded([key]), digest_size=8).digest() for key in odd.values()), "<u8")
         words[rows] = words_of(usual)
         return words
     if column.null_count:

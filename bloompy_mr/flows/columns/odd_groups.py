@@ -20,6 +20,7 @@ import pyarrow as pa
 from bloompy.engine.split_evaluation import PartitionedRule, State
 from bloompy.schema import PlainRow
 from bloompy_mr.flows.columns.array_conversion import (
+    ARROW_TYPES,
     KEY_TYPES,
     Array,
     NumpyArray,
@@ -35,9 +36,10 @@ from bloompy_mr.flows.columns.array_conversion import (
 from bloompy_mr.flows.columns.expressions import ColumnExpression, condition_mask
 from bloompy_mr.flows.columns.group_by import GroupArrays, grouped, merged
 from bloompy_mr.flows.columns.group_rows import states_of
-from bloompy_mr.flows.columns.mixed_arrays import is_mixed, taken, variant_numbers
+from bloompy_mr.flows.columns.mixed_arrays import taken
 from bloompy_mr.flows.columns.odd_rows import in_parts
 from bloompy_mr.flows.columns.partial_aggregates import PartialAggregate
+from bloompy_mr.flows.columns.python_values import PythonValues, Values
 from bloompy_mr.flows.columns.rule_plans import ColumnPlan
 from bloompy_mr.flows.columns.supported_aggregates import SUM_OF_BRANCHES, AggregateFunction, elements_of, mergeable
 from bloompy_mr.flows.columns.tables import ColumnBindings
@@ -47,6 +49,8 @@ Key: TypeAlias = tuple[Any, ...]
 
 _GROUP_BYTES = 150
 """The estimated memory for the key of an odd group, and for its entry in a dict."""
+_PYTHON_SLOWDOWN = 50
+"""Merging a group takes about so many times as long in Python as in arrays."""
 _UNAMBIGUOUS = frozenset({int, str, date, type(None)})
 """Equal values of these types cannot be told apart."""
 
@@ -120,16 +124,16 @@ class GroupMerger:
         return self._settled(batches, self._keys_of(bindings)).batches
 
     def _variants(self, bindings: ColumnBindings) -> NumpyArray | None:
-        """Do as `ColumnBindings.variant_numbers` does, but also look at computed values, and set NaN and -0.0 apart."""
+        """Number rows for `in_parts`: by the variants of the columns, or else by whether a key or an argument is odd."""
         if (numbers := bindings.variant_numbers()) is not None:
             return numbers
         # A branch must see only the rows that take it.
         arguments = [value for function, given in self.plan.aggregates if function != SUM_OF_BRANCHES for value in elements_of(given)]
         for expression in (*self.plan.groups, *arguments):
-            if expression.kind in (float, object) and not expression.known:
-                numbers = _variants_in(expression.stored(bindings))
-                if (numbers != numbers[:1]).any():
-                    return numbers
+            if expression.kind in (float, object) and (is_odd := _odd_mask(expression.exact(bindings))).any():
+                if is_odd.all():
+                    raise RowFallback("all rows are odd")
+                return is_odd.view(np.int8)
         return None
 
     def _keys_of(self, bindings: ColumnBindings) -> Iterator[Key]:
@@ -163,6 +167,10 @@ class GroupMerger:
             if isinstance(batch, GroupArrays):
                 by_types[_types_of([*batch.keys, *(column for part in batch.parts for column in part.columns)])].append(batch)
         candidates = [groups for alike in by_types.values() for groups in self._merged(alike, in_order)]
+        sizes = sorted(groups.size for groups in candidates)
+        if len(sizes) > 1 and sum(sizes[:-1]) * _PYTHON_SLOWDOWN > sizes[-1]:
+            with suppress(RowFallback):  # This succeeds if only the decimal places of sums differ.
+                candidates = [merged(self.plan, candidates, in_order=in_order)]
         arrays = max(candidates, key=lambda groups: groups.size, default=None)
         odd += [self.in_python(groups) for groups in candidates if groups is not arrays]
         if arrays is not None and odd:
@@ -226,11 +234,14 @@ class GroupMerger:
         return list(groups)
 
 
-def _variants_in(array: Array) -> NumpyArray:
-    if array.type != pa.float64():
-        return variant_numbers(array) if is_mixed(array) else np.empty(0, np.int8)
-    floats = as_numpy(pc.coalesce(array, to_scalar(1.0)))
-    return (np.isnan(floats) | (floats == 0) & np.signbit(floats)).view(np.int8)
+def _odd_mask(values: Values) -> NumpyArray:
+    """Mark the values of other types than arrays have, NaN and -0.0. The mask is empty if there can be none."""
+    if isinstance(values, PythonValues):
+        return np.array([item is not None and type(item) not in ARROW_TYPES for item in values.items], bool)[values.indices]
+    if values.type != pa.float64():
+        return np.empty(0, bool)
+    floats = as_numpy(pc.coalesce(values, to_scalar(1.0)))
+    return np.isnan(floats) | (floats == 0) & np.signbit(floats)
 
 
 def _arguments_of(function: AggregateFunction, arguments: Sequence[ColumnExpression], bindings: ColumnBindings) -> list[Any]:

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from typing import TypeVar
 
 import numpy as np
 
-from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, RowFallback, from_pieces
+from bloompy_mr.flows.columns.array_conversion import NumpyArray, RowFallback
 from bloompy_mr.flows.columns.tables import ColumnBindings
 
 T = TypeVar("T")
@@ -32,7 +33,8 @@ def in_parts(
     Args:
         by_columns: may see a row several times, so it must have no effect if it raises `RowFallback`.
         by_python: is called at most once, with the rows in their order.
-        variants: numbers rows that have failed together, so that those with one number may succeed. It returns None if it cannot tell.
+        variants: numbers rows that have failed together, so that those with one number may succeed. It returns None if it cannot tell,
+            and raises `RowFallback` if no part can succeed.
     """
     waiting = deque([np.arange(bindings.count)])
     odd = []
@@ -43,10 +45,13 @@ def in_parts(
         try:
             result = by_columns(part)
         except RowFallback:
+            smaller = []
             if len(rows) > FEW_ROWS and cuts < _MAX_CUTS:
                 cuts += 1
-                waiting += _smaller_parts(rows, variants(part))
-            else:
+                with suppress(RowFallback):
+                    smaller = _smaller_parts(rows, variants(part))
+            waiting += smaller
+            if not smaller:
                 odd.append(rows)
         else:
             yield rows, result
@@ -60,11 +65,3 @@ def _smaller_parts(rows: NumpyArray, variants: NumpyArray | None) -> list[NumpyA
     if variants is None:
         return list(np.array_split(rows, min(_PARTS, len(rows))))
     return [rows[variants == number] for number in np.flatnonzero(np.bincount(variants))]
-
-
-def piecewise(
-    bindings: ColumnBindings, by_columns: Callable[[ColumnBindings], Array], by_python: Callable[[ColumnBindings], Array]
-) -> Array:
-    """Do as `in_parts` does with functions that return arrays, and join these. The result may be mixed."""
-    pieces = list(in_parts(bindings, by_columns, by_python))
-    return pieces[0][1] if len(pieces) == 1 else from_pieces(pieces)

@@ -22,8 +22,10 @@ from bloompy_mr.flows.columns.array_conversion import (
     as_numpy,
     dictionary_encoded,
     from_numpy,
+    from_pieces,
 )
 from bloompy_mr.flows.columns.key_numbering import distinct_rows, require_plain_floats
+from bloompy_mr.flows.columns.mixed_arrays import is_mixed, variants_of
 from bloompy_mr.flows.columns.row_order import SortNumbers, compacted, has_none, rows_at
 from bloompy_mr.flows.formats import arrow_compute as pc
 
@@ -59,6 +61,8 @@ Reduction = Callable[[PartialAggregate, int], PartialAggregate]
 def reduce_sum(partial: PartialAggregate, size: int) -> PartialAggregate:
     """Reduce each group to its sum. A sum of floats is kept in several exact parts, so that nothing is rounded yet."""
     (column,) = partial.columns
+    if is_mixed(column):
+        return PartialAggregate(np.arange(size), (_sums_of_mixed_decimals(partial.groups, column, size),))
     values = as_numpy(column)
     if column.type != pa.float64():
         totals = sum_of_integers(partial.groups, values, size)
@@ -68,6 +72,25 @@ def reduce_sum(partial: PartialAggregate, size: int) -> PartialAggregate:
     part_sums = [np.bincount(partial.groups, part, size) for part in exact_sums.split_into_parts(values, max_group_size)]
     # The result holds the first part of every group, then the second part of every group, and so on.
     return PartialAggregate(np.tile(np.arange(size), len(part_sums)), (from_numpy(np.concatenate(part_sums, dtype=np.float64)),))
+
+
+def _sums_of_mixed_decimals(groups: NumpyArray, column: Array, size: int) -> Array:
+    """Sum decimals with different numbers of places. As in Python, a sum has the most places of any of its values."""
+    variants = list(variants_of(column))
+    if not all(pa.types.is_decimal(variant.type) for _, variant in variants):
+        raise RowFallback("numbers of several types")
+    places = np.zeros(size, np.int64)
+    for rows, variant in sorted(variants, key=lambda piece: piece[1].type.scale):
+        places[groups[rows]] = variant.type.scale
+    unscaled = np.empty(len(groups), np.int64)
+    for rows, variant in variants:
+        factors = 10 ** (places[groups[rows]] - variant.type.scale)
+        if (np.abs(as_numpy(variant)) >= 10**decimals.MAX_DIGITS // factors).any():
+            raise RowFallback("decimals of many digits")
+        unscaled[rows] = as_numpy(variant) * factors
+    totals = sum_of_integers(groups, unscaled, size)
+    groups_by_places = {int(count): np.flatnonzero(places == count) for count in np.flatnonzero(np.bincount(places))}
+    return from_pieces((own, decimals.from_unscaled(totals[own], decimals.decimal_type(count))) for count, own in groups_by_places.items())
 
 
 def sum_of_integers(groups: NumpyArray, values: NumpyArray, size: int) -> NumpyArray:
