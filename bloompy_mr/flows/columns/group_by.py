@@ -142,7 +142,7 @@ def merged(plan: ColumnPlan, batches: Sequence[GroupArrays], *, in_order: bool =
             partials = [batch.parts[len(parts)] for batch in batches]
             groups = np.concatenate([new_numbers[partial.groups] for partial, new_numbers in zip(partials, renumberings, strict=True)])
             values = tuple(
-                concatenated(pieces, may_mix=True) if name in ("sum", "for Python") else concatenated_keys(pieces)
+                concatenated(pieces, may_mix=True) if name in ("sum", "min", "max", "for Python") else concatenated_keys(pieces)
                 for pieces in zip(*[partial.columns for partial in partials], strict=True)
             )
             unreduced = PartialAggregate(groups, values)

@@ -169,7 +169,7 @@ class GroupMerger:
         candidates = [groups for alike in by_types.values() for groups in self._merged(alike, in_order)]
         sizes = sorted(groups.size for groups in candidates)
         if len(sizes) > 1 and sum(sizes[:-1]) * _PYTHON_SLOWDOWN > sizes[-1]:
-            with suppress(RowFallback):  # This succeeds if only the decimal places of sums differ.
+            with suppress(RowFallback):  # This succeeds if only the decimal places of sums and extremes differ.
                 candidates = [merged(self.plan, candidates, in_order=in_order)]
         arrays = max(candidates, key=lambda groups: groups.size, default=None)
         odd += [self.in_python(groups) for groups in candidates if groups is not arrays]

@@ -14,7 +14,7 @@ import numpy as np
 import pyarrow as pa
 from attrs import frozen
 
-from bloompy_mr.flows.columns import decimals, epochs, exact_sums
+from bloompy_mr.flows.columns import decimals, epochs, exact_sums, mixed_decimals
 from bloompy_mr.flows.columns.array_conversion import (
     Array,
     NumpyArray,
@@ -22,10 +22,9 @@ from bloompy_mr.flows.columns.array_conversion import (
     as_numpy,
     dictionary_encoded,
     from_numpy,
-    from_pieces,
 )
 from bloompy_mr.flows.columns.key_numbering import distinct_rows, require_plain_floats
-from bloompy_mr.flows.columns.mixed_arrays import is_mixed, variants_of
+from bloompy_mr.flows.columns.mixed_arrays import is_mixed
 from bloompy_mr.flows.columns.row_order import SortNumbers, compacted, has_none, rows_at
 from bloompy_mr.flows.formats import arrow_compute as pc
 
@@ -62,7 +61,8 @@ def reduce_sum(partial: PartialAggregate, size: int) -> PartialAggregate:
     """Reduce each group to its sum. A sum of floats is kept in several exact parts, so that nothing is rounded yet."""
     (column,) = partial.columns
     if is_mixed(column):
-        return PartialAggregate(np.arange(size), (_sums_of_mixed_decimals(partial.groups, column, size),))
+        sums = mixed_decimals.sums(partial.groups, column, size, lambda integers: sum_of_integers(partial.groups, integers, size))
+        return PartialAggregate(np.arange(size), (sums,))
     values = as_numpy(column)
     if column.type != pa.float64():
         totals = sum_of_integers(partial.groups, values, size)
@@ -72,25 +72,6 @@ def reduce_sum(partial: PartialAggregate, size: int) -> PartialAggregate:
     part_sums = [np.bincount(partial.groups, part, size) for part in exact_sums.split_into_parts(values, max_group_size)]
     # The result holds the first part of every group, then the second part of every group, and so on.
     return PartialAggregate(np.tile(np.arange(size), len(part_sums)), (from_numpy(np.concatenate(part_sums, dtype=np.float64)),))
-
-
-def _sums_of_mixed_decimals(groups: NumpyArray, column: Array, size: int) -> Array:
-    """Sum decimals with different numbers of places. As in Python, a sum has the most places of any of its values."""
-    variants = list(variants_of(column))
-    if not all(pa.types.is_decimal(variant.type) for _, variant in variants):
-        raise RowFallback("numbers of several types")
-    places = np.zeros(size, np.int64)
-    for rows, variant in sorted(variants, key=lambda piece: piece[1].type.scale):
-        places[groups[rows]] = variant.type.scale
-    unscaled = np.empty(len(groups), np.int64)
-    for rows, variant in variants:
-        factors = 10 ** (places[groups[rows]] - variant.type.scale)
-        if (np.abs(as_numpy(variant)) >= 10**decimals.MAX_DIGITS // factors).any():
-            raise RowFallback("decimals of many digits")
-        unscaled[rows] = as_numpy(variant) * factors
-    totals = sum_of_integers(groups, unscaled, size)
-    groups_by_places = {int(count): np.flatnonzero(places == count) for count in np.flatnonzero(np.bincount(places))}
-    return from_pieces((own, decimals.from_unscaled(totals[own], decimals.decimal_type(count))) for count, own in groups_by_places.items())
 
 
 def sum_of_integers(groups: NumpyArray, values: NumpyArray, size: int) -> NumpyArray:
@@ -117,6 +98,8 @@ def reduce_max(partial: PartialAggregate, size: int) -> PartialAggregate:
 
 def _reduce_extreme(partial: PartialAggregate, size: int, better: np.ufunc) -> PartialAggregate:
     """Reduce each group to its minimum or maximum. `better` is `np.minimum` or `np.maximum`."""
+    if is_mixed(partial.columns[0]):
+        return PartialAggregate(np.arange(size), (mixed_decimals.extremes(partial.groups, partial.columns[0], size, better),))
     if partial.columns[0].type == pa.string():
         partial = _without_beaten_texts(partial, size, pc.less if better is np.minimum else pc.greater)
         if len(partial.groups) == size:

@@ -177,6 +177,28 @@ def test_python_groups_only_the_rows_near_an_odd_value(form, column, value, most
     assert sum(counts) <= most_rows
 
 
+@pytest.mark.parametrize("form", ["csv", "parquet"])
+@pytest.mark.parametrize(
+    ("schema", "head"),
+    [
+        ("price: Decimal, maybe, x: float, time", "r.price, r.maybe, r.x, r.time"),
+        ("k -> total, least, most, some", "r.id % 70, agg.sum(r.price), agg.min(r.price), agg.max(r.price), agg.sum(r.maybe or Decimal(0))"),
+    ],
+)
+def test_decimals_with_different_places_are_written_as_by_rows(schema, head, form, tmp_path, monkeypatch):
+    monkeypatch.setattr("bloompy_mr.flows.columns.odd_rows.FEW_ROWS", 1)
+    monkeypatch.setattr("bloompy_mr.flows.columnar_steps.job_state.MIN_COLUMN_GROUPS", 1)
+    monkeypatch.delattr(GroupMerger, "in_python")  # No group may leave the arrays.
+    random = Random(0)
+    prices = ["1.5", "1.50", "-2", "-2.0", "0.00", "0"]
+    rows = [row | {"price": random.choice(prices), "maybe": random.choice([None, *prices])} for row in random_rows(random, range(200), 0.3)]
+    path = write(tmp_path / "a.csv", rows)
+    flow = flow_of(tmp_path / "places.py", a=path, b=path, bad=0, schema=schema, rule=f"({head}) for r in self.a")
+    flow(out=tmp_path / f"rows.{form}").run()
+    assert flow(out=tmp_path / f"columns.{form}").run(small=0).steps[-1].by_columns
+    assert (tmp_path / f"columns.{form}").read_bytes() == (tmp_path / f"rows.{form}").read_bytes()
+
+
 class Lines(Flow, records=True):
     log = files("log.txt", bad=0.1)
     out = interface.output("text -> n: int")

@@ -22,6 +22,7 @@ from bloompy_mr.flows.columns.array_conversion import (
     as_numpy,
     dictionary_encoded,
     from_numpy,
+    from_pieces,
     from_python,
     is_mixed,
     python_type_of,
@@ -30,6 +31,7 @@ from bloompy_mr.flows.columns.array_conversion import (
 )
 from bloompy_mr.flows.columns.epochs import to_local_time
 from bloompy_mr.flows.columns.files.block_codec import columns_in
+from bloompy_mr.flows.columns.mixed_arrays import PACKED, taken, variants_of
 from bloompy_mr.flows.formats import arrow_compute as pc
 from bloompy_mr.flows.formats.formula_escaping import FORMULA_START, TEXT_MARK
 from bloompy_mr.flows.formats.type_conversion import without_none
@@ -47,7 +49,7 @@ def lines_of(payload: bytes, columns: Sequence[Column], delimiter: str, escape_f
         escape_formulas: whether to mark the texts that a spreadsheet would take for formulas.
     """
     arrays = columns_in(payload)[: len(columns)]
-    if any(map(is_mixed, arrays)) or not all(map(_survives_round_trip, columns, arrays)):
+    if not all(map(_survives_round_trip, columns, arrays)):
         return None
     try:
         texts = list(map(_format_column, arrays))
@@ -69,6 +71,8 @@ def lines_of(payload: bytes, columns: Sequence[Column], delimiter: str, escape_f
 
 def _survives_round_trip(column: Column, array: Array) -> bool:
     """Return whether reading the file back with this column declaration would give the array's values unchanged."""
+    if is_mixed(array):  # Texts among other values would get no quotes.
+        return all(variant.type not in (PACKED, pa.string()) and _survives_round_trip(column, variant) for _, variant in variants_of(array))
     kind, optional = without_none(column.type)
     if kind in (Any, object):
         return True
@@ -119,6 +123,8 @@ def _bytes_of(texts: Array) -> bytes:
 
 def _format_column(array: Array) -> Array:
     """Return the values of an array as the strings that the row writer would write. None becomes an empty string."""
+    if is_mixed(array):
+        return from_pieces((rows, _format_column(variant)) for rows, variant in variants_of(array))
     if array.null_count == len(array):
         return pa.repeat(to_scalar(""), len(array))
     if array.null_count:
@@ -132,8 +138,11 @@ def _format_floats(array: Array) -> Array:
     """Format floats as `repr` does. The JSON encoder writes most floats the same way, and is ten times as fast."""
     magnitudes = np.abs(as_numpy(array))
     # Outside this range, `repr` writes an exponent or a word: 1e-05, 1e+16, nan. JSON has 0.00001, 1e16 and null instead.
-    if not ((magnitudes == 0) | (magnitudes >= 1e-4) & (magnitudes < 1e16)).all():
+    is_usual = (magnitudes == 0) | (magnitudes >= 1e-4) & (magnitudes < 1e16)
+    if not is_usual.any():
         return from_python(list(map(repr, to_python(array))))
+    if not is_usual.all():
+        return from_pieces((rows, _format_floats(taken(array, rows))) for rows in (np.flatnonzero(is_usual), np.flatnonzero(~is_usual)))
     characters = np.frombuffer(msgspec.json.encode(to_python(array)), np.uint8)[1:]  # The slice drops the opening bracket.
     separators = np.flatnonzero((characters == ord(",")) | (characters == ord("]")))
     data = characters[np.isin(characters, np.frombuffer(b",]", np.uint8), invert=True)]

@@ -6,6 +6,7 @@ This is faster than that inference, and does not import pandas. Unusual columns 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import suppress
 from decimal import Decimal
 from typing import Any
 
@@ -25,6 +26,7 @@ from bloompy_mr.flows.columns.array_conversion import (
     python_type_of,
     to_python,
 )
+from bloompy_mr.flows.columns.mixed_decimals import with_same_places
 from bloompy_mr.flows.formats import arrow_compute as pc
 from bloompy_mr.flows.formats.type_conversion import without_none
 
@@ -35,6 +37,9 @@ _MAX_DIGITS = 38
 def from_array(column: Column, array: Array) -> Array | None:
     """Return an array in the type for a declared column, or None if its values must be converted one by one."""
     declared, _ = without_none(column.type)
+    if is_mixed(array):
+        with suppress(RowFallback):
+            array = with_same_places(array)
     if is_mixed(array) or array.null_count == len(array) or declared not in (Any, object, python_type_of(array.type)):
         return None
     if pa.types.is_decimal(array.type):
