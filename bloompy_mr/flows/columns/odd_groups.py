@@ -174,9 +174,7 @@ class GroupMerger:
         arrays = max(candidates, key=lambda groups: groups.size, default=None)
         odd += [self.in_python(groups) for groups in candidates if groups is not arrays]
         if arrays is not None and odd:
-            is_touched = np.ones(arrays.size, bool)
-            for position, column in enumerate(arrays.keys):
-                is_touched &= _is_among(column, {key[position] for groups in odd for key in groups})
+            is_touched = _may_have_keys(arrays, [key for groups in odd for key in groups])
             if is_touched.any():
                 odd.append(self.in_python(_selected(arrays, is_touched)))
                 arrays = None if is_touched.all() else _selected(arrays, ~is_touched)
@@ -270,6 +268,17 @@ def _keys_in(batch: GroupBatch) -> Iterable[Key]:
 
 def _types_of(columns: Iterable[Array]) -> tuple[Any, ...]:
     return tuple(column.type.value_type if is_dictionary(column) else column.type for column in columns)
+
+
+def _may_have_keys(groups: GroupArrays, keys: Sequence[Key]) -> NumpyArray:
+    """Return a mask of the groups in which each key column has the value of one of these keys."""
+    rows = np.arange(groups.size)
+    # pyarrow can search some columns. They come first, so that Python sees only the groups that are left.
+    kinds = list(map(python_type_of, _types_of(groups.keys)))
+    for position in sorted(range(len(kinds)), key=lambda position: kinds[position] not in KEY_TYPES):
+        if len(rows):
+            rows = rows[_is_among(taken(groups.keys[position], rows), {key[position] for key in keys})]
+    return np.bincount(rows, minlength=groups.size) > 0
 
 
 def _is_among(column: Array, values: Collection[Any]) -> NumpyArray:
