@@ -124,12 +124,12 @@ class CollectionData:
         """Try to keep files of columns in memory, so that `parts` works after the run. Return whether that is possible."""
         if not self.column_kinds or self.is_loaded:
             return False
+        from bloompy_mr.flows.columns.array_conversion import has_objects
         from bloompy_mr.flows.columns.files.block_codec import columns_in
-        from bloompy_mr.flows.columns.mixed_arrays import is_mixed
 
         self._payloads = [payload for payloads in self.blocks(place) for payload in payloads]
-        # A mixed column may have objects, which can be restored only while the run knows their classes.
-        return not any(is_mixed(column) for payload in self._payloads for column in columns_in(payload))
+        # Objects can be restored only while the run knows their classes.
+        return not any(has_objects(column) for payload in self._payloads for column in columns_in(payload))
 
     @property
     def placed(self) -> bool:

@@ -236,6 +236,13 @@ def uniform(array: Array) -> Array:
     return variant
 
 
+def has_objects(array: Array) -> bool:
+    """Return whether an array has a value whose type is none of the `ARROW_TYPES`."""
+    variants = [variant for _, variant in variants_of(array) if variant.type == PACKED] if is_mixed(array) else []
+    # The first value usually decides, and then the others need not be unpacked.
+    return any(type(value) not in ARROW_TYPES for variant in variants for part in (variant[:1], variant[1:]) for value in unpacked(part))
+
+
 def to_scalar(value: Any) -> Any:
     """Return a Python value as a pyarrow scalar. Raises `RowFallback` if no array can hold the value."""
     return from_python([value])[0]
