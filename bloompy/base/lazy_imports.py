@@ -73,4 +73,7 @@ def _import_quickly(module: str) -> ModuleType:
         return import_module(module)
     finally:
         if gc_was_enabled:
+            if 0 < gc.get_threshold()[0] < gc.get_count()[0]:
+                # A collection is due. This one moves the new objects to the oldest generation, which spares them a second scan.
+                gc.collect(1)
             gc.enable()

@@ -29,7 +29,6 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, evolve, field
 
-from bloompy.base.gc_pause import gc_slowed
 from bloompy.engine.rows.tick_types import Environment, TickBatch
 from bloompy.errors import InvariantViolation
 from bloompy.ir.nodes import Collection, Field, Program, RowVariable, Rule, Scan, Select
@@ -161,11 +160,9 @@ class FlowEvaluation:
         for name in named - filled - self.held.keys():
             # No rule fills this collection, so it is empty.
             self.held[name] = CollectionData.of(self._collections[name], [])
-        # The rows of results stay alive, and the collector would scan millions of them again and again.
-        with gc_slowed():
-            while self._parts:
-                if not self._evaluate_here():
-                    self._run_job()
+        while self._parts:
+            if not self._evaluate_here():
+                self._run_job()
         for part in program.parts:
             self._check_invariant(*part)
 

@@ -196,12 +196,15 @@ def words_of(column: Array) -> NumpyArray:
         return words
     if column.null_count:
         column = pc.coalesce(column, to_scalar(_FILLERS[python_type_of(column.type)]))
-    return _text_hashes(column) if column.type == pa.string() else as_numpy(column).astype(np.uint64)
+    return _text_hashes(column) if column.type == pa.string() else as_numpy(column).astype(np.int64, copy=False).view(np.uint64)
 
 
 def _mixed(hashes: NumpyArray, words: NumpyArray) -> NumpyArray:
-    products = (hashes ^ words) * MULTIPLIER
-    return (products ^ products >> np.uint64(29)) * MULTIPLIER
+    products = hashes ^ words
+    products *= MULTIPLIER
+    products ^= products >> np.uint64(29)
+    products *= MULTIPLIER
+    return products
 
 
 def _text_hashes(texts: Array) -> NumpyArray:

@@ -200,9 +200,13 @@ class JoinIndex:
             max_pairs: the size of a batch if rows have several matches. With None, there is only one batch.
             turns: which of each row's matches to yield; by default, all. Each row must have the first of them.
         """
-        matched = np.flatnonzero(codes >= 0)
+        is_matched = codes >= 0
+        if self._runs is None and is_matched.all():
+            yield None, codes
+            return
+        matched = np.flatnonzero(is_matched)
         if self._runs is None:
-            yield (None, codes) if len(matched) == len(codes) else (matched, codes[matched])
+            yield matched, codes.take(matched)
             return
         order, starts, counts = self._runs
         codes = codes[matched]

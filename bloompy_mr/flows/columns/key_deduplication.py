@@ -6,6 +6,7 @@ The rows are divided by a hash of their key, so equal keys meet in one partition
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import pairwise
 from typing import Any
 
 import numpy as np
@@ -37,7 +38,7 @@ def count_if_distinct(tables: Iterable[ColumnTable], kinds: Mapping[int, Any]) -
     """Return the number of rows if no two have the same key, or None if two may have. `kinds` has the type of each key column."""
     if not all(kind in ARROW_TYPES for kind in kinds.values()):
         return None
-    pieces = [np.empty(0, np.uint64)]
+    pieces = []
     count = 0
     try:
         for table in tables:
@@ -48,9 +49,11 @@ def count_if_distinct(tables: Iterable[ColumnTable], kinds: Mapping[int, Any]) -
                 return None
     except RowFallback:
         return None
-    hashes = np.concatenate(pieces)
-    if not (hashes[1:] > hashes[:-1]).all():
-        hashes.sort()
+    filled = [piece for piece in pieces if len(piece)]
+    if all(first[-1] < second[0] for first, second in pairwise(filled)) and all((piece[:-1] < piece[1:]).all() for piece in filled):
+        return count
+    hashes = np.concatenate(filled)
+    hashes.sort()
     return None if (hashes[1:] == hashes[:-1]).any() else count
 
 

@@ -22,7 +22,7 @@ from bloompy_mr.flows.columns.array_conversion import (
     uniform,
 )
 from bloompy_mr.flows.columns.key_numbering import compact_codes
-from bloompy_mr.flows.columns.mixed_arrays import is_mixed, taken, variant_numbers
+from bloompy_mr.flows.columns.mixed_arrays import PACKED, is_mixed, taken, variant_numbers
 from bloompy_mr.flows.columns.python_values import PythonValues, Values, as_array, as_python, as_stored, has_kind, picked
 from bloompy_mr.flows.formats import arrow_compute as pc
 
@@ -93,8 +93,10 @@ class ColumnTable:
         if self.has_codes(index):
             return self.selected(index, row_numbers, True)
         if index in self._columns:
-            return self.stored(index, row_numbers)
-        # A subclass holds this column as Python objects.
+            values = self.stored(index, row_numbers)
+            if len(values) <= self.count or not is_mixed(values) or all(variant.type != PACKED for variant in values.type):
+                return values
+        # A subclass holds this column as Python objects. Or a join repeats packed values, each of which should be unpacked only once.
         used, indices = compact_codes(np.arange(self.count) if row_numbers is None else row_numbers, self.count)
         return PythonValues(self.values(index, used), indices)
 

@@ -18,6 +18,7 @@ from bloompy.schema import Column
 from bloompy_mr.data.earlier_pickles import later_fields
 from bloompy_mr.errors import InputError
 from bloompy_mr.flows.formats.csv_layout import column_positions, identifier, missing_column_error, missing_required_columns
+from bloompy_mr.flows.formats.parquet_footers import cached_metadata
 from bloompy_mr.flows.formats.parquet_values import PLACES_KEY, counts_nanoseconds, in_microseconds, python_values, with_places
 from bloompy_mr.flows.formats.partition_folders import OTHER_NULLS, folder_columns, folder_value
 from bloompy_mr.flows.formats.reader import Bad, Ranges, RawRecords, Reader, RowBatch, RowShape
@@ -30,6 +31,8 @@ from bloompy_mr.text.input_warnings import LOG
 _READ_BATCH_ROWS = 4096
 _FIRST_BATCH_ROWS = 256
 """A run tries its rules on the first batch, so that one is short."""
+_ROW_BUFFER_BYTES = 64 << 10
+"""Rows are read page by page, through such a buffer. Without one, a look at the first rows would read a whole row group."""
 _MAX_CODE_BYTES = 2
 """If a column of texts takes at most so many bytes for each row, the file has codes for a few texts. The reader keeps these codes."""
 _UNREADABLE_HINT = "Python has only the years 1 to 9999, times before 24:00 and texts in UTF-8; write a null in the place of such a value"
@@ -257,7 +260,7 @@ def _open_parquet(files: TaskFileSystem, path: str, *, int96_unit: str = "us", k
     with opened(files, path) as source:
         open_file = partial(ParquetFile, source, coerce_int96_timestamp_unit=int96_unit, page_checksum_verification=True, pre_buffer=False)
         try:
-            file = open_file()
+            file = open_file(metadata=cached_metadata(source), buffer_size=_ROW_BUFFER_BYTES)
         except (pyarrow.ArrowException, OSError, UnicodeDecodeError) as error:
             if not _comes_from_pyarrow(error):
                 raise
