@@ -10,7 +10,7 @@ import re
 import warnings
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from datetime import date, datetime
+from datetime import date, datetime, timedelta
 from decimal import Decimal, DecimalException
 from functools import cache
 from typing import Any, TypeAlias
@@ -41,6 +41,7 @@ KEY_TYPES = (int, str, date)
 
 Two equal values of such a type are interchangeable. Floats are excluded, because 0.0 and -0.0 are equal but not interchangeable.
 """
+_MICROSECOND = timedelta(microseconds=1)
 MAX_EXACT_INTEGER = 2**53
 """A float can represent every integer up to this size exactly."""
 
@@ -270,6 +271,8 @@ def to_python(array: Array) -> list[Any]:
             # numpy reads the smallest int64 as NaT ("not a time"), and converts NaT to None.
             numbers = np.where(as_numpy(pc.is_valid(array)), numbers.astype(np.int64), np.iinfo(np.int64).min)
         return epochs.values_of(numbers, array.type)
+    if pa.types.is_duration(array.type):
+        return [None if length is None else _MICROSECOND * length for length in to_python(array.view(pa.int64()))]
     if array.null_count or array.type not in (pa.int64(), pa.float64()):
         return array.to_pylist()  # type: ignore[no-any-return]
     return as_numpy(array).tolist()  # type: ignore[no-any-return]

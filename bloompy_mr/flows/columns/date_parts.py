@@ -12,7 +12,7 @@ import pyarrow as pa
 from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, as_numpy, from_numpy
 from bloompy_mr.flows.columns.epochs import to_local_time
 
-_MICROSECONDS_PER_DAY = 86_400_000_000
+MICROSECONDS_PER_DAY = 86_400_000_000
 
 
 def _months(days: NumpyArray) -> NumpyArray:
@@ -29,7 +29,7 @@ _DATE_PARTS: dict[str, Callable[[NumpyArray], NumpyArray]] = {
     "toordinal": lambda days: days + date(1970, 1, 1).toordinal(),
 }
 """For each part of a date, the function that computes it from days since 1970."""
-_TIME_PARTS = {"hour": (3_600_000_000, 24), "minute": (60_000_000, 60), "second": (1_000_000, 60), "microsecond": (1, 1_000_000)}
+TIME_PARTS = {"hour": (3_600_000_000, 24), "minute": (60_000_000, 60), "second": (1_000_000, 60), "microsecond": (1, 1_000_000)}
 """For each part of a time, its length in microseconds and the count at which it wraps around to 0."""
 DATE_METHODS = frozenset({"weekday", "isoweekday", "toordinal", "date"})
 """The parts that Python offers as methods. All others are attributes."""
@@ -41,7 +41,7 @@ def date_part_type(name: str, kind: Any) -> type | None:
         return date
     if name in _DATE_PARTS and kind in (date, datetime):
         return int
-    return int if name in _TIME_PARTS and kind is datetime else None
+    return int if name in TIME_PARTS and kind is datetime else None
 
 
 def date_part(array: Array, name: str) -> Array:
@@ -51,10 +51,11 @@ def date_part(array: Array, name: str) -> Array:
         days = numbers
     else:
         microseconds = to_local_time(numbers, array.type)
-        if name in _TIME_PARTS:
-            unit, modulus = _TIME_PARTS[name]
-            return from_numpy(microseconds // unit % modulus)
-        days = microseconds // _MICROSECONDS_PER_DAY
+        if name in TIME_PARTS:
+            unit, modulus = TIME_PARTS[name]
+            units = microseconds // unit
+            return from_numpy(units - units // modulus * modulus)  # numpy divides by a constant much faster than it takes a remainder.
+        days = microseconds // MICROSECONDS_PER_DAY
     if name == "date":
         return from_numpy(days.astype(np.int32)).view(pa.date32())
     # The calendar is slow, and a batch usually spans far fewer days than it has rows.

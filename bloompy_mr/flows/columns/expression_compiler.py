@@ -41,6 +41,7 @@ from bloompy_mr.flows.columns.array_conversion import (
     from_numpy,
 )
 from bloompy_mr.flows.columns.branching import conditional, negation, short_circuit, truth
+from bloompy_mr.flows.columns.coarse_times import with_coarse_times
 from bloompy_mr.flows.columns.expression_text import source_text
 from bloompy_mr.flows.columns.expressions import ColumnExpression, NoKernel, NotColumnar, column, computed, constant
 from bloompy_mr.flows.columns.kernels import kernel_of
@@ -156,6 +157,14 @@ class ColumnarCompiler:
                 return reduce(joiner, map(self._compiled, node.parts))
             case Python(_, (Method(name), result)) if name == _AS_INSTANT and self._compiled(result).kind in (int, float, str, bool):
                 return self._compiled(result)
+            case Python("_0(_1)", (Global(name), argument)) if self.scope(name) is bool:
+                return self._truth(argument)
+            case Python("_0(_1, _2)", (Global(name), first, second)) if self.scope(name) is min or self.scope(name) is max:
+                if self._compiled(first).in_python or self._compiled(second).in_python:
+                    return self._operation(node)
+                # This is Python's own definition, so of two equal values, or beside NaN, the first one wins.
+                is_better = Python("_0 < _1" if self.scope(name) is min else "_0 > _1", (second, first))
+                return conditional(self._truth(is_better), self._compiled(second), self._compiled(first))
             case Python():
                 return self._operation(node)
             case Field(Get(_, _, default) as lookup, _, index) if lookup in self.lookups:
@@ -245,6 +254,7 @@ class ColumnarCompiler:
             is_alone: whether nothing else in the operation depends on rows.
             is_private: whether a function of the user gets the value, and so may change it.
         """
+        node = with_coarse_times(node, lambda part: self._compiled(part).kind is datetime)
         tree = parsed(node.template)
         is_alone = is_alone and sum(bool(_inputs_of(part)) for part in node.parts) <= 1
         is_private = is_private or (isinstance(tree, ast.Call) and not self.is_transparent(node.parts[0]))

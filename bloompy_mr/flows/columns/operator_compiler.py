@@ -40,8 +40,6 @@ def arithmetic(op: type[ast.AST], left: ColumnExpression, right: ColumnExpressio
         return ColumnExpression(str, lambda bindings: python_operators.concatenate(left.of(bindings), right.of(bindings)))
     if not kinds <= {int, float} or op not in _ARITHMETIC_OPERATORS:
         raise NoKernel
-    if op in (ast.FloorDiv, ast.Mod) and kinds != {int}:
-        raise NoKernel
     if op is ast.Pow and not (right.known and type(right.known[0]) is int and right.known[0] >= 0):
         raise NoKernel
     if op is ast.Pow:

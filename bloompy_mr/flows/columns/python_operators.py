@@ -88,7 +88,8 @@ def calculate(op: type[ast.AST], left: Any, right: Any, mixed: bool) -> Array:
     if np.any(np.equal(dividend, -(2**63))):
         raise RowFallback("a quotient beyond 64 bits, perhaps")
     divide = np.floor_divide if op is ast.FloorDiv else np.remainder
-    return from_numpy(divide(dividend, divisor))
+    with np.errstate(all="ignore"):  # For floats, numpy has the same algorithm as Python.
+        return from_numpy(divide(dividend, divisor))
 
 
 def _operand(value: Any) -> Any:

@@ -1,17 +1,26 @@
 """Implements `str.split`, `str.lower` and `str.upper` for whole columns, with the same results as Python.
 
-The ASCII functions of pyarrow do the work where they can. Where they would differ from Python, this module adjusts the text first, or lets
+The functions of pyarrow do the work where they can. Where they would differ from Python, this module adjusts the text first, or lets
 Python do the work.
 """
 
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 
 import numpy as np
 import pyarrow as pa
 
-from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, from_python
+from bloompy_mr.flows.columns.array_conversion import (
+    Array,
+    NumpyArray,
+    RowFallback,
+    from_numpy,
+    from_python,
+    to_python,
+    to_scalar,
+)
 from bloompy_mr.flows.formats import arrow_compute as pc
 
 EXTRA_SPACES = (
@@ -56,14 +65,48 @@ def split_words(texts: Array) -> tuple[NumpyArray, Array]:
     return rows[non_empty], pc.take(words, pa.Array.from_buffers(pa.int64(), len(non_empty), [None, pa.py_buffer(non_empty)]))
 
 
+def split_item(texts: Array, separator: str, max_splits: int, from_right: bool, index: int) -> Array:
+    """Compute `text.split(separator, max_splits)[index]`, or the same with `rsplit`. Raises `RowFallback` for an IndexError."""
+    if max_splits < 0 <= index and not from_right:
+        max_splits = index + 1  # The later pieces do not matter.
+    lists = pc.split_pattern(texts, separator, max_splits, from_right)
+    offsets = _offsets(lists).astype(np.int64)
+    positions = (offsets[:-1] if index >= 0 else offsets[1:]) + index
+    if ((positions < offsets[:-1]) | (positions >= offsets[1:])).any():
+        raise RowFallback("a text with too few pieces")
+    return pc.take(lists.values, from_numpy(positions))
+
+
+def partition_item(texts: Array, separator: str, from_right: bool, is_head: bool) -> Array:
+    """Compute the first or last item of `text.partition(separator)`, or of `rpartition`."""
+    pieces = split_item(texts, separator, 1, from_right, 0 if is_head else -1)
+    return pieces if is_head != from_right else pc.if_else(pc.match_substring(texts, separator), pieces, to_scalar(""))
+
+
+def without_prefix(texts: Array, prefix: str) -> Array:
+    """Apply `str.removeprefix` to each string."""
+    return pc.if_else(pc.starts_with(texts, prefix), pc.utf8_slice(texts, len(prefix), 2**31), texts)
+
+
 def in_lower_case(texts: Array) -> Array:
-    """Apply `str.lower` to each string. Python does the work unless all strings are ASCII."""
-    return pc.ascii_lower(texts) if _bytes_of(texts).isascii() else from_python([text.lower() for text in texts.to_pylist()])
+    """Apply `str.lower` to each string."""
+    return _in_other_case(texts, str.lower, pc.ascii_lower, pc.utf8_lower)
 
 
 def in_upper_case(texts: Array) -> Array:
-    """Apply `str.upper` to each string. Python does the work unless all strings are ASCII."""
-    return pc.ascii_upper(texts) if _bytes_of(texts).isascii() else from_python([text.upper() for text in texts.to_pylist()])
+    """Apply `str.upper` to each string."""
+    return _in_other_case(texts, str.upper, pc.ascii_upper, pc.utf8_upper)
+
+
+def _in_other_case(texts: Array, method: Callable[[str], str], for_ascii: pc.Function, for_unicode: pc.Function) -> Array:
+    """Use pyarrow if it treats each character that occurs as Python does. Only the lower case of Σ depends on its neighbours."""
+    if (data := _bytes_of(texts)).isascii():
+        return for_ascii(texts)
+    others = data.translate(None, bytes(range(128))).decode()
+    alphabet = " ".join(map(chr, np.flatnonzero(np.bincount(np.frombuffer(others.encode("utf-32-le"), "<i4"))).tolist()))
+    if "Σ" not in alphabet and for_unicode(to_scalar(alphabet)).as_py() == method(alphabet):
+        return for_unicode(texts)
+    return from_python(list(map(method, to_python(texts))))
 
 
 def _has_extra_spaces(data: bytes) -> bool:

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import ast
 import builtins
+import math
 import warnings
 from contextlib import suppress
-from datetime import UTC, date, datetime
+from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
 from itertools import combinations_with_replacement, product
 from math import inf, nan
@@ -57,6 +58,7 @@ OF_ONE = ["-_0", "not _0", "_0 ** 0", "_0 ** 2", "_1(_0)", "_2(_0)", "_3(_0)", "
 OF_TWO += ["_0 if _1 else None", "_1 if _0 else _0", "_0[_1:]", "_0[:_1]"]
 OF_ONE += [f"_0[{begin}:{end}]" for begin, end in product(["", -9, -2, 0, 1, 9], repeat=2)]
 FUNCTIONS = ["int", "float", "len"]
+GLOBALS = {**vars(builtins), "math": math, "timedelta": timedelta}
 
 
 def node_of(tree: ast.expr, parts: tuple[Any, ...]) -> Any:
@@ -71,27 +73,28 @@ def node_of(tree: ast.expr, parts: tuple[Any, ...]) -> Any:
     return Python(*split(tree, query))
 
 
-def compare_with_python(template: str, kinds: tuple[type, ...], others: list[tuple[Any, Any]]) -> int:
+def compare_with_python(template: str, kinds: tuple[type, ...], others: list[tuple[Any, Any]], values: Any = VALUES) -> int:
     """Check a template on all values of its columns, and return how many results the columns gave.
 
     Args:
         kinds: the types of the columns, which are the first parts of the template.
         others: the node and the value of each further part.
+        values: the values of each type.
     """
     names = {f"c{i}": ("table", i) for i in range(len(kinds))}
-    compiler = ColumnarCompiler(names, lambda _, i: kinds[i], {}, vars(builtins).__getitem__)
+    compiler = ColumnarCompiler(names, lambda _, i: kinds[i], {}, GLOBALS.__getitem__)
     parts = (*map(Variable, names), *(node for node, _ in others))
     expression = compiler._compiled(node_of(parsed(template), parts))
     if expression.in_python or expression.kind is object:
         return 0
     results = 0
-    for row in product(*([*VALUES[kind], None] for kind in kinds)):
+    for row in product(*([*values[kind], None] for kind in kinds)):
         scope = {f"_{i}": value for i, value in enumerate([*row, *(value for _, value in others)])}
         with suppress(RowFallback), warnings.catch_warnings():
             warnings.simplefilter("error")
             table = ColumnTable({i: from_python([value], kinds[i]) for i, value in enumerate(row)}, 1)
             (result,) = to_python(expression.array(ColumnBindings("table", table)))
-            assert repr(result) == repr(eval(template, {}, scope)), (template, scope)
+            assert repr(result) == repr(eval(template, GLOBALS, scope)), (template, scope)
             results += 1
     return results
 
@@ -109,6 +112,37 @@ def test_operators_of_a_column_and_a_constant() -> None:
 def test_operators_of_one_column() -> None:
     functions = [(Global(name), getattr(builtins, name)) for name in FUNCTIONS]
     assert sum(compare_with_python(template, (kind,), functions) for template in OF_ONE for kind in VALUES) > 50
+
+
+MORE_VALUES = VALUES | {
+    float: [*VALUES[float], 0.5, 1.5, -2.5, 2.675, 0.285, -0.001, 0.1, 1e15 + 0.125, 2.0**63],
+    str: ["", "a", "aaa", "/é//b/", "baaab", "ΑΣ", "İ", "ǅŉ", "Łódź"],
+    date: [*VALUES[date], date.max],
+    datetime: [*VALUES[datetime], datetime.min, datetime.max, datetime.fromisoformat("1969-12-31T23:59:58.5+05:45")],
+}
+KERNELS: dict[tuple[type, ...], list[str]] = {
+    (int,): ["abs(_0)", "float(_0)", "str(_0)", "timedelta(_0, hours=_0)"],
+    (float,): [*(f"{name}(_0)" for name in ("abs", "int", "round", "bool", "math.floor", "math.ceil", "math.sqrt", "math.isnan")), "round(_0, 2)", "round(_0, 0)"],
+    (Decimal,): ["float(_0)", "bool(_0)"],
+    (float, float): ["min(_0, _1)", "max(_0, _1)", "_0 // _1", "_0 % _1"],
+    (str,): [
+        *("_0.lower()", "_0.upper()", "_0.count('aa')", "_0.removeprefix('/é')"),
+        *(f"_0.{call}[{index}]" for call in ("split('/')", "split('aa')", "split('/', 1)", "rsplit('aa', 2)") for index in (0, 1, -1, -2)),
+        *(f"_0.{side}partition('aa')[{index}]" for side in ("", "r") for index in (0, 2)),
+    ],
+    (date, date): ["(_0 - _1).days"],
+    (date, int): ["_0 - timedelta(hours=_1)", "_0 + timedelta(_1)", "_0.replace(day=_1)"],
+    (datetime, int): ["_0 - timedelta(microseconds=_1)", "_0 + timedelta(hours=_1)", "_0.replace(day=1, minute=_1, microsecond=0)"],
+    (datetime, datetime): [
+        *("(_0 - _1).days", "(_0 - _1).seconds", "(_0 - _1).total_seconds()"),
+        *(f"(_0 - _1) {sign} timedelta(minutes=7)" for sign in ("<", "/", "//", "%", "+")),
+    ],
+}
+
+
+@pytest.mark.parametrize("kinds", KERNELS)
+def test_functions_and_methods(kinds: tuple[type, ...]) -> None:
+    assert [template for template in KERNELS[kinds] if not compare_with_python(template, kinds, [], MORE_VALUES)] == []
 
 
 @pytest.mark.parametrize("function", sorted(REDUCTIONS_BY_AGGREGATE.keys() - {"count", SUM_OF_BRANCHES}))

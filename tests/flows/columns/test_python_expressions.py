@@ -111,6 +111,7 @@ def assert_same_as_tick(module, **options):
     "(Pair(r.s, r.n), agg.max(r.u - r.t)) for r in self.data",
     "((r.s, r.i % 2), agg.sum((r.m or 0) - (r.n or 0))) for r in self.data",
     "(r.i, agg.sum(same(r.i) * (r.x or 0))) for r in self.data",
+    "(f'{r.t:%d %I%p} {r.u:%j} {r.u!s:.16}', r.t.strftime('%H:%M') + r.u.strftime('%-S')) for r in self.data",
     "(c, agg.count()) for r in self.data for c in letters(r.s)",
     "(place, c) for r in self.data for place, c in enumerate(r.s.split('/')) if c",
     "(r.i, ''.join(g) + str(r.i)) for r in self.data for g in [letters(r.s)]",
