@@ -136,7 +136,8 @@ def _plan_rule(work: RuleWork, number: int, kinds: Mapping[int, Any] | None, env
         return "joins large inputs"
     scope = global_lookup(environment, job_rule.rule.scope)
     may_vary = partial(_may_vary, environment, job_rule.rule.scope)
-    context = ColumnPlanContext(kinds, environment.parameters, scope, partner, environment.methods, may_vary)
+    schemas = {collection.name: collection.schema for collection in job_rule.collections}
+    context = ColumnPlanContext(kinds, environment.parameters, scope, partner, schemas, environment.methods, may_vary)
     try:
         return plan_of(job_rule.rule, job_rule.driver, context)
     except NotColumnar as error:

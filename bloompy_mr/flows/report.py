@@ -15,6 +15,7 @@ from bloompy_mr.flows.formats.reader import Bad
 COSTLY_BYTES = 32 << 20
 """The report points out a step that has read at least this much by rows."""
 WITH_EARLY = "joins large inputs in a run with partial results"
+SLOW_FUNCTIONS = "calls slow functions, which only processes can run on several cores"
 LITTLE_INPUT = "has too little input for columns on a cluster"
 
 _REMEDIES = {
@@ -117,7 +118,7 @@ class Run:
         """One remark for each reason why much input went by rows, with the time that this took, and a remedy."""
         steps_by_reason: dict[str, list[Ran]] = {}
         for step in self.steps:
-            if step.why_by_rows and not step.reused:
+            if step.why_by_rows not in ("", SLOW_FUNCTIONS) and not step.reused:
                 steps_by_reason.setdefault(step.why_by_rows, []).append(step)
         remarks = []
         for reason, steps in steps_by_reason.items():

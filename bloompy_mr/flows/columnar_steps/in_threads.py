@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Sequence
+from contextlib import nullcontext
 
 from bloompy_mr.flows.column_planning import COUNTS
 from bloompy_mr.flows.columnar_steps.job_state import ColumnarJob, ColumnarResult, plans_of
 from bloompy_mr.flows.columns.memory_reuse import memory_reused
+from bloompy_mr.flows.columns.slow_functions import SlowFunctions, watching_functions
 from bloompy_mr.flows.columns.table_cache import TableCache
 from bloompy_mr.flows.formats.csv_layout import long_fields
+from bloompy_mr.flows.report import SLOW_FUNCTIONS
 from bloompy_mr.flows.work import RuleWork
 from bloompy_mr.io.splits import Split
 from bloompy_mr.jobs import task_context
@@ -41,10 +44,12 @@ def in_threads(
             return plans
         job = ColumnarJob(work, plans, task, again, splits)
         # The CSV field size limit is global. Set it once here, so that no thread resets it while another is still parsing.
-        with long_fields(), memory_reused():
+        with watching_functions() if workers > 1 else nullcontext(), long_fields(), memory_reused():
             for done in job.run(workers):
                 tell(done)
         result = job.result(unordered)
+    except SlowFunctions:
+        return SLOW_FUNCTIONS
     except Exception as error:  # The way by rows raises a real error again. `reason_for` warns of a fault of ours.
         return reason_for(error)
     return COUNTS if task_context.uncounted(counts) else result

@@ -155,11 +155,13 @@ _NULL_FILLERS = {int: 0, float: 0.0, bool: False, date: date.min, datetime: date
 
 def _string_array(values: Sequence[str | None], validity_bitmap: Any) -> Array:
     """Return strings as a pyarrow array. The bitmap marks the values that are not None; it is None itself if there are no nulls."""
-    encoded = [(value or "").encode() for value in values]
-    offsets = np.cumsum([0, *map(len, encoded)])
+    texts: Any = values if validity_bitmap is None else [value or "" for value in values]
+    data = "".join(texts).encode()
+    offsets = np.zeros(len(texts) + 1, np.int64)
+    np.cumsum(np.fromiter(map(len, texts if data.isascii() else map(str.encode, texts)), np.int64, len(texts)), out=offsets[1:])
     if offsets[-1] >= 2**31:  # A string array has offsets of 32 bits.
         raise RowFallback("texts of many bytes")
-    buffers = [validity_bitmap, pa.py_buffer(offsets.astype(np.int32)), pa.py_buffer(b"".join(encoded))]
+    buffers = [validity_bitmap, pa.py_buffer(offsets.astype(np.int32)), pa.py_buffer(data)]
     return pa.Array.from_buffers(pa.string(), len(values), buffers)
 
 

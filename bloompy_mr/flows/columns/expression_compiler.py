@@ -26,10 +26,11 @@ from typing import Any
 from attrs import evolve, field, frozen
 
 from bloompy.ir.ast_templates import hole, own_variables, parsed
-from bloompy.ir.lookup_key_expressions import parts_of
+from bloompy.ir.lookup_key_expressions import parts_of, row_of
 from bloompy.ir.nodes import Const, Exists, Expression, Field, Get, Global, Lookup, Member, Method, Parameter, Python, RowVariable, Variable
 from bloompy.ir.rewrite import STAGE
 from bloompy.ir.walk import free_names, walk
+from bloompy.schema import Schema
 from bloompy_mr.data.named_zones import as_instant
 from bloompy_mr.flows.columns.array_conversion import (
     ARROW_TYPES,
@@ -77,6 +78,7 @@ class ColumnarCompiler:
         used: the table name and position of each column that the compiled expressions read.
         lookups: for each lookup such as `self.users[v.user]`, the name of the table with its results. The planner fills this in.
         tests: likewise for each test such as `v.user in self.users` or `any(…)`. The table's only column has the answers.
+        schemas: the schemas of the collections whose whole rows may be values, by name.
         methods: the helper methods of the flow, by name.
         may_vary: returns whether an expression can give two results for the same operands, or has effects.
         in_python: the source text of each expression that Python computes for lack of a kernel. The dict serves as an ordered set.
@@ -89,6 +91,7 @@ class ColumnarCompiler:
     used: set[tuple[str, int]] = field(factory=set)
     lookups: dict[Lookup | Get, str] = field(factory=dict)
     tests: dict[Member | Exists, str] = field(factory=dict)
+    schemas: Mapping[str, Schema] = field(factory=dict)
     methods: Mapping[str, Any] = field(factory=dict)
     may_vary: Callable[[Expression], bool] = field(default=lambda node: False)
     in_python: dict[str, None] = field(factory=dict)
@@ -167,6 +170,10 @@ class ColumnarCompiler:
                 return conditional(self._truth(is_better), self._compiled(second), self._compiled(first))
             case Python():
                 return self._operation(node)
+            case RowVariable() | Lookup() if schema := self.schemas.get(node.collection):
+                fields = [Field(node, name, index) for index, name in enumerate(schema.names)]
+                row = self._operation(Python("_0(_1)", (Const(schema.row.make), row_of(fields, node.span))))
+                return evolve(row, in_python=(source_text(node),))
             case Field(Get(_, _, default) as lookup, _, index) if lookup in self.lookups:
                 table = self.lookups[lookup]
                 is_found = ColumnExpression(bool, lambda bindings: from_mask(bindings.row_numbers(table) >= 0))
@@ -221,7 +228,7 @@ class ColumnarCompiler:
             partial(self._kernel_for, shape, variables),
             partial(function_of, shape, variables, self._value_of),
             may_vary=not self.is_repeatable(shape),
-            may_mutate=not self.is_transparent(shape),
+            is_opaque=not self.is_transparent(shape),
         )
         with suppress(NoKernel):
             kernel = kernel_of(node, self._kernel_operand)

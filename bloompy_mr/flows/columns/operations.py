@@ -11,12 +11,12 @@ from typing import Any
 
 import numpy as np
 
-from bloompy_mr.flows.columns.array_conversion import RowFallback
+from bloompy_mr.flows.columns.array_conversion import RowFallback, to_python
 from bloompy_mr.flows.columns.expressions import ColumnExpression
 from bloompy_mr.flows.columns.mixed_arrays import is_mixed
 from bloompy_mr.flows.columns.odd_rows import in_parts
 from bloompy_mr.flows.columns.python_calls import call_for_rows
-from bloompy_mr.flows.columns.python_values import PythonValues, Values, as_python, in_arrays, joined, kind_of
+from bloompy_mr.flows.columns.python_values import PythonValues, Values, are_mostly_distinct, as_python, in_arrays, joined, kind_of
 from bloompy_mr.flows.columns.tables import ColumnBindings, ColumnTable
 
 
@@ -32,7 +32,8 @@ class Operation:
         operands: the subexpressions that Python would evaluate for each row.
         kernel_for: compiles the node for some types of its operands. It returns None if there is no kernel for these.
         function: compiles the node into a Python function of its operands. This is called only when that function is needed.
-        may_vary, may_mutate: as for `call_for_rows`.
+        may_vary: as for `call_for_rows`.
+        is_opaque: whether the node runs code of the user, which may be slow, or change its arguments.
     """
 
     def __init__(
@@ -41,13 +42,13 @@ class Operation:
         kernel_for: Callable[[tuple[Any, ...]], ColumnExpression | None],
         function: Callable[[], Callable[..., Any]],
         may_vary: bool,
-        may_mutate: bool,
+        is_opaque: bool,
     ) -> None:
         self._operands = {operand_name(number): operand for number, operand in enumerate(operands)}
         self._kernel_for = cache(kernel_for)
         self._function = cache(function)
         self._may_vary = may_vary
-        self._may_mutate = may_mutate
+        self._is_opaque = is_opaque
 
     def __call__(self, bindings: ColumnBindings) -> Values:
         """Return the value for each row. Raises `RowFallback` if Python raises an error, or if a lookup finds no row."""
@@ -74,5 +75,10 @@ class Operation:
         return None if kernel is None else kernel.by_kernel(operands)
 
     def _by_python(self, operands: ColumnBindings) -> Values:
-        columns = [as_python(operands.exact(name, 0)) for name in self._operands]
-        return in_arrays(call_for_rows(self._function(), columns, operands.count, may_vary=self._may_vary, may_mutate=self._may_mutate))
+        columns = [self._objects(operands.exact(name, 0)) for name in self._operands]
+        return in_arrays(call_for_rows(self._function(), columns, operands.count, may_vary=self._may_vary, may_mutate=self._is_opaque))
+
+    def _objects(self, values: Values) -> PythonValues:
+        if not self._is_opaque and are_mostly_distinct(values):
+            return PythonValues(to_python(values), np.arange(len(values)))
+        return as_python(values)

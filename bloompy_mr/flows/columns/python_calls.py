@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import time
 from collections.abc import Callable, Iterator, Sequence
 from itertools import islice, repeat, starmap
 from threading import RLock
@@ -16,17 +17,14 @@ from bloompy.ir.walk import walk
 from bloompy_mr.flows.columns.array_conversion import NumpyArray, RowFallback
 from bloompy_mr.flows.columns.key_numbering import compact_codes
 from bloompy_mr.flows.columns.python_values import PythonValues, picked
+from bloompy_mr.flows.columns.slow_functions import note_time
 from bloompy_mr.jobs import task_context
 
 _CALL_LOCK = RLock()
 """Lets only one thread at a time compute. Users expect their functions to run in single-threaded processes."""
-_CALLS_PER_SIGN = 256
+_CALLS_PER_SIGN = 64
 """A task shows that it is alive after so many calls, since a slow function can take long for a whole batch."""
 _CONTAINERS = frozenset({list, dict, set})
-
-
-class PythonRaised(RowFallback):
-    """Python has raised an error for a row. Evaluation by rows raises it again, and names the row."""
 
 
 def function_of(expression: Expression, variables: Sequence[str], value_of: Callable[[Any], Any]) -> Callable[..., Any]:
@@ -48,7 +46,7 @@ def function_of(expression: Expression, variables: Sequence[str], value_of: Call
 def call_for_rows(
     function: Callable[..., Any], operands: Sequence[PythonValues], count: int, *, may_vary: bool = False, may_mutate: bool = False
 ) -> PythonValues:
-    """Return the result of a function for each of `count` rows. Raises `PythonRaised` if a call fails.
+    """Return the result of a function for each of `count` rows. Raises `RowFallback` if a call fails.
 
     Args:
         may_vary: whether each row needs a call of its own, as it does if the function draws at random.
@@ -59,7 +57,7 @@ def call_for_rows(
         arguments = [operands[0].items]
     else:
         arguments = [picked(operand.items, operand.indices[examples]) for operand in operands]
-    results = _results(function, list(map(_unshared, arguments)) if may_mutate else arguments, len(examples))
+    results = _results(function, list(map(_unshared, arguments)) if may_mutate else arguments, len(examples), count)
     if len(results) < count and any(issubclass(kind, Iterator) for kind in set(map(type, results))):
         # The first row would use up an iterator that several share.
         return call_for_rows(function, operands, count, may_vary=True, may_mutate=may_mutate)
@@ -85,16 +83,19 @@ def _unshared(values: list[Any]) -> list[Any]:
     return [value.copy() if type(value) in _CONTAINERS else value for value in values]
 
 
-def _results(function: Callable[..., Any], arguments: Sequence[list[Any]], count: int) -> list[Any]:
+def _results(function: Callable[..., Any], arguments: Sequence[list[Any]], count: int, rows: int) -> list[Any]:
+    """Make `count` calls, which serve so many rows."""
     calls = map(function, *arguments) if arguments else starmap(function, repeat((), count))
     results: list[Any] = []
     with _CALL_LOCK:
-        try:
-            for _ in range(0, count, _CALLS_PER_SIGN):
+        for done in range(0, count, _CALLS_PER_SIGN):
+            began = time.monotonic()
+            try:
                 results += islice(calls, _CALLS_PER_SIGN)
-                task_context.alive()
-        except Exception as error:
-            raise PythonRaised(f"{type(error).__name__}: {error}") from None
+            except Exception as error:  # Evaluation by rows raises it again, and names the row.
+                raise RowFallback(f"{type(error).__name__}: {error}") from None
+            task_context.alive()
+            note_time(time.monotonic() - began, (len(results) - done) * rows / count)
     if len(results) < count:  # `map` takes this error for the end of its input.
-        raise PythonRaised("StopIteration")
+        raise RowFallback("StopIteration")
     return results

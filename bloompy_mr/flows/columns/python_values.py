@@ -36,6 +36,10 @@ from bloompy_mr.flows.formats import arrow_compute as pc
 
 Values: TypeAlias = Any
 """An array or `PythonValues`, with a value for each row."""
+_SAMPLE_ROWS = 2_048
+"""So many rows tell whether nearly all values of a column differ."""
+_TRIED_ITEMS = 32
+"""So many objects usually show that no array can hold them."""
 _KINDS_BY_ID = {type_.id: kind for kind, type_ in ARROW_TYPES.items()}
 
 
@@ -83,8 +87,23 @@ def as_python(values: Values) -> PythonValues:
     return PythonValues(to_python(distinct.view(pa.float64()) if is_float else distinct), indices)
 
 
+def are_mostly_distinct(values: Values) -> bool:
+    """Guess whether finding the equal values of a long array would cost more time than it saves."""
+    if kind_of(values) is object or is_dictionary(values) or len(values) <= _SAMPLE_ROWS:
+        return False
+    return len(dictionary_encoded(values.slice(0, _SAMPLE_ROWS)).dictionary) > 0.995 * _SAMPLE_ROWS
+
+
+def may_fit_arrays(items: list[Any]) -> bool:
+    """Return False if some of the first objects already need packing, as most quotients of decimals do."""
+    first = items[:_TRIED_ITEMS]
+    return not isinstance(in_arrays(PythonValues(first, np.arange(len(first)))), PythonValues)
+
+
 def in_arrays(values: PythonValues) -> Values:
     """Return Python objects as an array, if ordinary variants can hold them all. Otherwise return them unchanged."""
+    if len(values.items) > _TRIED_ITEMS and not may_fit_arrays(values.items):
+        return values
     if not set(map(type, values.items)) - {type(None)} <= ARROW_TYPES.keys():
         return values
     with suppress(RowFallback):

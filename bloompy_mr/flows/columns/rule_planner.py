@@ -40,6 +40,7 @@ from bloompy.ir.nodes import (
 )
 from bloompy.ir.walk import free_names, target_names, walk
 from bloompy.ir.walk import parts as parts_in
+from bloompy.schema import Schema
 from bloompy.stages.generated_rule_helper_calls import calling
 from bloompy.values.partial_aggregates import partial_of
 from bloompy_mr.flows.columns.array_conversion import ARROW_TYPES, RowFallback
@@ -71,13 +72,14 @@ class ColumnPlanContext:
         parameters: the values of the flow's params, by name.
         scope: returns the value of a global name. Raises `NotColumnar` if the name is unknown.
         partner: returns a collection to join with, given its name. May raise `NotColumnar`.
-        methods, may_vary: as for `ColumnarCompiler`.
+        schemas, methods, may_vary: as for `ColumnarCompiler`.
     """
 
     kinds: Mapping[int, Any]
     parameters: Mapping[str, Any]
     scope: Callable[[str], Any]
     partner: Callable[[str], JoinTable | LargeInput]
+    schemas: Mapping[str, Schema]
     methods: Mapping[str, Any]
     may_vary: Callable[[Expression], bool]
 
@@ -269,6 +271,7 @@ class _ColumnPlanner:
             context.parameters,
             context.scope,
             tables.used,
+            schemas=context.schemas,
             methods=context.methods,
             may_vary=context.may_vary,
             in_python=tables.in_python,

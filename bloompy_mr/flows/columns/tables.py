@@ -110,8 +110,8 @@ class _ObjectTable(ColumnTable):
         self._kind = kind
 
     def selected(self, index: int, row_numbers: NumpyArray | None, as_codes: bool) -> Array:
-        if row_numbers is not None:  # Usually no row fits, and then the first one shows that.
-            from_python(self.values(index, row_numbers[:1]))
+        if row_numbers is not None:  # Usually no row fits, and then the first few show that.
+            from_python(self.values(index, row_numbers[:16]))
         values = as_array(self.exact(index, row_numbers), self._kind)
         return dictionary_encoded(values) if as_codes else dictionary_decoded(values)
 

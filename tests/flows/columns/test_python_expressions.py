@@ -72,6 +72,7 @@ def _files(tmp_path, monkeypatch):
     monkeypatch.setattr("bloompy_mr.flows.evaluation.LEAST_TASK_BYTES", 0)
     monkeypatch.setattr("bloompy_mr.flows.columns.odd_rows.FEW_ROWS", 12)
     monkeypatch.setattr("bloompy_mr.flows.columns.loop_steps._FIRST_ROWS", 7)
+    monkeypatch.setattr("bloompy_mr.flows.columns.python_values._SAMPLE_ROWS", 3)
     random = Random(0)
     times = [datetime(1969, 12, 30) + timedelta(seconds=random.random() * 10**power) for power in range(10)]
     columns = [range(-2, 6), ["", 0, 1, 2], ["", 0.0, -0.0, 1.0, 2.5], ["", "ann", "bob", "3", "Σ é/ß", "a/b/c"], ["", "0.00", "1.50", "-2.25"], times, times]
@@ -112,6 +113,7 @@ def assert_same_as_tick(module, **options):
     "((r.s, r.i % 2), agg.sum((r.m or 0) - (r.n or 0))) for r in self.data",
     "(r.i, agg.sum(same(r.i) * (r.x or 0))) for r in self.data",
     "(f'{r.t:%d %I%p} {r.u:%j} {r.u!s:.16}', r.t.strftime('%H:%M') + r.u.strftime('%-S')) for r in self.data",
+    "(same(r).at, repr(o)) for r in self.data for o in self.names if o.id == r.i",
     "(c, agg.count()) for r in self.data for c in letters(r.s)",
     "(place, c) for r in self.data for place, c in enumerate(r.s.split('/')) if c",
     "(r.i, ''.join(g) + str(r.i)) for r in self.data for g in [letters(r.s)]",
@@ -151,6 +153,20 @@ def test_an_impure_function_sees_each_row_once(program):
 def test_an_error_is_not_lost(program, value, error):
     with pytest.raises(error):
         program(f"(r.i, {value}) for r in self.data").Query().run(small=100)
+
+
+@pytest.mark.parametrize(("limits", "reason"), [
+    (["slow_functions.PATIENCE_S", "slow_functions.SLOW_S_PER_ROW"], "calls slow functions"),
+    (["loop_steps.MAX_ITEMS"], "very many records"),
+])
+def test_too_much_work_for_threads_is_left_to_tasks(program, monkeypatch, limits, reason):
+    module = program("(r.i, c) for r in self.data for c in letters(r.s)")
+    expected = list(by_columns(module, workers=2).out)
+    for limit in limits:
+        monkeypatch.setattr(f"bloompy_mr.flows.columns.{limit}", -1)
+    flow = module.Query()
+    assert reason in flow.run(small=100, workers=2).steps[-1].why_by_rows
+    assert list(flow.out) == expected
 
 
 FORMS = {
