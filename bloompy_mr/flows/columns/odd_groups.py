@@ -39,7 +39,7 @@ from bloompy_mr.flows.columns.group_rows import states_of
 from bloompy_mr.flows.columns.mixed_arrays import taken
 from bloompy_mr.flows.columns.odd_rows import in_parts
 from bloompy_mr.flows.columns.partial_aggregates import PartialAggregate
-from bloompy_mr.flows.columns.python_values import PythonValues, Values
+from bloompy_mr.flows.columns.python_values import PythonValues, Values, may_fit_arrays
 from bloompy_mr.flows.columns.rule_plans import ColumnPlan
 from bloompy_mr.flows.columns.supported_aggregates import SUM_OF_BRANCHES, AggregateFunction, elements_of, mergeable
 from bloompy_mr.flows.columns.tables import ColumnBindings
@@ -235,6 +235,8 @@ class GroupMerger:
 def _odd_mask(values: Values) -> NumpyArray:
     """Mark the values of other types than arrays have, NaN and -0.0. The mask is empty if there can be none."""
     if isinstance(values, PythonValues):
+        if not may_fit_arrays(values.items):
+            return np.ones(len(values.indices), bool)
         return np.array([item is not None and type(item) not in ARROW_TYPES for item in values.items], bool)[values.indices]
     if values.type != pa.float64():
         return np.empty(0, bool)
