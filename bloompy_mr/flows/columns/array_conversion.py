@@ -185,15 +185,15 @@ def holding(values: Sequence[Any], kind: Any = None) -> Array:
 
 def column_of(values: Sequence[Any], kind: Any) -> Array:
     """Do as `holding` does for the values of an input. Raises `RowFallback` if most of many values are odd: rows are then faster."""
-    array = holding(values, kind)
-    if is_mixed(array) and len(array) >= _MANY_VALUES:
-        packed_count = sum(len(rows) for rows, variant in variants_of(array) if variant.type == PACKED)
-        if packed_count > 0.75 * len(array):
+    if len(values) >= _MANY_VALUES:
+        sample = holding([values[i * len(values) // _SAMPLE_SIZE] for i in range(_SAMPLE_SIZE)], kind)
+        if any(variant.type == PACKED and len(variant) > 0.75 * _SAMPLE_SIZE for _, variant in variants_of(sample)):
             raise RowFallback("most values of a column are too long, or have another type")
-    return array
+    return holding(values, kind)
 
 
-_MANY_VALUES = 1_000
+_MANY_VALUES = 500
+_SAMPLE_SIZE = 37
 
 
 def _variant_of(value: Any) -> Any:

@@ -199,6 +199,15 @@ def test_decimals_with_different_places_are_written_as_by_rows(schema, head, for
     assert (tmp_path / f"columns.{form}").read_bytes() == (tmp_path / f"rows.{form}").read_bytes()
 
 
+def test_a_column_of_odd_values_alone_is_left_to_rows(tmp_path, monkeypatch):
+    """Packing each value would take longer."""
+    monkeypatch.setattr(FlowJobRunner, "_connected", lambda self, reduces: InProcess(tmp_path / "tasks"))
+    path = write(tmp_path / "a.csv", [row | {"n": 10**30 + row["id"]} for row in random_rows(Random(0), range(600), 0)])
+    flow = flow_of(tmp_path / "all_odd.py", a=path, b=path, bad=0, schema="-> v", rule="agg.sum(r.n) for r in self.a")()
+    assert "most values of a column are too long" in flow.run(small=0, workers=1).steps[-1].why_by_rows
+    assert list(flow.out) == [(600 * 10**30 + sum(range(600)),)]
+
+
 class Lines(Flow, records=True):
     log = files("log.txt", bad=0.1)
     out = interface.output("text -> n: int")

@@ -65,7 +65,7 @@ def tables(
         bad: counts the good records and the skipped ones.
 
     Raises:
-        RowFallback: a value does not have the type that `wanted` names for its column.
+        RowFallback: most values of a column do not fit the type that `wanted` names for it.
     """
     pending = list[PlainRow]()
     for batch in reader.read(files, split, frozenset(wanted), bad):
