@@ -21,7 +21,6 @@ from bloompy_mr.flows.records.rule_inlining import inline_records
 from bloompy_mr.flows.rule_normalization import BEFORE, NEXT, READ, NormalForm, normalize
 from bloompy_mr.flows.run_context import FlowRunContext
 from bloompy_mr.flows.shared_scans import JobBuilder
-from bloompy_mr.flows.table_updates import add_table_update
 
 
 @frozen
@@ -144,6 +143,8 @@ class FlowTickLoop:
 
     def _next_by_job(self, rows: CollectionData, sides: list[tuple[Rule, CollectionData]], evaluation: FlowEvaluation) -> CollectionData:
         """Apply the changes in `sides` to a table's `rows` in a job, and return the result."""
+        from bloompy_mr.flows.table_updates import add_table_update  # Imported late, because most runs have only one tick.
+
         builder = JobBuilder(evaluation.held, self.setting.reduces)
         name = add_table_update(builder, rows, sides)
         evaluation.submit(builder)

@@ -61,7 +61,6 @@ Step: TypeAlias = Join | Expansion | Callable[[ColumnBindings], None]
 """One step of a plan: a join, a loop, or a function that changes the bindings in place."""
 
 
-@frozen
 class OuterJoin(Join):
     """A lookup by key that keeps the rows without a match. It has a default, Python may skip it, or it serves `in`."""
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from typing import Any, TypeAlias
+from typing import Any, NamedTuple, TypeAlias
 
 from attrs import frozen
 
@@ -19,8 +19,7 @@ Place: TypeAlias = tuple[str, int]
 """A column of a rule: the name under which its table is bound, and its position in that table."""
 
 
-@frozen
-class LargeJoin:
+class LargeJoin(NamedTuple):
     """A step that joins a large collection. The rule's matches so far must be partitioned before it (see `partitioned_joins`).
 
     Attributes:

@@ -30,10 +30,17 @@ def block_of(columns: Sequence[Array], first: int) -> bytes:
         first: the serial number of the first row.
     """
     batch = pa.RecordBatch.from_arrays(list(map(narrowed, columns)), [f"{i}" for i in range(len(columns))])
-    out = pa.BufferOutputStream()
-    with pa.ipc.new_stream(out, batch.schema) as stream:
-        stream.write_batch(batch)
-    return framed(_HEAD.pack(COLUMNS, batch.num_rows, first) + out.getvalue().to_pybytes())
+
+    def write_to(out: Any) -> None:
+        out.write(_HEAD.pack(COLUMNS, batch.num_rows, first))
+        with pa.ipc.new_stream(out, batch.schema) as stream:
+            stream.write_batch(batch)
+
+    # Counting the bytes copies nothing, whereas a buffer that grows copies them several times.
+    write_to(counter := pa.MockOutputStream())
+    payload = pa.allocate_buffer(counter.size())
+    write_to(pa.FixedSizeBufferWriter(payload))
+    return framed(payload)
 
 
 def columns_in(payload: bytes) -> list[Array]:
