@@ -133,9 +133,9 @@ def _sparse_table(places: NumpyArray, size: int) -> Callable[[NumpyArray], Numpy
     def find(wanted: NumpyArray) -> NumpyArray:
         ranks = slots.take(wanted, mode="clip")
         hits = np.flatnonzero(ranks != 0)
-        found = np.full(len(wanted), -1, np.int32)
-        found[hits] = rows.take(rank_before.take(wanted.take(hits) >> _BLOCK_BITS) + ranks.take(hits))
-        return found
+        matches = np.full(len(wanted), -1, np.int32)
+        matches[hits] = rows.take(rank_before.take(wanted.take(hits) >> _BLOCK_BITS) + ranks.take(hits))
+        return matches
 
     return find
 
