@@ -244,9 +244,10 @@ class FlowEvaluation:
             return False
         if self._context.environment.debug:  # Only the ordinary engine checks the types of derived rows.
             return False
-        if holds_records(head.collection.schema) and any(len(_scans(rule)) > 1 for rule in head.rules):
+        weights = ([self.held[scan.collection].weight for scan in _scans(rule) if scan.collection in self.held] for rule in head.rules)
+        if holds_records(head.collection.schema) and any(own and own[0] < max(own) for own in weights):
             # Records of small data sets keep the order of the `for` clauses, but columns begin with the largest input.
-            read = [name for name in read if self.held[name].column_kinds]
+            read = [name for name in read if self.held[name].column_kinds and not self.held[name].placed]
         inputs = (self.held[name] for name in read)
         return any(data.weight > (steps.ROW_BYTES if data.column_kinds else LEAST_FILE_BYTES) for data in inputs if data.found)
 
@@ -455,7 +456,8 @@ class FlowEvaluation:
         is_large = not join_obstacle and sum(builder.sources.values()) >= LEAST_TASK_BYTES
         # On a cluster, each rule of a columnar step reads its input anew, and only a shuffle divides the groups of an output into parts.
         first = builder.emissions[0].collection
-        suits_tasks = len(work.rules) == 1 and (first.name in self._passed_on or holds_records(first.schema)) and not context.early
+        needs_no_shuffle = first.name in self._passed_on or first.name in context.single_files or holds_records(first.schema)
+        suits_tasks = len(work.rules) == 1 and needs_no_shuffle and not context.early
         if is_large and not context.threads and not suits_tasks:
             obstacle = step.why_by_rows(work, placed)
         elif is_large or context.threads:

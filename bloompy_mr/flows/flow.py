@@ -349,7 +349,16 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
             # Jobs may run in threads of this process only if there is no cluster, no work directory and no callback for partial results.
             threads = 0 if on is not None or work is not None or watch else _slots(None, workers)
             context = FlowRunContext(
-                type(self), self._parameters, machine.environment, place, submit, small, report=report, early=watch, threads=threads
+                type(self),
+                self._parameters,
+                machine.environment,
+                place,
+                submit,
+                small,
+                report=report,
+                early=watch,
+                threads=threads,
+                single_files=frozenset(target.name for target in self._targets if "*" not in target.path),
             )
             tick_loop = self._ticking(context)
             outputs = frozenset(name for name in tick_loop.wanted if COUNT not in name)

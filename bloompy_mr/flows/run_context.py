@@ -57,6 +57,7 @@ class FlowRunContext:
         threads: how many threads of this process may run a fully columnar job. With 0, jobs go to a cluster,
             and this process only filters their smaller inputs.
         input_cache: a cache of the input that earlier ticks have read by columns. None if the run has only one tick.
+        single_files: the outputs that this process writes to one file each.
     """
 
     flow: type[Bloom]
@@ -70,3 +71,4 @@ class FlowRunContext:
     early: Early | None = None
     threads: int = 0
     input_cache: TableCache | None = None
+    single_files: frozenset[str] = frozenset()

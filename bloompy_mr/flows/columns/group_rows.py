@@ -18,17 +18,27 @@ from bloompy.values import sketches
 from bloompy.values.deterministic_sorting import place_of
 from bloompy.values.hashing import digests
 from bloompy_mr.flows.columns import exact_sums
-from bloompy_mr.flows.columns.array_conversion import MAX_EXACT_INTEGER, Array, NumpyArray, RowFallback, as_numpy, from_numpy, to_python
+from bloompy_mr.flows.columns.array_conversion import (
+    MAX_EXACT_INTEGER,
+    Array,
+    NumpyArray,
+    RowFallback,
+    as_numpy,
+    from_numpy,
+    from_pieces,
+    to_python,
+)
 from bloompy_mr.flows.columns.expressions import ColumnExpression
 from bloompy_mr.flows.columns.group_by import GroupArrays
 from bloompy_mr.flows.columns.key_numbering import distinct_rows, numbered
+from bloompy_mr.flows.columns.mixed_arrays import packed
 from bloompy_mr.flows.columns.partial_aggregates import PartialAggregate
 from bloompy_mr.flows.columns.row_order import SortNumbers, rows_at, sorted_rows
 from bloompy_mr.flows.columns.rule_plans import ColumnPlan
 from bloompy_mr.flows.columns.supported_aggregates import SUM_OF_BRANCHES, AggregateFunction, elements_of, mergeable, reductions_for
 
 Values: TypeAlias = Array | list[Any]
-"""One value for each group, as an array or as Python objects."""
+"""One value for each group, as an array, which may be mixed, or as Python objects."""
 _Arguments: TypeAlias = Sequence[ColumnExpression]
 
 _CONVERTED_VALUES = 1 << 16
@@ -177,7 +187,13 @@ def _sums(partial: PartialAggregate, size: int) -> Array:
 
 def _sums_or_zeros(counts: NumpyArray, sums: Array) -> Values:
     """Return the sums, but the integer 0 for each group whose count is 0."""
-    return sums if counts.all() else [total if count else 0 for count, total in zip(counts.tolist(), to_python(sums), strict=True)]
+    if counts.all():
+        return sums
+    if not counts.any():
+        return from_numpy(counts)
+    filled, empty = np.flatnonzero(counts), np.flatnonzero(counts == 0)
+    # The zeros are packed, so that no kernel takes them for floats or decimals.
+    return from_pieces([(filled, rows_at(sums, filled)), (empty, rows_at(packed([0]), np.zeros_like(empty)))])
 
 
 def _means(counts: NumpyArray, sums: Array) -> Values:

@@ -117,7 +117,7 @@ def _as_array(values: Values) -> Array:
     if not isinstance(values, list):
         return values
     kinds = set(map(type, values))
-    if kinds in ({int, float}, {int, Decimal}):  # A sum such as `agg.sum(price or 0)` is an integer in the groups without a price.
+    if kinds in ({int, float}, {int, Decimal}):  # A sum such as `agg.sum(price or 1)` is an integer in the groups without a price.
         return holding(values, *kinds - {int})
     from_python(values[:_TRIED_VALUES])  # Means of decimals fit no array, and the first ones show that.
     return from_python(values)

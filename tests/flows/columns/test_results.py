@@ -161,6 +161,7 @@ def test_results_have_the_rows_and_files_of_a_tick(seeds, tmp_path, monkeypatch)
             counts.update(step.why_by_rows for step in steps if not client)
     if seeds.are_fixed:
         assert counts["threads"] >= 0.9 * seeds.size, counts
+        assert counts["tasks"] >= 0.2 * seeds.size, counts
 
 
 @pytest.mark.campaign(size=100)
@@ -247,3 +248,36 @@ def test_mistakes_raise_the_error_of_a_tick(tmp_path, head, error):
         query().tick()
     with pytest.raises(error):
         query().run(small=0)
+
+
+@pytest.mark.parametrize(
+    "queries",
+    [
+        ["(r.id, agg.rank(r.x)) for r in self.data if r.id < 0"],
+        ["(r.id, agg.rank((r.x,), per=r.day - date.min)) for r in self.data"],
+        ["(r.id, agg.rank(r.price / 3 if r.flag else r.small)) for r in self.data"],
+        ["(r.id, agg.rank(self.middle[r.note, r.small].value)) for r in self.data"],
+        ["(r.small, agg.rank(r.id) + self.middle[None, r.small].value) for r in self.data"],
+        ["(m.value, agg.rank(m, per=m.key)) for m in self.middle"],
+        ["(r.id, agg.rank(r.x)) for r in self.data", "(r.id, agg.rank(r.day)) for r in self.data"],
+        ["(r.small, agg.count() + self.middle[None, r.small].value) for r in self.data"],
+        ["(n, sum(n for n in agg.collect(r.id)) + n) for r in self.data for n in [r.small]"],
+        ["(r.id, agg.sum(r.price if r.flag else 0)) for r in self.data"],
+        ["(r.small, spelled(r.day - date.min)) for r in self.data"],
+    ],
+)
+def test_unusual_heads_give_the_rows_of_a_tick(tmp_path, queries):
+    query = flow_class(tmp_path, "key, value ->", *queries)
+    expected = list(map(repr, sorted(rows_of_tick(query))))
+    for options in ({}, {"on": InProcess(tmp_path / "tasks"), "early": lambda snapshot: None}):
+        flow = query()
+        flow.run(small=1_000, **options)
+        assert list(map(repr, flow.out)) == expected
+
+
+@pytest.mark.parametrize("texts", ["0 -0.00 10", "1.5 -0.250", "1E+3 2", "1E-9", f"0.0{'3' * 28} 12.5", "9" * 21, f"{'9' * 30} 0.{'1' * 20}"])
+def test_decimals_get_the_parquet_type_that_pyarrow_infers(tmp_path, monkeypatch, texts):
+    rows = [(None,), *((Decimal(text),) for text in texts.split())]
+    fast = written(tmp_path / "fast.parquet", "price: Decimal | None ->", rows, {"Decimal": Decimal})
+    monkeypatch.setattr(parquet_columns, "from_plain_values", lambda *_: None)
+    assert contents(fast) == contents(written(tmp_path / "inferred.parquet", "price: Decimal | None ->", rows, {"Decimal": Decimal}))
