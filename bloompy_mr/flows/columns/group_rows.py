@@ -191,7 +191,8 @@ def _sums_or_zeros(counts: NumpyArray, sums: Array) -> Values:
         return sums
     if not counts.any():
         return from_numpy(counts)
-    filled, empty = np.flatnonzero(counts), np.flatnonzero(counts == 0)
+    filled = np.flatnonzero(counts)
+    empty = np.flatnonzero(counts == 0)
     # The zeros are packed, so that no kernel takes them for floats or decimals.
     return from_pieces([(filled, rows_at(sums, filled)), (empty, rows_at(packed([0]), np.zeros_like(empty)))])
 
