@@ -22,7 +22,7 @@ from bloompy.ir.nodes import Aggregate, Collection, Expression, Field, RowVariab
 from bloompy.ir.rewrite import rebuild
 from bloompy.schema import Column, PlainRow, schema_of
 from bloompy.values.aggregates import ranks
-from bloompy_mr.flows.head_expressions import grouping_and_aggregates, head_over
+from bloompy_mr.flows.columns.head_expressions import grouping_and_aggregates, head_over
 from bloompy_mr.flows.records.set_rewrite import FROM
 from bloompy_mr.flows.rule_normalization import RANKED, CollectionRules
 from bloompy_mr.flows.shared_scans import DrivenRule, JobBuilder

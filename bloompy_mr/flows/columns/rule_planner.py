@@ -47,6 +47,7 @@ from bloompy_mr.flows.columns.array_conversion import ARROW_TYPES, RowFallback
 from bloompy_mr.flows.columns.expression_compiler import ColumnarCompiler
 from bloompy_mr.flows.columns.expressions import ColumnExpression, NotColumnar, column, computed, condition_mask
 from bloompy_mr.flows.columns.guarded_lookups import with_guarded_keys
+from bloompy_mr.flows.columns.head_expressions import grouping_and_aggregates, head_over
 from bloompy_mr.flows.columns.join_steps import Expansion, Join, OuterJoin, SemiJoin, Step, bind_membership
 from bloompy_mr.flows.columns.join_tables import JoinTable, LargeInput
 from bloompy_mr.flows.columns.late_types import checked_arguments
@@ -54,7 +55,6 @@ from bloompy_mr.flows.columns.loop_steps import bind_words, items_for, loop
 from bloompy_mr.flows.columns.rule_plans import DRIVER, ColumnPlan, LargeJoin, Place
 from bloompy_mr.flows.columns.supported_aggregates import SUM_OF_BRANCHES, AggregateFunction, is_supported
 from bloompy_mr.flows.columns.tables import ColumnBindings
-from bloompy_mr.flows.head_expressions import grouping_and_aggregates, head_over
 
 _TUPLE = re.compile(r"\((_\d+, ?)+(_\d+)?\)")
 """Matches the template of a tuple, such as "(_0, _1)" or "(_0,)"."""
