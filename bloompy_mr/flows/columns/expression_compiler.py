@@ -37,7 +37,6 @@ from bloompy_mr.flows.columns.array_conversion import (
     Array,
     as_numpy,
     dictionary_decoded,
-    dictionary_encoded,
     from_mask,
     from_numpy,
 )
@@ -321,7 +320,7 @@ class ColumnarCompiler:
             distinct = kernel.array(ColumnBindings(name, ColumnTable({index: texts}, len(texts))))
             return from_mask(as_numpy(distinct).take(indices)) if kernel.kind is bool else spread(distinct, indices)
 
-        as_codes = (lambda bindings: dictionary_encoded(results(bindings))) if kernel.kind is str else None
+        as_codes = results if kernel.kind is str else None
         return evolve(kernel, of=lambda bindings: dictionary_decoded(results(bindings)), as_codes=as_codes)
 
 

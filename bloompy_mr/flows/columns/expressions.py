@@ -53,7 +53,7 @@ class ColumnExpression:
         known: `(value,)` if the expression is a constant, and `()` otherwise.
         place: if the expression only reads a column, the name of its table and the position of the column.
         parts: if the expression is a tuple, its elements. Only the arguments of aggregates can be tuples.
-        as_codes: a function that returns the values dictionary-encoded. It is set only if the expression computes them in that form anyway.
+        as_codes: like `of`, but the array stays dictionary-encoded if it was computed in that form. Only some expressions have this.
         as_unscaled: likewise, a function that returns decimals as `decimal_operators.Unscaled`.
         branches: for `x if c else y`, these are `c`, `x` and `y`. If `x` and `y` have different types, `kind` is `object`.
         may_hold: for a condition, a function that gets the least and greatest values of some columns, by their places. It returns False
@@ -87,7 +87,7 @@ class ColumnExpression:
     def codes(self, bindings: ColumnBindings) -> Array:
         """Evaluate the expression to a dictionary-encoded array with one value for each row."""
         if self.as_codes:
-            return self.as_codes(bindings)
+            return dictionary_encoded(self.as_codes(bindings))
         return bindings.column(*self.place, as_codes=True) if self.place else dictionary_encoded(self.array(bindings))
 
     def by_kernel(self, bindings: ColumnBindings) -> Values:
@@ -121,7 +121,7 @@ def computed(exact: Callable[[ColumnBindings], Values], operands: Sequence[Colum
     return ColumnExpression(
         kind,
         lambda bindings: dictionary_decoded(as_array(exact(bindings), kind)),
-        as_codes=(lambda bindings: dictionary_encoded(as_array(exact(bindings), kind))) if kind in (str, object) else None,
+        as_codes=(lambda bindings: as_array(exact(bindings), kind)) if kind in (str, object) else None,
         fallback=exact,
         has_kernel=False,
         in_python=tuple(text for operand in operands for text in operand.in_python),
