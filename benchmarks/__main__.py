@@ -17,7 +17,7 @@ NAMES = [
     "incremental", "fqpath", "reachability", "operations", "questions",  # changes one a tick
     "closure", "tc", "sg", "apsp", "points_to", "triangles",  # bulk fixpoints
     "memory", "file_memory", "replayed_leader", "store", "row_codec", "looking", "page",
-    "requests", "group_commit", "wordcount", "flows", "joins", "cliffs", "tpch",
+    "requests", "group_commit", "wordcount", "flows", "joins", "cliffs", "tpch", "everyday",
     "empty_tasks", "stored_jobs", "tls_jobs", "hanging_task",
     "explaining", "local_jobs", "replicated_log", "large_values", "recording", "least_log", "replicated_namenode",  # processes
     "groups",

@@ -22,7 +22,7 @@ QUICK = {"apsp", "chain", "exploration", "fqpath", "incremental", "lineage", "sc
 """These benchmarks take less than a second. The others are marked as slow."""
 PEERS = {name: ["numpy", "duckdb"] for name in ("tc", "sg", "apsp", "triangles")} | {"points_to": ["numpy"], "flows": ["duckdb", "dask.dataframe"]}
 PEERS["hdfs_fixture"] = PEERS["servers"] = ["hdfs_native"]
-PEERS["joins"] = PEERS["tpch"] = ["duckdb", "pyarrow"]
+PEERS["everyday"] = PEERS["joins"] = PEERS["tpch"] = ["duckdb", "pyarrow"]
 PEERS["cliffs"] = ["pyarrow"]
 
 FOREIGN_PEERS = {
