@@ -208,12 +208,23 @@ class PartitionedRule:
                         break
                 else:
                     return [row]
+        return self._head_rows(key, states, are_finished=False)
+
+    def around_aggregates(self, values: PlainRow) -> list[PlainRow]:
+        """Do as `finished` does, given the columns of the group followed by the final value of each distinct aggregate."""
+        return self._head_rows(values[: self._group_width], values[self._group_width :], are_finished=True)
+
+    def _head_rows(self, key: PlainRow, states: Sequence[Any], *, are_finished: bool) -> list[PlainRow]:
         states_by_list: dict[int, dict[str, Any]] = {}
         for part, part_state in zip(self._head_aggregates, states, strict=True):
-            states_by_list.setdefault(part.number, {})[part.name] = (part.partial.finish, part_state)
+            states_by_list.setdefault(part.number, {})[part.name] = (_unchanged if are_finished else part.partial.finish, part_state)
         out: list[PlainRow] = []
         self._runner.finish(key, [AggregateSummary(states_by_list[i]) for i in sorted(states_by_list)], out)
         return out
+
+    def has_nan_key(self, row: PlainRow) -> bool:
+        """Return whether a derived row has NaN in a key column, which is an error."""
+        return any(row[i] != row[i] for i in self._nan_keys)
 
     def counted(self, groups: Iterable[tuple[Any, Iterable[int]]]) -> Iterator[PlainRow]:
         """Yield the row of each group, given its counts from all map tasks. This is a shortcut for a `plain` rule that only counts."""
@@ -250,6 +261,10 @@ class PartitionedRule:
     def _conflict(self, existing: PlainRow, new: PlainRow) -> KeyConflict:
         rule = self._runner.derivation.rule
         return KeyConflict(rule.head, (existing, new), (rule.place, rule.place))
+
+
+def _unchanged(value: Any) -> Any:
+    return value
 
 
 def _position(derivation: LoweredRule, driver: Scan) -> int:

@@ -19,7 +19,7 @@ from bloompy.values.hashing import digest
 
 # The first bits of a 64-bit hash choose a HyperLogLog register, and the remaining bits give the hash's rank.
 _INDEX_BITS = 12
-_REST_BITS = 64 - _INDEX_BITS
+REST_BITS = 64 - _INDEX_BITS
 REGISTERS = 1 << _INDEX_BITS
 _HASH_BYTES = 8
 
@@ -70,8 +70,8 @@ def _register_and_rank(hashed: bytes) -> tuple[int, int]:
 
     The first bits of the hash choose the register. The rank is the position of the first 1 in the remaining bits, counting from 1.
     """
-    register, rest = divmod(int.from_bytes(hashed, "big"), 1 << _REST_BITS)
-    return register, _REST_BITS + 1 - rest.bit_length()
+    register, rest = divmod(int.from_bytes(hashed, "big"), 1 << REST_BITS)
+    return register, REST_BITS + 1 - rest.bit_length()
 
 
 def estimate(state: bytes) -> int:
@@ -148,6 +148,11 @@ def at_place(counts: Counts, place: int) -> float:
     running_totals = accumulate(counts[key] for key in keys)
     key_at_place = next(key for key, total in zip(keys, running_totals, strict=True) if place < total)
     return _middle(int(key_at_place)) if _has_bins(counts) else key_at_place
+
+
+def as_counted(number: float, distinct_count: int) -> float:
+    """Return what `at_place` gives for the place of `number`, in a histogram of so many distinct numbers."""
+    return number if distinct_count <= _MAX_EXACT_NUMBERS else _middle(_bin_of(number))
 
 
 def _real(value: Any) -> float:

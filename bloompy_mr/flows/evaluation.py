@@ -16,6 +16,7 @@ rules without aggregates. This module uses these terms:
 
 A rule that joins large inputs runs by columns if it can (see `columnar_steps`).
 Otherwise it needs an extra job for each of these joins. That job repartitions both sides (see `shuffle_joins`).
+A rule that ranks many rows is divided into several parts (see `ranking`).
 """
 
 from __future__ import annotations
@@ -28,7 +29,6 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, evolve, field
 
-from bloompy.base.gc_pause import gc_slowed
 from bloompy.engine.rows.tick_types import Environment, TickBatch
 from bloompy.errors import InvariantViolation
 from bloompy.ir.nodes import Collection, Field, Program, RowVariable, Rule, Scan, Select
@@ -74,7 +74,10 @@ One job then runs by columns, and the other by rows. Although both read the inpu
 """
 LEAST_TASK_BYTES = 4 << 20
 """On a cluster, a join of less input goes by rows."""
+LEAST_FILE_BYTES = 2 << 20
+"""Rules over a smaller data set go by rows, which takes about as long as importing pyarrow."""
 _NO_EQUALITY = "joins its inputs without an equality"
+_WHOLE_ROWS_BESIDE_RANK = "has whole rows or a subquery in one expression with agg.rank"
 _MAX_JOIN_REDUCES = 256
 """A join by rows divides its inputs into at most this many partitions."""
 
@@ -119,7 +122,9 @@ class FlowEvaluation:
         # For each head whose large joins cannot run by columns, the reason.
         self.join_obstacles: dict[str, str] = {}
         self._checked: set[str] = set()  # the data sets in which we have looked for repeated keys
+        self._ranked_here: set[str] = set()  # the heads with `agg.rank` that are left to the ordinary engine
         self._passed_on: set[str] = set()  # the collections that only other rules read
+        self._unordered: set[str] = set()  # those of them that only aggregates read, so that their order shows nowhere
         # The driver's side of a large join is repartitioned into an internal collection. This dict maps each such collection to the user's
         # collections that it was computed from. `following` uses it to tell whether the next tick can reuse the data.
         self._read: dict[str, frozenset[str]] = {}
@@ -150,14 +155,14 @@ class FlowEvaluation:
         filled = {head.name for part in self._parts for head in part}
         named = {name for part in self._parts for head in part for name in head.inputs} | wanted
         self._passed_on = named - wanted
+        listing = (head for part in self._parts for head in part if not head.groups or head.ranks)
+        self._unordered = self._passed_on.difference(*(head.inputs for head in listing))
         for name in named - filled - self.held.keys():
             # No rule fills this collection, so it is empty.
             self.held[name] = CollectionData.of(self._collections[name], [])
-        # The rows of results stay alive, and the collector would scan millions of them again and again.
-        with gc_slowed():
-            while self._parts:
-                if not self._evaluate_here():
-                    self._run_job()
+        while self._parts:
+            if not self._evaluate_here():
+                self._run_job()
         for part in program.parts:
             self._check_invariant(*part)
 
@@ -202,9 +207,15 @@ class FlowEvaluation:
                 all_inputs = inputs | {name: self.held[name] for name in read}
                 is_planned_as_job = part[0].name in self._progress_by_head
                 is_small = self._fits(all_inputs.values(), self._context.small)
-                if is_small and not chosen and self._stays_in_columns(part):
-                    self._parts.remove(part)
-                    return True
+                if part[0].ranks:
+                    if self._ranks_in_steps(part, {name: self.held[name] for name in read}):
+                        continue
+                elif is_small and self._suits_columns(part, read):
+                    if chosen:  # Evaluate those first, since this part may read them.
+                        continue
+                    if self._check_keys(part[0]) or not self._join_by_columns(part[0]):
+                        self._parts.remove(part)
+                        return True
                 # `_only_here` has a side effect: it plans the part's jobs. So it must not be called again for a planned part.
                 if is_small or (not chosen and not is_planned_as_job and self._only_here(part, all_inputs)):
                     chosen.append(part)
@@ -226,14 +237,19 @@ class FlowEvaluation:
             self._parts = [part for part in self._parts if part not in chosen]
         return bool(chosen)
 
-    def _stays_in_columns(self, part: tuple[CollectionRules, ...]) -> bool:
-        """If a small part reads many rows that are columns already, try to compute it by columns. Return whether that has worked."""
-        head, *others = part
-        if not self._context.threads or others or head.name in head.inputs or head.ranks or not all(map(_scans, head.rules)):
+    def _suits_columns(self, part: tuple[CollectionRules, ...], read: Iterable[str]) -> bool:
+        """Return whether a part with the small inputs `read` still has so many rows that columns are faster."""
+        head = part[0]
+        if not self._context.threads or not _is_driven(part):
             return False
-        inputs = [self.held[name] for name in head.inputs]
-        has_columns = any(data.column_kinds and not data.is_loaded and data.size > steps.ROW_BYTES for data in inputs)
-        return has_columns and not self._join_by_columns(head)
+        if self._context.environment.debug:  # Only the ordinary engine checks the types of derived rows.
+            return False
+        weights = ([self.held[scan.collection].weight for scan in _scans(rule) if scan.collection in self.held] for rule in head.rules)
+        if holds_records(head.collection.schema) and any(own and own[0] < max(own) for own in weights):
+            # Records of small data sets keep the order of the `for` clauses, but columns begin with the largest input.
+            read = [name for name in read if self.held[name].column_kinds and not self.held[name].placed]
+        inputs = (self.held[name] for name in read)
+        return any(data.weight > (steps.ROW_BYTES if data.column_kinds else LEAST_FILE_BYTES) for data in inputs if data.found)
 
     def _note_skipped(self, read: Iterable[CollectionData]) -> None:
         """Report the bad records that this process skipped while it read these inputs."""
@@ -252,7 +268,7 @@ class FlowEvaluation:
         Raises:
             TooLarge: no job can evaluate the part, and its inputs are too large for this process.
         """
-        why = self._obstacle(part)
+        why = self._obstacle(part) or (_WHOLE_ROWS_BESIDE_RANK if part[0].ranks else "")
         if why and not self._fits(inputs.values(), max(self._context.small, SMALL_BYTES)):
             if why == _NO_EQUALITY and part[0].name not in self.join_obstacles:
                 del self._progress_by_head[part[0].name]  # Filters may leave so little that columns can join it.
@@ -268,13 +284,44 @@ class FlowEvaluation:
         (head, *others) = part
         if others or head.name in head.inputs:
             return "depends on its own result"
-        if head.ranks:
-            return "uses agg.rank"
         if not all(map(_scans, head.rules)):
             return "has no `for` over a collection"
         progresses = [self._choose_driver(rule) for rule in head.rules]
         self._progress_by_head[head.name] = [progress for progress in progresses if progress is not None]
         return "" if all(progresses) else _NO_EQUALITY
+
+    # -- ranks
+
+    def _ranks_in_steps(self, part: tuple[CollectionRules, ...], inputs: Mapping[str, CollectionData]) -> bool:
+        """Return whether a part with `agg.rank` has too many rows for the ordinary engine, and `_rank` can take it."""
+        context = self._context
+        most_bytes = context.small if context.threads else max(context.small, SMALL_BYTES)
+        is_large = not self._fits(inputs.values(), most_bytes) or self._suits_columns(part, inputs)
+        return is_large and _is_driven(part) and part[0].name not in self._ranked_here
+
+    def _rank(self, head: CollectionRules) -> None:
+        """Replace a head with `agg.rank` by its steps, or compute it if it is such a step."""
+        from bloompy_mr.flows.ranking import RankingStep, ranking_steps
+
+        position = self._parts.index((head,))
+        if not isinstance(head, RankingStep):
+            if heads := ranking_steps(head):
+                self._parts[position : position + 1] = [(step_head,) for step_head in heads]
+                self._collections = {**self._collections, **{step_head.name: step_head.collection for step_head in heads}}
+            else:
+                self._ranked_here.add(head.name)
+            return
+        source = self.held[head.inputs[0]]
+        step = ColumnarStep(self._context, self.held, [head.name])
+        if source.column_kinds and (ranked := step.ranked(source, head.collection, head.order, head.per)):
+            self.held[head.name] = ranked
+        elif source.weight <= max(self._context.small, SMALL_BYTES):
+            self._ranked_here.add(head.name)
+            return
+        else:
+            head.add_to(builder := JobBuilder(self.held, self._context.reduces))
+            self.submit(builder, step.obstacle or "ranks the result of a step by rows")
+        del self._parts[position]
 
     # -- jobs
 
@@ -285,6 +332,9 @@ class FlowEvaluation:
         """
         ready = [head for part in self._parts for head in part if all(name in self.held for other in part for name in other.inputs)]
         for head in ready:
+            if head.ranks:
+                self._rank(head)
+                return
             if self._check_keys(head):
                 self._parts.remove((head,))
                 return
@@ -324,7 +374,7 @@ class FlowEvaluation:
         """Let rules read the files of those data sets of a head that repeat no key. Return whether that completes the head."""
         for name in head.inputs:
             data = self.held[name]
-            is_open = (data.may_repeat or name.endswith(READ)) and name not in self._checked and data.weight > steps.ROW_BYTES
+            is_open = (data.may_repeat or name.endswith(READ)) and name not in self._checked and data.weight > steps.row_bytes_of(data)
             if not is_open or not self._is_worth_columns(head.inputs):
                 continue
             self._checked.add(name)
@@ -358,7 +408,7 @@ class FlowEvaluation:
         """Try to compute a head with joins by columns. Return "" if that has worked, and otherwise the reason."""
         if not self._is_worth_columns(head.inputs):
             return WITH_EARLY if self._context.early else LITTLE_INPUT
-        step = ColumnarStep(self._context, self.held, [head.name], self._passed_on)
+        step = ColumnarStep(self._context, self.held, [head.name], self._unordered)
         builder = step.join_job(head)
         sources = {self.held[name].collection.name: self.held[name].size for name in head.inputs}
         return self._finish(step, builder, sources) if builder else step.obstacle
@@ -402,11 +452,12 @@ class FlowEvaluation:
         began = time.monotonic()
         work, placed = self._work_of(builder)
         obstacle = ""
-        step = ColumnarStep(context, self.held, [emission.collection.name for emission in builder.emissions], self._passed_on)
+        step = ColumnarStep(context, self.held, [emission.collection.name for emission in builder.emissions], self._unordered)
         is_large = not join_obstacle and sum(builder.sources.values()) >= LEAST_TASK_BYTES
         # On a cluster, each rule of a columnar step reads its input anew, and only a shuffle divides the groups of an output into parts.
         first = builder.emissions[0].collection
-        suits_tasks = len(work.rules) == 1 and (first.name in self._passed_on or holds_records(first.schema)) and not context.early
+        needs_no_shuffle = first.name in self._passed_on or first.name in context.single_files or holds_records(first.schema)
+        suits_tasks = len(work.rules) == 1 and needs_no_shuffle and not context.early
         if is_large and not context.threads and not suits_tasks:
             obstacle = step.why_by_rows(work, placed)
         elif is_large or context.threads:
@@ -558,6 +609,12 @@ def _split_by_columnar(work: RuleWork) -> tuple[list[int], list[int]] | None:
     numbers = [number for number, emission in enumerate(work.emissions) if emission.collection != SKIPPED]
     parts = [number for number in numbers if number not in by_rows], [number for number in numbers if number in by_rows]
     return parts if all(parts) else None
+
+
+def _is_driven(part: tuple[CollectionRules, ...]) -> bool:
+    """Return whether a part is one head without recursion, each of whose rules scans a collection."""
+    head, *others = part
+    return not others and head.name not in head.inputs and all(map(_scans, head.rules))
 
 
 def _scans(rule: Rule) -> list[Scan]:

@@ -29,14 +29,14 @@ from bloompy_fs.commands.byte_sizes import human
 from bloompy_mr.data.map_output_files import read_index
 from bloompy_mr.errors import TooLarge
 from bloompy_mr.flows.collection_data import CollectionData, WorkDirectory
-from bloompy_mr.flows.column_planning import first_rows
+from bloompy_mr.flows.column_planning import PlanOrReason, computed_in_python, first_rows
 from bloompy_mr.flows.columnar_steps.steps import ColumnarStep
 from bloompy_mr.flows.evaluation import FlowEvaluation
 from bloompy_mr.flows.formats.reader import Bad, Reader, RowBatch
 from bloompy_mr.flows.records.merged_duplicates_report import COUNT
 from bloompy_mr.flows.records.order_preserving_shuffle import RecordEmission
 from bloompy_mr.flows.report import LITTLE_INPUT, Ran, Run, root
-from bloompy_mr.flows.rule_normalization import INVARIANT, NEXT, READ, CollectionRules, NormalForm, groups_of
+from bloompy_mr.flows.rule_normalization import INVARIANT, NEXT, RANKED, READ, CollectionRules, NormalForm, groups_of
 from bloompy_mr.flows.run_context import FlowRunContext
 from bloompy_mr.flows.shared_scans import JobBuilder
 from bloompy_mr.flows.shuffle import Emission, RepartitionEmission
@@ -74,12 +74,14 @@ class FlowStep:
         collections: the collections that the step reads from files, and the collections that it fills.
         seconds: how long the step took, or None before a run.
         times: how often the step ran. Each tick may repeat it.
+        in_python: the expressions that Python computes, although the step goes by columns.
     """
 
     where: str
     collections: tuple[StepCollection, ...]
     seconds: float | None = None
     times: int = 1
+    in_python: tuple[str, ...] = ()
 
     @property
     def title(self) -> str:
@@ -133,6 +135,8 @@ class FlowExplanation:
             for collection in step.collections:
                 yield title, collection.name, collection.what, collection.note
                 title = ""
+            for expression in step.in_python:
+                yield title, "", "", f"Python computes {expression}"
 
 
 def _aligned(lines: list[tuple[str, ...]]) -> Iterator[str]:
@@ -293,7 +297,7 @@ class _StepDescriber:
         """
         # For each displayed name: its descriptions, as an ordered set, and its first note.
         lines: dict[str, tuple[dict[str, None], str]] = {}
-        for head, note in [(head, note) for head, note in noted_heads if COUNT not in head.name]:
+        for head, note in [(head, note) for head, note in noted_heads if COUNT not in head.name and RANKED not in head.name]:
             head = self._heads.get(head.name, head)
             descriptions, _ = lines.setdefault(_display_name(head.name), ({}, note))
             if description := _describe_rules(head):
@@ -307,8 +311,9 @@ class _StepDescriber:
         if not last.by_job:
             how = f"{BY_COLUMNS}, " if last.by_columns else ""
             notes = [(self._heads[name], f"{how}{counted(last.rows[name], 'row')}") for name in last.fills if name in self._heads]
+            ranked = [self._filled(name, f"{how}{counted(last.rows[name], 'row')}") for name in last.fills if RANKED in name]
             files = [StepCollection(_display_name(name), human(size)) for name, size in last.reads.items()] if last.by_columns else []
-            return FlowStep("here", (*files, *self.heads(notes)), seconds, len(repeats))
+            return FlowStep("here", (*files, *ranked, *self.heads(notes)), seconds, len(repeats), last.in_python)
         reads = [StepCollection(_display_name(name), human(size)) for name, size in last.reads.items()]
         tasks = "reused" if last.reused else f"{counted(last.maps, 'map')}, {counted(last.reduces, 'reduce')}"
         # The numbers of tasks go on the first line, if there is one.
@@ -317,7 +322,7 @@ class _StepDescriber:
         fills = [
             self._filled(name, f"{how}{human(last.rows[name])}{_slowest_note(name, repeats)}") for name in last.fills if COUNT not in name
         ]
-        return FlowStep("job", (*reads, *fills), seconds, len(repeats))
+        return FlowStep("job", (*reads, *fills), seconds, len(repeats), last.in_python)
 
     def _filled(self, name: str, note: str) -> StepCollection:
         """Describe a collection that a job fills.
@@ -326,6 +331,8 @@ class _StepDescriber:
         """
         if name in self._heads:
             return StepCollection(_display_name(name), _describe_rules(self._heads[name]), note)
+        if RANKED in name:
+            return StepCollection(_display_name(name), "rows to rank", note)
         return StepCollection(
             _display_name(name), "changes for the next tick" if name.endswith(NEXT) else "sent to the rows that they join", note
         )
@@ -337,6 +344,7 @@ class _StepDescriber:
         in_memory = [f"{_display_name(load.collection.name)}, {human(held[load.collection.name].size)}" for load in work.loads]
         reads = list[StepCollection]()
         modes = _execution_modes(work, inputs, context.work_directory)
+        in_python = computed_in_python(_plans_of(work, inputs, context.work_directory))
         by_threads = context.threads and set(modes) == {BY_COLUMNS}
         for map_input, splits in zip(work.inputs, inputs, strict=True):
             name = work.rules[map_input.rules[0]].driver.collection
@@ -357,13 +365,14 @@ class _StepDescriber:
             return FlowStep(
                 "here" if by_threads else "job",
                 (*reads, *[self._filled(emission.collection.name, BY_COLUMNS) for emission in visible.values()]),
+                in_python=in_python,
             )
         shuffled = _estimate_shuffle(work, inputs, context.work_directory)
         fills = [
             self._filled(emission.collection.name, f"{modes[i]}; {_describe_shuffle(emission, shuffled)}")
             for i, emission in visible.items()
         ]
-        return FlowStep("job", (*reads, *fills))
+        return FlowStep("job", (*reads, *fills), in_python=in_python)
 
 
 # -- wording
@@ -428,6 +437,15 @@ def _execution_modes(work: RuleWork, inputs: list[list[PlacedSplit]], place: Wor
     The text is "by columns" if all its rules run on pyarrow arrays. Otherwise it is "by rows", with the reason for the first rule that runs
     by rows.
     """
+    plans = _plans_of(work, inputs, place)
+    modes = list[str]()
+    for number in range(len(work.emissions)):
+        rule_plans = [plans[i] for i, rule in enumerate(work.rules) if rule.emission == number]
+        modes.append(next((_BY_ROWS + plan for plan in rule_plans if isinstance(plan, str)), BY_COLUMNS))
+    return modes
+
+
+def _plans_of(work: RuleWork, inputs: list[list[PlacedSplit]], place: WorkDirectory) -> Mapping[int, PlanOrReason]:
     executor = work.begun()
     task = TaskContext(0, 0, Path(place.directory), TaskProgress(), place.secret)
     executor.load(task, 0)
@@ -437,12 +455,7 @@ def _execution_modes(work: RuleWork, inputs: list[list[PlacedSplit]], place: Wor
         split = first_splits[map_input.first]
         return first_rows(map_input, task.files(split.path), split)
 
-    plans = executor.fittings(sample_rows)
-    modes = list[str]()
-    for number in range(len(work.emissions)):
-        rule_plans = [plans[i] for i, rule in enumerate(work.rules) if rule.emission == number]
-        modes.append(next((_BY_ROWS + plan for plan in rule_plans if isinstance(plan, str)), BY_COLUMNS))
-    return modes
+    return executor.fittings(sample_rows)
 
 
 # -- sampling the input

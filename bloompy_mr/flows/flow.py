@@ -23,6 +23,7 @@ from attrs import evolve
 from bloompy.analysis.dependencies import reads_tick
 from bloompy.analysis.lint import counted_once
 from bloompy.analysis.null_joins import find_null_joins
+from bloompy.base.gc_pause import gc_slowed
 from bloompy.base.human_readable_text import closest
 from bloompy.base.notebook_cells import file_for_warnings
 from bloompy.declarations import Collection, ModuleDeclaration, Param
@@ -40,6 +41,7 @@ from bloompy_mr.data.default_sizes import SMALL_BYTES, SPLIT_BYTES
 from bloompy_mr.data.named_zones import as_instant
 from bloompy_mr.errors import FlowRefused
 from bloompy_mr.flows.collection_data import CollectionData, WorkDirectory
+from bloompy_mr.flows.columns.memory_reuse import memory_reused
 from bloompy_mr.flows.formats.options import format_of
 from bloompy_mr.flows.input_file_collections import DataSet, check_read_only, found, with_places
 from bloompy_mr.flows.mismatched_comparisons import find_mismatches
@@ -336,7 +338,8 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
         if machine.has_input():
             hint = "declare a data set with files(…), and pass the rows to it: Flow(users=[…])"
             raise UsageError("run() ignores inserted rows; only tick() uses them", hint=hint)
-        with faulthandler_enabled(), self._own_classes(), ExitStack() as stack:
+        # The modules that a run loads stay alive, as do the rows of its results. The collector would scan them again and again.
+        with gc_slowed(), faulthandler_enabled(), self._own_classes(), ExitStack() as stack:
             secret = on.fs_secret if on is not None else b""
             place = WorkDirectory(_absolute(os.fspath(work)) if work is not None else stack.enter_context(_temporary()), secret)
             check_all(self._targets, collections, place)
@@ -346,21 +349,32 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
             # Jobs may run in threads of this process only if there is no cluster, no work directory and no callback for partial results.
             threads = 0 if on is not None or work is not None or watch else _slots(None, workers)
             context = FlowRunContext(
-                type(self), self._parameters, machine.environment, place, submit, small, report=report, early=watch, threads=threads
+                type(self),
+                self._parameters,
+                machine.environment,
+                place,
+                submit,
+                small,
+                report=report,
+                early=watch,
+                threads=threads,
+                single_files=frozenset(target.name for target in self._targets if "*" not in target.path),
             )
             tick_loop = self._ticking(context)
             outputs = frozenset(name for name in tick_loop.wanted if COUNT not in name)
-            data_sets = self._held(place, split_bytes, _slots(on, workers))
+            data_sets = self._held(place, split_bytes, _slots(on, workers), tick_loop)
             self._log_mismatches(data_sets)
+            stack.enter_context(memory_reused())  # Parquet files have loaded pyarrow by now.
             held = tick_loop.run(data_sets, ticks)
             report.merged = counts_of(held, place)
             for target in self._targets:
                 evolve(target, escape_formulas=escape_formulas).write(held[target.name], place)
             written = {target.name: target.path for target in self._targets if held[target.name].size > SMALL_BYTES}
             results = FlowResults(machine.environment, {name: held[name] for name in outputs | tick_loop.tables}, place, written)
-            # Read the results now, while the temporary work directory still exists.
+            # Read the results now, while the temporary work directory still exists. Columns become rows only when somebody asks.
             for name in results.names:
-                results.read(name)
+                if not held[name].keep_columns(place):
+                    results.read(name)
             if publisher:
                 publisher.end()
         self._show(results)
@@ -412,7 +426,7 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
             tick_loop = self._ticking(context)
             if self._ran is not None:
                 return explain_after_run(type(self).__name__, tick_loop.first, self._ran)
-            held = tick_loop.begun(self._held(place, split_bytes, _slots(on)))
+            held = tick_loop.begun(self._held(place, split_bytes, _slots(on), tick_loop))
             wanted = tick_loop.wanted | tick_loop.tables
             return explain_before_run(
                 tick_loop.first, tick_loop.short(tick_loop.first, wanted, tick_loop.small(held)), wanted, held, context
@@ -470,18 +484,35 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
         """Return a context manager within which files and jobs refer to the classes that this flow means."""
         return class_registry.using(FlowClassRegistry(type(self), self._parameters, machine_of(self).program.collections))
 
-    def _held(self, place: WorkDirectory, split_bytes: int, slots: int = 0) -> dict[str, CollectionData]:
-        """Return the data of all data sets by name. `slots` is the number of map tasks that run at once, or 0 if that is unknown."""
+    def _held(
+        self, place: WorkDirectory, split_bytes: int, slots: int = 0, tick_loop: FlowTickLoop | None = None
+    ) -> dict[str, CollectionData]:
+        """Return the data of all data sets by name. `slots` is the number of map tasks that run at once, or 0 if that is unknown.
+
+        With a `tick_loop`, the data lack the partitions that its rules do not need.
+        """
         collections = machine_of(self).program.by_name
-        return {name: self._data_of(data_set, collections[name], place, split_bytes, slots) for name, data_set in self._data_sets.items()}
+        return {
+            name: self._data_of(data_set, collections[name], place, split_bytes, slots, tick_loop)
+            for name, data_set in self._data_sets.items()
+        }
 
     def _data_of(
-        self, data_set: DataSet, collection: nodes.Collection, place: WorkDirectory, split_bytes: int, slots: int
+        self,
+        data_set: DataSet,
+        collection: nodes.Collection,
+        place: WorkDirectory,
+        split_bytes: int,
+        slots: int,
+        tick_loop: FlowTickLoop | None,
     ) -> CollectionData:
         """Return the data of one data set: its files, divided into splits, or the rows that the user passed instead."""
         source = self._given.get(collection.name, data_set.path)
         if isinstance(source, str | os.PathLike):
-            files = found(data_set, os.fspath(source), place.secret, split_bytes, slots)
+            is_needed = tick_loop.partition_filter(collection.name) if tick_loop else None
+            files = found(data_set, os.fspath(source), place.secret, split_bytes, slots, is_needed)
+            if not files.splits and not data_set.options.bad:  # A job needs a split of each input.
+                return CollectionData.of(collection, [])
             if (read := columns_read_by(machine_of(self).program.rules, collection.name, collection.schema)) is not None:
                 files = files.for_columns(read.union(collection.schema.key_indexes))
             if slots and split_bytes == SPLIT_BYTES:

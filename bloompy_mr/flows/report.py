@@ -15,14 +15,15 @@ from bloompy_mr.flows.formats.reader import Bad
 COSTLY_BYTES = 32 << 20
 """The report points out a step that has read at least this much by rows."""
 WITH_EARLY = "joins large inputs in a run with partial results"
+SLOW_FUNCTIONS = "calls slow functions, which only processes can run on several cores"
 LITTLE_INPUT = "has too little input for columns on a cluster"
 
 _REMEDIES = {
     WITH_EARLY: "If you do not need them, leave out early=",
     "pyarrow is not installed": "Install it",
-    "is not declared to return": "Declare its result, as in `def title(url: str) -> str`",
     "joins by other values": "Declare the same type on both sides: int, str or date",
     "its groups need more than": "Group by fewer values, or filter the rows first",
+    "ranks more than": "Rank fewer rows or columns, or find the best ones with agg.top",
     "may repeat a key": "If no record is there twice, declare the data set without an arrow",
     "has failed by columns": "Look at the error of that job, and check that all TaskTrackers have pyarrow",
     "met rows": "Filter such rows out with an earlier condition, or clean the input",
@@ -57,7 +58,8 @@ class Ran:
         reused: whether the result came from an earlier run.
         slowest: the reduce task that ran longest after the last map ended, as (collection, task number in that collection, seconds).
         by_columns: whether the columnar engine ran the whole step.
-        why_by_rows: what kept it from that, such as "calls title()", or "".
+        why_by_rows: what kept it from that, such as "joins without an equality", or "".
+        in_python: the expressions that Python has computed in a step by columns.
     """
 
     fills: tuple[str, ...]
@@ -72,6 +74,7 @@ class Ran:
     slowest: tuple[str, int, float] | None = None
     by_columns: bool = False
     why_by_rows: str = ""
+    in_python: tuple[str, ...] = ()
 
     def __str__(self) -> str:
         where = f"{counted(self.maps, 'map')}, {counted(self.reduces, 'reduce')}" if self.by_job else "here"
@@ -115,7 +118,7 @@ class Run:
         """One remark for each reason why much input went by rows, with the time that this took, and a remedy."""
         steps_by_reason: dict[str, list[Ran]] = {}
         for step in self.steps:
-            if step.why_by_rows and not step.reused:
+            if step.why_by_rows not in ("", SLOW_FUNCTIONS) and not step.reused:
                 steps_by_reason.setdefault(step.why_by_rows, []).append(step)
         remarks = []
         for reason, steps in steps_by_reason.items():

@@ -15,11 +15,12 @@ from bloompy.ir.nodes import Program, Rule
 from bloompy_mr.flows.collection_data import CollectionData
 from bloompy_mr.flows.columns.table_cache import TableCache
 from bloompy_mr.flows.evaluation import FlowEvaluation
+from bloompy_mr.flows.formats.file_discovery import IsNeeded
+from bloompy_mr.flows.partition_pruning import PartitionFilter
 from bloompy_mr.flows.records.rule_inlining import inline_records
 from bloompy_mr.flows.rule_normalization import BEFORE, NEXT, READ, NormalForm, normalize
 from bloompy_mr.flows.run_context import FlowRunContext
 from bloompy_mr.flows.shared_scans import JobBuilder
-from bloompy_mr.flows.table_updates import add_table_update
 
 
 @frozen
@@ -89,6 +90,15 @@ class FlowTickLoop:
         """The normal form of the first tick, including its changes for the next tick. `explain` describes this form."""
         return normalize(self.program, self.wanted | self.tables, self.keyed, changes=True)
 
+    def partition_filter(self, name: str) -> IsNeeded:
+        """Return a function that says which partitions of a data set the rules need."""
+        return PartitionFilter(self.program.by_name[name], self._all_rules, self.setting.environment).is_needed
+
+    def _all_rules(self) -> list[Rule]:
+        """Return the rules that any tick may evaluate. Inlining has brought the conditions of later rules to the scans of data sets."""
+        program = self.short(self.first, self.wanted | self.tables, frozenset())
+        return [rule for part in program.parts for head in part for rule in head.rules]
+
     @property
     def tables(self) -> frozenset[str]:
         """The names of the tables that keep their rows from tick to tick."""
@@ -133,6 +143,8 @@ class FlowTickLoop:
 
     def _next_by_job(self, rows: CollectionData, sides: list[tuple[Rule, CollectionData]], evaluation: FlowEvaluation) -> CollectionData:
         """Apply the changes in `sides` to a table's `rows` in a job, and return the result."""
+        from bloompy_mr.flows.table_updates import add_table_update  # Imported late, because most runs have only one tick.
+
         builder = JobBuilder(evaluation.held, self.setting.reduces)
         name = add_table_update(builder, rows, sides)
         evaluation.submit(builder)

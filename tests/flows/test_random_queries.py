@@ -29,7 +29,9 @@ LIMITS = {
     "flows.evaluation.LEAST_TASK_BYTES": [0],
     "flows.formats.parquet._MAX_CODE_BYTES": [0, 1_000],
     "flows.columns.value_indexes.SHORT_ROWS": [0, 1 << 14],
-    "flows.columns.value_indexes.MAX_SPAN": [0, 1 << 23],
+    "flows.columns.value_indexes.MAX_SPAN": [0, 1 << 25, 1 << 25],
+    "flows.columns.value_indexes._SHORT_SPAN": [0],
+    "flows.columns.value_indexes._MAX_SLOTS_PER_ROW": [0, 6],
     "flows.columns.hash_partitions.BATCH_BYTES": [300, 1 << 24],
     "flows.columns.join_steps.MAX_PAIRS": [97, 1 << 19],
     "flows.columns.rule_plans.MAX_PAIRS": [397, 1 << 19],
@@ -117,7 +119,7 @@ class Query:
             row = f"r{next(self.numbers)}"
             text += f" for {row} in self.{random.choice('abcd')}"
             for _ in range(random.choice([1, 1, 1, 2]) if rows else 0):
-                columns = random.choice([["id", "ref"], ["id", "ref"], ["id", "maybe"], ["word"], ["day"]])
+                columns = random.choice([["id", "ref"], ["id", "ref"], ["id", "maybe"], ["word"], ["day"], ["rate", "price"], ["rate"], ["x"]])
                 text += f" if {row}.{random.choice(columns)} == {random.choice(rows)}.{random.choice(columns)}"
             rows = [*rows, row]
             if random.random() < 0.55:

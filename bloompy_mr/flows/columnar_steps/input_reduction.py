@@ -119,10 +119,7 @@ def inputs_of(
                 elif implied := _implied(condition.test, is_own):
                     rule_input.implied.append(nodes.Condition(implied))
             yield rule_input
-    sources = [loop.source for loop in loops if isinstance(loop, nodes.Iterate)]
-    for node in (
-        node for expression in (*query.head, *sources, *(condition.test for condition in conditions)) for node in walk(expression)
-    ):
+    for node in expressions_in(query):
         match node:
             case nodes.Exists(body):
                 yield from inputs_of(nodes.Select((), body), schemas, is_transparent, targets, equals)
@@ -130,6 +127,19 @@ def inputs_of(
                 positions = schemas[collection].key_indexes
                 probes = zip(positions, (_column(part, targets) for part in columns_of(key, len(positions)) or ()), strict=False)
                 yield RuleInput(nodes.Scan("_", collection), equals={i: equals.get(probe, {probe}) for i, probe in probes if probe})
+
+
+def expressions_in(query: nodes.Select) -> Iterator[nodes.Expression]:
+    """Yield all expressions of a query with their parts, but not those inside its subqueries."""
+    sources = (clause.source for clause in query.body if isinstance(clause, nodes.Iterate))
+    tests = (clause.test for clause in query.body if isinstance(clause, nodes.Condition))
+    for expression in (*query.head, *sources, *tests):
+        yield from walk(expression)
+
+
+def has_only_columns(key: nodes.Expression) -> bool:
+    """Return whether a key is a column, or a tuple of columns."""
+    return all(isinstance(part, nodes.Field | nodes.Variable) for part in _elements(key, (ast.Tuple,)) or [key])
 
 
 def _column(node: nodes.Expression, targets: Mapping[str, nodes.Clause]) -> InputColumn | None:
@@ -146,10 +156,38 @@ def _implied(test: nodes.Expression, is_own: Callable[[nodes.Expression], bool])
     """Return what a condition demands of one input. For `a.x and b.y or a.z and b.w`, that is `a.x or a.z`."""
     if is_own(test):
         return test
+    if alternatives := _as_alternatives(test):
+        return _implied(alternatives, is_own)
     if not isinstance(test, nodes.Python) or not isinstance(tree := parsed(test.template), ast.BoolOp):
         return None
     is_or = isinstance(tree.op, ast.Or)
     parts = tuple(filter(None, (_implied(part, is_own) for part in test.parts)))
     if not parts or not all(isinstance(value, ast.Name) for value in tree.values) or (is_or and len(parts) < len(test.parts)):
         return None
-    return nodes.Python((" or " if is_or else " and ").join(f"_{i}" for i in range(len(parts))), parts)
+    return _connected(" or " if is_or else " and ", parts)
+
+
+def _as_alternatives(test: nodes.Expression) -> nodes.Expression | None:
+    """Rewrite `(x, y) in ((1, 2), (3, 4))` as `x == 1 and y == 2 or x == 3 and y == 4`. Return None for other conditions."""
+    if not isinstance(test, nodes.Python) or test.template != "_0 in _1":
+        return None
+    values = _elements(test.parts[0], (ast.Tuple,))
+    alternatives = []
+    for candidate in _elements(test.parts[1], (ast.Tuple, ast.List, ast.Set)):
+        constants = _elements(candidate, (ast.Tuple,))
+        # A variable could be NaN, which equals itself only inside a tuple.
+        if not values or len(constants) != len(values) or not all(isinstance(constant, nodes.Const) for constant in constants):
+            return None
+        alternatives.append(_connected(" and ", [nodes.Python("_0 == _1", pair) for pair in zip(values, constants, strict=True)]))
+    return _connected(" or ", alternatives) if alternatives else None
+
+
+def _elements(node: nodes.Expression, kinds: tuple[type[ast.Tuple | ast.List | ast.Set], ...]) -> tuple[nodes.Expression, ...]:
+    """Return the elements of a literal of one of these kinds, or () for any other expression."""
+    if isinstance(node, nodes.Python) and isinstance(tree := parsed(node.template), kinds):
+        return node.parts if all(isinstance(element, ast.Name) for element in tree.elts) else ()
+    return ()
+
+
+def _connected(operator: str, parts: Sequence[nodes.Expression]) -> nodes.Expression:
+    return parts[0] if len(parts) == 1 else nodes.Python(operator.join(f"_{i}" for i in range(len(parts))), tuple(parts))

@@ -11,6 +11,7 @@ import tempfile
 import time
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from importlib.util import find_spec
+from itertools import chain
 from pathlib import Path
 from typing import Any
 
@@ -20,10 +21,11 @@ from bloompy.ir import nodes
 from bloompy.ir.rewrite import rebuild, replaced
 from bloompy.ir.walk import has_aggregate
 from bloompy.schema import Column, schema_of
-from bloompy_mr.flows.collection_data import CollectionData, stored_bytes
-from bloompy_mr.flows.column_planning import NO_PYARROW, global_lookup, row_wise_call
-from bloompy_mr.flows.columnar_steps.in_threads import in_threads
-from bloompy_mr.flows.columnar_steps.input_reduction import InputColumn, RuleInput, inputs_of
+from bloompy_mr.flows.collection_data import CollectionData, stored_bytes, stored_columns
+from bloompy_mr.flows.column_planning import NO_PYARROW, global_lookup
+from bloompy_mr.flows.columnar_steps import job_state
+from bloompy_mr.flows.columnar_steps.in_threads import in_threads, reason_for
+from bloompy_mr.flows.columnar_steps.input_reduction import InputColumn, RuleInput, expressions_in, has_only_columns, inputs_of
 from bloompy_mr.flows.columnar_steps.job_state import ColumnarResult, plans_of
 from bloompy_mr.flows.formats.reader import Bad
 from bloompy_mr.flows.read_sets import columns_read_by, read_by, reads
@@ -48,24 +50,30 @@ _CLIENT_FACTOR = 4
 """Files of up to so many times `small` are copied by the caller's process, even with a cluster. A job would take longer to start."""
 
 
+def row_bytes_of(data: CollectionData) -> int:
+    """Return the size up to which a columnar step reads an input as rows. Parquet has columns already, so its limit is lower."""
+    return ROW_BYTES // 8 if data.found is not None and data.found.reader.packed else ROW_BYTES
+
+
 class ColumnarStep:
     """One attempt at a step. `run` and `join_job` return None if the step must go by rows, and `obstacle` then says why.
 
     Args:
         held: the data of the collections so far, by name.
         fills: the names of the collections that the step computes.
-        passed_on: the collections that only later steps read.
+        unordered: the collections whose order of rows nobody can notice.
     """
 
     def __init__(
-        self, context: FlowRunContext, held: Mapping[str, CollectionData], fills: Iterable[str], passed_on: Container[str] = ()
+        self, context: FlowRunContext, held: Mapping[str, CollectionData], fills: Iterable[str], unordered: Container[str] = ()
     ) -> None:
         self.obstacle = "" if find_spec("pyarrow") else NO_PYARROW
         self._context = context
         self._held = dict(held)  # This also gets a name for each read of a rule.
         self._tell = context.report.telling(fills)
-        self._passed_on = passed_on
+        self._unordered = unordered
         self._began = time.monotonic()
+        self._in_python: dict[str, None] = {}  # the expressions that Python has computed in any job of this step
         self._jobs: list[FinishedFlowJob] = []
         self._reduced: list[PlacedSplit] = []  # the files that only the join of this step reads
 
@@ -74,7 +82,8 @@ class ColumnarStep:
         jobs = self._jobs
         sizes = {data.collection.name: data.size if jobs else count for data, count in result.filled}
         ran = Ran(tuple(sizes), sources, sizes, bool(jobs), time.monotonic() - self._began, sum(len(job.parts) for job in jobs))
-        self._context.report.steps.append(evolve(ran, by_columns=True, reused=bool(jobs) and all(job.reused for job in jobs)))
+        ran = evolve(ran, by_columns=True, in_python=tuple(self._in_python))
+        self._context.report.steps.append(evolve(ran, reused=bool(jobs) and all(job.reused for job in jobs)))
 
     # -- running jobs
 
@@ -96,12 +105,13 @@ class ColumnarStep:
                 else:
                     from bloompy_mr.flows.columnar_steps.on_cluster import on_cluster
 
-                    result = on_cluster(work, placed, self._task(directory), self._submit, self._passed_on)
+                    result = on_cluster(work, placed, self._task(directory), self._submit, self._unordered)
                 for data, _ in () if isinstance(result, str) else result.filled:
                     self._share(data, directory)
         if isinstance(result, str):
             self.obstacle = result
             return None
+        self._in_python |= dict.fromkeys(result.in_python)
         for name, bad in result.bad.items():
             context.report.skipped(name, bad, builder.shares[name])
         return result
@@ -121,7 +131,7 @@ class ColumnarStep:
         self, work: RuleWork, placed: list[PlacedSplit], directory: str, tell: Callable[[float], object]
     ) -> ColumnarResult | str:
         splits = [part.split for part in placed]
-        return in_threads(work, splits, self._task(directory), self._context.threads or 1, tell, self._context.input_cache, self._passed_on)
+        return in_threads(work, splits, self._task(directory), self._context.threads or 1, tell, self._context.input_cache, self._unordered)
 
     def _submit(self, stage: Work, placed: list[PlacedSplit]) -> list[PlacedSplit]:
         self._jobs.append(self._context.submit(stage, placed, None))
@@ -161,6 +171,30 @@ class ColumnarStep:
         [(data, count)] = result.filled
         return evolve(data, collection=source.collection, kept_share=count / max(result.scanned_rows, 1))
 
+    # -- ranks
+
+    def ranked(
+        self, source: CollectionData, collection: nodes.Collection, order: Sequence[int], per: Sequence[int]
+    ) -> CollectionData | None:
+        """Compute and report a `RankingStep`, whose input is in files of columns. This process sorts them, even with a cluster."""
+        from bloompy_mr.flows.columns.array_conversion import RowFallback
+        from bloompy_mr.flows.columns.ranks import with_ranks
+
+        place = self._context.work_directory
+        if source.size > job_state.MOST_BYTES:
+            self.obstacle = f"ranks more than {job_state.MOST_BYTES >> 20} MB"
+            return None
+        try:
+            columns = with_ranks(chain.from_iterable(source.blocks(place)), order, per)
+        except RowFallback as error:
+            self.obstacle = reason_for(error)
+            return None
+        with tempfile.TemporaryDirectory() as directory:
+            data = stored_columns(collection, columns, place.directory if self._context.threads else directory)
+            self._share(data, directory)
+        self.report(ColumnarResult([(data, len(columns[0]))], {}, 0), {source.collection.name: source.size})
+        return data
+
     # -- data sets with keys
 
     def with_distinct_keys(self, name: str, read: frozenset[int]) -> tuple[CollectionData, int] | None:
@@ -196,9 +230,6 @@ class ColumnarStep:
 
     def join_job(self, head: CollectionRules, *, reduces_inputs: bool = True) -> JobBuilder | None:
         """Shrink the inputs of a head's rules, and return the job that joins them."""
-        for rule in head.rules:
-            if function := row_wise_call(rule, self._context.environment):
-                self.obstacle = f"calls {function}"
         rules = [self._with_own_names(rule, number) for number, rule in enumerate(head.rules)]
         if self.obstacle:
             return None
@@ -224,23 +255,30 @@ class ColumnarStep:
         return builder
 
     def _with_own_names(self, rule: nodes.Rule, number: int) -> nodes.Rule:
-        """Turn a rule's lookups into joins, and give each read its own name, since each may need other rows and columns."""
-        names: list[str] = []
+        """Turn a rule's lookups into joins, and give each read its own name, since each may need other rows and columns.
+
+        Lookups by the same columns count as one read. In a rule with subqueries they do not, since each has its own variables.
+        """
+        names: dict[object, str] = {}
+        rule = lookups_as_joins(rule, {name: data.collection.schema for name, data in self._held.items()})
+        shares_lookups = not any(isinstance(node, nodes.Exists) for node in expressions_in(rule.query))
 
         def change(node: Any) -> Any:
             if not isinstance(node, nodes.Scan | nodes.Member | nodes.Lookup | nodes.Get):
                 return node
-            names.append(f"{node.collection}'input {number}.{len(names)}")
-            self._held[names[-1]] = self._held[node.collection]
-            return evolve(node, collection=names[-1])
+            read = object()
+            if shares_lookups and not isinstance(node, nodes.Scan) and has_only_columns(node.key):
+                read = node.collection, node.key
+            name = names.setdefault(read, f"{node.collection}'input {number}.{len(names)}")
+            self._held[name] = self._held[node.collection]
+            return evolve(node, collection=name)
 
-        rule = lookups_as_joins(rule, {name: data.collection.schema for name, data in self._held.items()})
         return evolve(rule, query=rebuild(rule.query, change))
 
     def _reduce(self, rule: nodes.Rule, driver: nodes.Scan, as_rows: Container[str], is_ordered: bool) -> nodes.Rule:
         """Replace the inputs of a rule by smaller copies, and return the rule without the conditions that these have applied."""
         from bloompy_mr.flows.columns.expressions import NotColumnar
-        from bloompy_mr.flows.columns.python_conditions import is_transparent
+        from bloompy_mr.flows.columns.transparency import is_transparent
 
         held = self._held
         environment = self._context.environment
@@ -251,6 +289,7 @@ class ColumnarStep:
             inputs = list(inputs_of(rule.query, schemas, lambda test: is_transparent(test, scope, environment.parameters)))
         except NotColumnar:  # The rule uses an unknown name, as its plan will say.
             return rule
+        inputs = list({rule_input.scan.collection: rule_input for rule_input in inputs}.values())  # Lookups may share their input.
         # Of equal inputs, those of the rule itself stay ahead of those of its subqueries, which they can reduce.
         inputs.sort(
             key=lambda rule_input: (
@@ -270,7 +309,9 @@ class ColumnarStep:
             if rule_input.scan == driver and rule_input is inputs[-1]:
                 continue
             is_filtered = bool(rule_input.conditions or rule_input.implied or matches)
-            may_fit = rule_input.scan != driver and not data.column_kinds and ROW_BYTES < data.weight <= COLUMN_FACTOR * memory_bytes
+            may_fit = (
+                rule_input.scan != driver and not data.column_kinds and row_bytes_of(data) < data.weight <= COLUMN_FACTOR * memory_bytes
+            )
             # A condition can fail on a row that the rule never tests. The second attempt leaves the conditions to the rule.
             for attempt in [rule_input] * (is_filtered or may_fit) + [RuleInput(rule_input.scan)] * (is_filtered and may_fit):
                 rest = attempt.without_conditions(rule)

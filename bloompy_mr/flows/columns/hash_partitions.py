@@ -6,14 +6,19 @@ import os
 import tempfile
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import date
+from hashlib import blake2b
 from threading import Lock
 from typing import NamedTuple
 
 import numpy as np
 import pyarrow as pa
 
+from bloompy_mr.data.serialization import encoded
 from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, as_numpy, concatenated, from_numpy, python_type_of, to_scalar
 from bloompy_mr.flows.columns.files.block_codec import block_of, columns_in
+from bloompy_mr.flows.columns.join_keys import as_integers, converted_kind
+from bloompy_mr.flows.columns.mixed_arrays import is_mixed
+from bloompy_mr.flows.columns.odd_keys import divided_keys
 from bloompy_mr.flows.formats import arrow_compute as pc
 from bloompy_mr.flows.formats.intermediate_rows import read_blocks
 
@@ -43,7 +48,7 @@ class HashPartitions:
 
     Args:
         count: the number of partitions, at most 65,536.
-        key_width: how many of the first columns form the key. They must have one of the `KEY_TYPES`.
+        key_width: how many of the first columns form the key.
         directory: a private directory for the files.
     """
 
@@ -137,8 +142,8 @@ def in_batches(pieces: Iterable[list[Array]]) -> Iterator[list[Array]]:
 
 
 def joined_batches(batches: Sequence[Sequence[Array]]) -> list[Array]:
-    """Concatenate batches of rows. Raises `RowFallback` if a column has different types in them."""
-    return [concatenated(pieces) for pieces in zip(*batches, strict=True)]
+    """Concatenate batches of rows. A column that has different types in them becomes mixed."""
+    return [concatenated(pieces, may_mix=True) for pieces in zip(*batches, strict=True)]
 
 
 def _size_of(columns: Sequence[Array]) -> int:
@@ -166,7 +171,7 @@ _WORD_MASKS = np.array([(1 << 8 * length) - 1 for length in range(_WORD_BYTES + 
 
 
 def hashes_of(columns: Sequence[Array]) -> NumpyArray:
-    """Return a hash for each row of some columns of integers, texts or dates. Equal rows get equal hashes, in whichever batch they are."""
+    """Return a hash for each row of some columns. Equal rows get equal hashes, in whichever batch they are."""
     # The high bits of a product depend on all bits of its factors. The low bits do not.
     return wide_hashes_of(columns) >> np.uint64(32)
 
@@ -175,15 +180,31 @@ def wide_hashes_of(columns: Sequence[Array]) -> NumpyArray:
     """Do as `hashes_of` does, but return all 64 bits."""
     hashes = np.zeros(len(columns[0]), np.uint64)
     for column in columns:
-        if column.null_count:
-            column = pc.coalesce(column, to_scalar(_FILLERS[python_type_of(column.type)]))
-        hashes = _mixed(hashes, _text_hashes(column) if column.type == pa.string() else as_numpy(column).astype(np.uint64))
+        hashes = _mixed(hashes, words_of(column))
     return hashes
 
 
+def words_of(column: Array) -> NumpyArray:
+    """Return 64 bits for each value."""
+    if kind := converted_kind(column):
+        column = as_integers(column, kind)
+    if is_mixed(column):
+        rows, usual, odd = divided_keys(column)
+        words = np.empty(len(column), np.uint64)
+        words[list(odd)] = np.frombuffer(b"".join(blake2b(encoded([key]), digest_size=8).digest() for key in odd.values()), "<u8")
+        words[rows] = words_of(usual)
+        return words
+    if column.null_count:
+        column = pc.coalesce(column, to_scalar(_FILLERS[python_type_of(column.type)]))
+    return _text_hashes(column) if column.type == pa.string() else as_numpy(column).astype(np.int64, copy=False).view(np.uint64)
+
+
 def _mixed(hashes: NumpyArray, words: NumpyArray) -> NumpyArray:
-    products = (hashes ^ words) * MULTIPLIER
-    return (products ^ products >> np.uint64(29)) * MULTIPLIER
+    products = hashes ^ words
+    products *= MULTIPLIER
+    products ^= products >> np.uint64(29)
+    products *= MULTIPLIER
+    return products
 
 
 def _text_hashes(texts: Array) -> NumpyArray:

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from copy import copy
-from typing import TypeAlias
+from typing import NamedTuple, TypeAlias
 
 import numpy as np
 from attrs import frozen
 
-from bloompy_mr.flows.columns.array_conversion import NumpyArray, from_mask
+from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, dictionary_encoded, from_mask
 from bloompy_mr.flows.columns.expressions import ColumnExpression
 from bloompy_mr.flows.columns.join_tables import JoinIndex, LargeInput
+from bloompy_mr.flows.columns.python_values import as_stored, kind_of
 from bloompy_mr.flows.columns.tables import ColumnBindings, ColumnTable
 
 MAX_PAIRS = 1 << 19
@@ -50,13 +51,18 @@ class Join:
         return result
 
 
-Step: TypeAlias = Join | Callable[[ColumnBindings], None]
-"""One step of a plan: a join, or a function that changes the bindings in place."""
+class Expansion(NamedTuple):
+    """A step that may multiply the rows. Its function takes the bindings and `max_pairs`, and yields the result in batches."""
+
+    batches: Callable[[ColumnBindings, int | None], Iterator[ColumnBindings]]
 
 
-@frozen
+Step: TypeAlias = Join | Expansion | Callable[[ColumnBindings], None]
+"""One step of a plan: a join, a loop, or a function that changes the bindings in place."""
+
+
 class OuterJoin(Join):
-    """A lookup by key that keeps the rows without a match. It has a default, or Python may skip it."""
+    """A lookup by key that keeps the rows without a match. It has a default, Python may skip it, or it serves `in`."""
 
     def apply(self, bindings: ColumnBindings, codes: NumpyArray, index: JoinIndex, max_pairs: int | None) -> Iterator[ColumnBindings]:
         """Yield all rows as one batch."""
@@ -65,9 +71,14 @@ class OuterJoin(Join):
         yield result
 
 
+def bind_membership(looked_up: str, answers: str, negated: bool, bindings: ColumnBindings) -> None:
+    """Bind the table `answers`, whose only column says whether the outer join `looked_up` has found a row."""
+    bindings.bind(answers, ColumnTable({0: from_mask((bindings.row_numbers(looked_up) >= 0) != negated)}, bindings.count))
+
+
 @frozen
 class SemiJoin(Join):
-    """A test such as `key in self.users` or `any(…)`. It keeps all rows, and binds a table whose only column has the answers.
+    """A subquery such as `any(…)`. It keeps all rows, and binds a table whose only column has the answers.
 
     Attributes:
         answers: the name of that table.
@@ -107,15 +118,24 @@ def apply_steps(steps: Sequence[Step], bindings: ColumnBindings, max_pairs: int 
     for position, step in enumerate(steps):
         if not bindings.count:
             return
+        if isinstance(step, Expansion):
+            for expanded in step.batches(bindings, max_pairs):
+                yield from apply_steps(steps[position + 1 :], expanded, max_pairs)
+            return
         if not isinstance(step, Join):
             step(bindings)
         elif isinstance(step.partner, LargeInput):
             break
         else:
-            # Texts take long to look up, so each distinct one is looked up only once.
-            probes = [probe.codes(bindings) if probe.kind is str else probe.array(bindings) for probe in step.probes]
+            probes = [_probed(probe, bindings) for probe in step.probes]
             for joined in step.apply(bindings, step.partner.codes(probes, bindings.count), step.partner, max_pairs):
                 yield from apply_steps(steps[position + 1 :], joined, max_pairs)
             return
     if bindings.count:
         yield bindings
+
+
+def _probed(probe: ColumnExpression, bindings: ColumnBindings) -> Array:
+    """Return the values to look up, which may be mixed. Texts take long to look up, so each distinct one is looked up only once."""
+    values = probe.exact(bindings)
+    return dictionary_encoded(values) if kind_of(values) is probe.kind is str else as_stored(values, probe.kind)

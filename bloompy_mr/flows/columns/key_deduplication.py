@@ -6,25 +6,24 @@ The rows are divided by a hash of their key, so equal keys meet in one partition
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import pairwise
 from typing import Any
 
 import numpy as np
-import pyarrow as pa
 
 from bloompy_mr.flows.columns.array_conversion import (
+    ARROW_TYPES,
     KEY_TYPES,
     Array,
     RowFallback,
-    as_numpy,
-    dictionary_encoded,
-    from_numpy,
+    to_python,
 )
-from bloompy_mr.flows.columns.hash_partitions import HashPartitions, joined_batches, partition_count, wide_hashes_of
-from bloompy_mr.flows.columns.key_numbering import encode_keys, has_nan_or_negative_zero
+from bloompy_mr.flows.columns.hash_partitions import HashPartitions, joined_batches, partition_count, wide_hashes_of, words_of
+from bloompy_mr.flows.columns.join_tables import JoinIndex
+from bloompy_mr.flows.columns.mixed_arrays import is_mixed, taken
 from bloompy_mr.flows.columns.partitioned_joins import PartitioningOutput
 from bloompy_mr.flows.columns.rule_plans import ColumnPlan
 from bloompy_mr.flows.columns.tables import ColumnTable
-from bloompy_mr.flows.formats import arrow_compute as pc
 
 _MAX_CHECKED_KEYS = 1 << 25
 """The hashes of so many keys take 256 MB."""
@@ -37,22 +36,24 @@ def can_deduplicate(plan: ColumnPlan, key_indexes: Sequence[int]) -> bool:
 
 def count_if_distinct(tables: Iterable[ColumnTable], kinds: Mapping[int, Any]) -> int | None:
     """Return the number of rows if no two have the same key, or None if two may have. `kinds` has the type of each key column."""
-    if not all(kind in KEY_TYPES for kind in kinds.values()):
+    if not all(kind in ARROW_TYPES for kind in kinds.values()):
         return None
-    pieces = [np.empty(0, np.uint64)]
+    pieces = []
     count = 0
     try:
         for table in tables:
-            columns = [table.column(i) for i in kinds]
+            columns = [table.stored(i) for i in kinds]
             # A single integer is its own hash. Files are often sorted by such a key, which saves the sort below.
-            pieces.append(as_numpy(columns[0]).view(np.uint64) if [*kinds.values()] == [int] else wide_hashes_of(columns))
+            pieces.append(words_of(columns[0]) if [*kinds.values()] == [int] else wide_hashes_of(columns))
             if (count := count + table.count) > _MAX_CHECKED_KEYS:
                 return None
     except RowFallback:
         return None
-    hashes = np.concatenate(pieces)
-    if not (hashes[1:] > hashes[:-1]).all():
-        hashes.sort()
+    filled = [piece for piece in pieces if len(piece)]
+    if all(first[-1] < second[0] for first, second in pairwise(filled)) and all((piece[:-1] < piece[1:]).all() for piece in filled):
+        return count
+    hashes = np.concatenate(filled)
+    hashes.sort()
     return None if (hashes[1:] == hashes[:-1]).any() else count
 
 
@@ -81,7 +82,7 @@ class KeyDeduplication:
 
         def columns_of(table: ColumnTable) -> Iterator[list[Array]]:
             for bindings in self._plan.matches(table):
-                yield [self._plan.groups[position].array(bindings) for position in self._positions]
+                yield [self._plan.groups[position].stored(bindings) for position in self._positions]
 
         return PartitioningOutput(self._plan.used, self._rows.writer(split_number), columns_of)
 
@@ -89,7 +90,7 @@ class KeyDeduplication:
         """Return the columns of a partition, with each key once. An empty partition has no columns.
 
         Raises:
-            RowFallback: two rows with one key may differ. Evaluation by rows then names them.
+            RowFallback: two rows with one key differ. Evaluation by rows then names them.
         """
         kept: list[Array] = []
         # Batch by batch, so that even a row that is repeated very often fits into memory.
@@ -104,15 +105,18 @@ class KeyDeduplication:
 
 def _without_duplicates(columns: list[Array], key_width: int) -> list[Array]:
     count = len(columns[0])
-    _, key_of_row, key_count = encode_keys([dictionary_encoded(column) for column in columns[:key_width]], count)
-    if key_count == count:
+    keys = columns[:key_width]
+    key_of_row = JoinIndex(ColumnTable(dict(enumerate(keys)), count), range(key_width)).codes(keys, count)
+    if np.array_equal(key_of_row, np.arange(count)):
         return columns
-    _, first_rows = np.unique(key_of_row, return_index=True)
-    for column in columns[key_width:]:
-        encoded = dictionary_encoded(column)
-        if column.type == pa.float64() and has_nan_or_negative_zero(as_numpy(pc.drop_null(encoded.dictionary))):
-            raise RowFallback("a data set repeats a key, and has NaN or -0.0")
-        codes = as_numpy(encoded.indices)
-        if (codes != codes[first_rows][key_of_row]).any():
-            raise RowFallback("two different rows have the same key")
-    return [pc.take(column, from_numpy(first_rows)) for column in columns]
+    _, first_rows, key_of_row = np.unique(key_of_row, return_index=True, return_inverse=True)
+    repeats = np.flatnonzero(first_rows[key_of_row] != np.arange(count))
+    originals = first_rows[key_of_row[repeats]]
+    if not all(_are_equal(taken(column, repeats), taken(column, originals)) for column in columns[key_width:]):
+        raise RowFallback("two different rows have the same key")
+    return [taken(column, first_rows) for column in columns]
+
+
+def _are_equal(first: Array, second: Array) -> bool:
+    """Return whether two arrays have equal values. For pyarrow as for Python, NaN differs from NaN."""
+    return (not is_mixed(first) and first.equals(second)) or to_python(first) == to_python(second)

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from typing import Any, TypeAlias
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any, NamedTuple, TypeAlias
 
 from attrs import frozen
 
 from bloompy_mr.flows.columns.expressions import ColumnExpression
 from bloompy_mr.flows.columns.join_steps import MAX_PAIRS, Join, Step, apply_steps
+from bloompy_mr.flows.columns.supported_aggregates import AggregateFunction
 from bloompy_mr.flows.columns.tables import ColumnBindings, ColumnTable
 from bloompy_mr.flows.formats.reader import Ranges
 
@@ -18,8 +19,7 @@ Place: TypeAlias = tuple[str, int]
 """A column of a rule: the name under which its table is bound, and its position in that table."""
 
 
-@frozen
-class LargeJoin:
+class LargeJoin(NamedTuple):
     """A step that joins a large collection. The rule's matches so far must be partitioned before it (see `partitioned_joins`).
 
     Attributes:
@@ -28,6 +28,7 @@ class LargeJoin:
         collection: the name of the large collection.
         partner_used: the types of those columns of the collection that the rule reads, by position.
         carried: the columns that are bound before the step, and read after it.
+        partial: the names of those of their tables in which a result row may have no match.
     """
 
     step: Join
@@ -35,6 +36,7 @@ class LargeJoin:
     collection: str
     partner_used: Mapping[int, Any]
     carried: tuple[Place, ...]
+    partial: tuple[str, ...]
 
 
 @frozen
@@ -46,16 +48,24 @@ class ColumnPlan:
     Attributes:
         used: the types of the input columns that the rule reads, by position.
         groups: the expressions by which the rule groups. These are all columns of the head that contain no aggregate.
-        aggregates: the name and the arguments of each distinct aggregate in the head.
+        aggregates: the function and the arguments of each distinct aggregate in the head.
         large_joins: the joins with large collections, in order. `matches` stops before the first one.
+        in_python: the source text of each expression that Python computes for lack of a kernel.
     """
 
     used: Mapping[int, Any]
     groups: tuple[ColumnExpression, ...]
-    aggregates: tuple[tuple[str, tuple[ColumnExpression, ...]], ...]
+    aggregates: tuple[tuple[AggregateFunction, tuple[ColumnExpression, ...]], ...]
     large_joins: tuple[LargeJoin, ...]
     _steps: tuple[Step, ...]
     _filters: tuple[ColumnExpression, ...] = ()
+    in_python: tuple[str, ...] = ()
+    _head_planner: Callable[[Mapping[int, Any]], ColumnPlan] | None = None
+
+    def head_plan(self, kinds: Mapping[int, Any]) -> ColumnPlan:
+        """Compile the whole head for a table with the values of `groups` and `aggregates`, of these types. May raise `NotColumnar`."""
+        assert self._head_planner is not None
+        return self._head_planner(kinds)
 
     def may_match(self, ranges: Ranges) -> bool:
         """Return whether a row of the input can pass the filters if its values are in these ranges."""

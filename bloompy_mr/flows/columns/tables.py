@@ -12,13 +12,18 @@ from bloompy_mr.flows.columns.array_conversion import (
     Array,
     NumpyArray,
     RowFallback,
+    column_of,
     dictionary_decoded,
     dictionary_encoded,
     from_numpy,
     from_python,
     is_dictionary,
     to_python,
+    uniform,
 )
+from bloompy_mr.flows.columns.key_numbering import compact_codes
+from bloompy_mr.flows.columns.mixed_arrays import PACKED, is_mixed, taken, variant_numbers
+from bloompy_mr.flows.columns.python_values import PythonValues, Values, as_array, as_python, as_stored, has_kind, picked
 from bloompy_mr.flows.formats import arrow_compute as pc
 
 
@@ -26,7 +31,7 @@ class ColumnTable:
     """A batch of rows, stored as one pyarrow array for each column.
 
     Args:
-        columns: the arrays, by the position of their column. Columns that no rule reads may be absent.
+        columns: the arrays, by the position of their column. They may be mixed. Columns that no rule reads may be absent.
         count: the number of rows.
         among: whether these rows belong between the rows of the previous table, in the order of the file.
             This happens when a text parser leaves some unusual lines to Python, and yields them as a second table.
@@ -43,13 +48,26 @@ class ColumnTable:
         """The memory that the columns take."""
         return sum(column.nbytes for column in self._columns.values())
 
+    def _array(self, index: int) -> Array:
+        return self._columns[index]
+
     def column(self, index: int, as_codes: bool = False) -> Array:
         """Return the column at a position, dictionary-encoded if `as_codes`. The encoding is cached, so that all rules share it."""
         if not as_codes:
-            return dictionary_decoded(self._columns[index])
+            return uniform(self.stored(index))
         if index not in self._encoded_columns:
-            self._encoded_columns[index] = dictionary_encoded(self._columns[index])
+            self._encoded_columns[index] = dictionary_encoded(self._array(index))
         return self._encoded_columns[index]
+
+    def stored(self, index: int, row_numbers: NumpyArray | None = None) -> Array:
+        """Return some rows of a column, or with None all. The array may be mixed, where `column` and `selected` raise `RowFallback`."""
+        column = self._array(index)
+        return dictionary_decoded(column if row_numbers is None else taken(column, row_numbers))
+
+    @property
+    def mixed_columns(self) -> list[Array]:
+        """The columns that are mixed."""
+        return list(filter(is_mixed, self._columns.values()))
 
     def has_codes(self, index: int) -> bool:
         """Return whether a column is at hand in dictionary encoding."""
@@ -59,13 +77,49 @@ class ColumnTable:
         """Return some rows of a column, or with None all. Only for a large share of the rows does this encode the whole column."""
         if row_numbers is None:
             return self.column(index, as_codes)
+        if is_mixed(self._array(index)):
+            values = uniform(self.stored(index, row_numbers))
+            return dictionary_encoded(values) if as_codes else values
         is_encoded = self.has_codes(index) or (as_codes and 2 * len(row_numbers) > self.count)
         values = pc.take(self.column(index, is_encoded), from_numpy(row_numbers))
         return dictionary_encoded(values) if as_codes else dictionary_decoded(values)
 
     def values(self, index: int, row_numbers: NumpyArray | None) -> list[Any]:
         """Return some rows of a column as Python values."""
-        return to_python(self.selected(index, row_numbers, False))
+        return to_python(self.stored(index, row_numbers))
+
+    def exact(self, index: int, row_numbers: NumpyArray | None) -> Values:
+        """Return some rows of a column, whatever their types are. A column in dictionary encoding stays so."""
+        if self.has_codes(index):
+            return self.selected(index, row_numbers, True)
+        if index in self._columns:
+            values = self.stored(index, row_numbers)
+            if len(values) <= self.count or not is_mixed(values) or all(variant.type != PACKED for variant in values.type):
+                return values
+        # A subclass holds this column as Python objects. Or a join repeats packed values, each of which should be unpacked only once.
+        used, indices = compact_codes(np.arange(self.count) if row_numbers is None else row_numbers, self.count)
+        return PythonValues(self.values(index, used), indices)
+
+
+class _ObjectTable(ColumnTable):
+    """A table with one column of Python objects. Some of its rows may still fit into an array of the type `kind`."""
+
+    def __init__(self, items: list[Any], kind: Any) -> None:
+        super().__init__({}, len(items))
+        self._items = items
+        self._kind = kind
+
+    def selected(self, index: int, row_numbers: NumpyArray | None, as_codes: bool) -> Array:
+        if row_numbers is not None:  # Usually no row fits, and then the first few show that.
+            from_python(self.values(index, row_numbers[:16]))
+        values = as_array(self.exact(index, row_numbers), self._kind)
+        return dictionary_encoded(values) if as_codes else dictionary_decoded(values)
+
+    def stored(self, index: int, row_numbers: NumpyArray | None = None) -> Array:
+        return as_stored(self.exact(index, row_numbers), self._kind)
+
+    def values(self, index: int, row_numbers: NumpyArray | None) -> list[Any]:
+        return self._items if row_numbers is None else picked(self._items, row_numbers)
 
 
 def table_of(rows: Sequence[Sequence[Any]], wanted: Mapping[int, Any], among: bool = False) -> ColumnTable:
@@ -76,9 +130,9 @@ def table_of(rows: Sequence[Sequence[Any]], wanted: Mapping[int, Any], among: bo
         among: whether the rows belong between those of the previous table, in the order of the file.
 
     Raises:
-        RowFallback: a value does not have the type that `wanted` names for its column.
+        RowFallback: most values of a column do not fit the type that `wanted` names for it.
     """
-    return ColumnTable({i: from_python([row[i] for row in rows], kind) for i, kind in wanted.items()}, len(rows), among)
+    return ColumnTable({i: column_of([row[i] for row in rows], kind) for i, kind in wanted.items()}, len(rows), among)
 
 
 class ColumnBindings:
@@ -124,6 +178,25 @@ class ColumnBindings:
         """Return a column as Python values. This also works for a column of a small collection that no array can hold."""
         table, row_numbers = self._matched(name)
         return table.values(index, row_numbers)
+
+    def stored(self, name: str, index: int) -> Array:
+        """Do as `column` does, but return a mixed array if the values need one."""
+        table, row_numbers = self._matched(name)
+        return table.stored(index, row_numbers)
+
+    def exact(self, name: str, index: int) -> Values:
+        """Return a column in the form in which it is at hand, which may be Python objects."""
+        table, row_numbers = self._matched(name)
+        return table.exact(index, row_numbers)
+
+    def variant_numbers(self) -> NumpyArray | None:
+        """Return the variant of each result row in the first column in which they differ, or None if there is no such column."""
+        for table, row_numbers in self._tables.values():
+            for column in table.mixed_columns:
+                numbers = variant_numbers(column) if row_numbers is None else variant_numbers(column)[row_numbers]
+                if (numbers != numbers[:1]).any():
+                    return numbers
+        return None
 
     def has_codes(self, name: str, index: int) -> bool:
         """Return whether a column is at hand in dictionary encoding."""
@@ -171,3 +244,11 @@ class ColumnBindings:
         # These are new dicts, because a copy of these bindings may share the old ones.
         self._tables = self._tables | {name: (table, row_numbers)}
         self._column_cache = dict(self._column_cache)
+
+    def bind_values(self, name: str, values: Values, kind: Any = object) -> None:
+        """Bind a table whose only column has a value for each result row. `kind` is the type that kernels expect there."""
+        if has_kind(values, kind):
+            self.bind(name, ColumnTable({0: values}, self.count))
+        else:
+            items, indices = as_python(values)
+            self.bind(name, _ObjectTable(items, kind), indices)

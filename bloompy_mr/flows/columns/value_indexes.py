@@ -15,6 +15,9 @@ import pyarrow as pa
 
 from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, as_numpy, from_numpy, is_dictionary
 from bloompy_mr.flows.columns.hash_partitions import MULTIPLIER, wide_hashes_of
+from bloompy_mr.flows.columns.join_keys import as_integers, converted_kind, require_no_nan
+from bloompy_mr.flows.columns.mixed_arrays import is_mixed
+from bloompy_mr.flows.columns.odd_keys import divided_keys
 from bloompy_mr.flows.formats import arrow_compute as pc
 
 Find: TypeAlias = Callable[[Array], NumpyArray]
@@ -22,13 +25,51 @@ Find: TypeAlias = Callable[[Array], NumpyArray]
 
 SHORT_ROWS = 1 << 14
 """Up to this length, building a hash table costs less than searching it for one batch."""
-MAX_SPAN = 1 << 23
+MAX_SPAN = 1 << 25
 """Integers within this span get a table with a slot for each possible value."""
+_SHORT_SPAN = 1 << 19
+_MAX_SLOTS_PER_ROW = 6
+"""Beyond `_SHORT_SPAN`, a table with more slots for each row is mostly empty. Each of its slots then takes one byte instead of four."""
+_BLOCK_BITS = 7
 _ABSENT = from_numpy(np.array([-1], np.int32))[0]
 
 
 def index_of(column: Array, is_reused: bool) -> Find:
-    """Index a column of integers, texts or dates. `is_reused` says whether many batches will search it."""
+    """Index a column. `is_reused` says whether many batches will search it. All arrays may be mixed, or dictionary-encoded."""
+    if is_dictionary(column):
+        find_code = index_of(column.dictionary, is_reused)
+        row_of_code = np.full(len(column.dictionary) + 1, -1)  # The last slot is for the code -1.
+        row_of_code[as_numpy(column.indices)] = np.arange(len(column))
+        return lambda values: row_of_code[find_code(values)]
+    if kind := converted_kind(column):
+        require_no_nan(column)
+        find_integers = _usual_index(as_integers(column, kind), is_reused)
+        return lambda values: find_integers(as_integers(values, kind))
+    if not is_mixed(column):
+        return _with_odd_keys(_usual_index(column, is_reused), {})
+    rows, usual, odd = divided_keys(column)
+    find_usual = _usual_index(usual, is_reused)
+    rows_or_absent = np.append(rows, -1)
+    return _with_odd_keys(lambda values: rows_or_absent[find_usual(values)], {key: row for row, key in odd.items()})
+
+
+def _with_odd_keys(find_usual: Find, rows_by_odd_key: dict[object, int]) -> Find:
+    """Extend an index to mixed arrays."""
+
+    def find(values: Array) -> NumpyArray:
+        if not is_mixed(values):
+            return find_usual(values)
+        positions, usual, odd = divided_keys(values)
+        rows = np.empty(len(values), np.int64)
+        if len(positions):
+            rows[positions] = find_usual(usual)
+        rows[list(odd)] = [rows_by_odd_key.get(key, -1) for key in odd.values()]
+        return rows
+
+    return find
+
+
+def _usual_index(column: Array, is_reused: bool) -> Find:
     find: Find = partial(_find_by_arrow, column)
     if is_reused and len(column) > column.null_count:
         find_valid = _kept_index(pc.drop_null(column) if column.null_count else column)
@@ -64,13 +105,39 @@ def _kept_index(column: Array) -> Find | None:
     below = int(numbers.min()) - 1
     if abs(below) < 2**62 and (span := int(numbers.max()) - below) <= MAX_SPAN:
         # The first and the last slot stay empty, and take all values outside the span. A difference that overflows is outside, too.
-        slots = np.full(span + 2, -1, np.int32)
-        slots[numbers - below] = np.arange(len(numbers))
-        return lambda values: slots.take(_integers(values) - below, mode="clip")
+        is_dense = span <= max(_SHORT_SPAN, _MAX_SLOTS_PER_ROW * len(numbers))
+        find = (_dense_table if is_dense else _sparse_table)(numbers - below, span + 2)
+        return lambda values: find(_integers(values) - below)
     if len(column) <= SHORT_ROWS:
         return None
     table = _HashTable(numbers)
     return lambda values: table.find(_integers(values))
+
+
+def _dense_table(places: NumpyArray, size: int) -> Callable[[NumpyArray], NumpyArray]:
+    """Index numbers below `size` by a table of their rows."""
+    slots = np.full(size, -1, np.int32)
+    slots[places] = np.arange(len(places), dtype=np.int32)
+    return lambda wanted: slots.take(wanted, mode="clip")
+
+
+def _sparse_table(places: NumpyArray, size: int) -> Callable[[NumpyArray], NumpyArray]:
+    """Index numbers below `size` by their ranks. A slot has the rank of its number within a block of 128 slots, or 0 if it is empty."""
+    distinct, rows = np.unique(places, return_index=True)
+    blocks = distinct >> _BLOCK_BITS
+    counts = np.bincount(blocks)
+    rank_before = np.cumsum(counts) - counts - 1
+    slots = np.zeros(size, np.uint8)
+    slots[distinct] = np.arange(len(distinct)) - rank_before[blocks]
+
+    def find(wanted: NumpyArray) -> NumpyArray:
+        ranks = slots.take(wanted, mode="clip")
+        hits = np.flatnonzero(ranks != 0)
+        matches = np.full(len(wanted), -1, np.int32)
+        matches[hits] = rows.take(rank_before.take(wanted.take(hits) >> _BLOCK_BITS) + ranks.take(hits))
+        return matches
+
+    return find
 
 
 def _integers(values: Array) -> NumpyArray:

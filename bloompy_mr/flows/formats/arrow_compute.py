@@ -43,10 +43,16 @@ starts_with, ends_with, match_substring_regex = (
 utf8_trim, utf8_ltrim, utf8_rtrim, ascii_trim = (
     _with_options(name, pc.TrimOptions) for name in ("utf8_trim", "utf8_ltrim", "utf8_rtrim", "ascii_trim")
 )
+binary_length = _without_options("binary_length")
+utf8_lower, utf8_upper = map(_without_options, ("utf8_lower", "utf8_upper"))
+count_substring = _with_options("count_substring", pc.MatchSubstringOptions)
 match_substring = _with_options("match_substring", pc.MatchSubstringOptions)
+find_substring = _with_options("find_substring", pc.MatchSubstringOptions)
 utf8_slice = _with_options("utf8_slice_codeunits", pc.SliceOptions)
 replace_substring = _with_options("replace_substring", pc.ReplaceSubstringOptions)
-split_pattern = _with_options("split_pattern", pc.SplitPatternOptions)
+split_pattern = _with_options(
+    "split_pattern", lambda separator, most=None, reverse=False: pc.SplitPatternOptions(separator, max_splits=most, reverse=reverse)
+)
 is_in, index_in = (_with_options(name, pc.SetLookupOptions) for name in ("is_in", "index_in"))
 cast = _with_options("cast", pc.CastOptions.safe)
 cast_unsafe = _with_options("cast", pc.CastOptions.unsafe)
