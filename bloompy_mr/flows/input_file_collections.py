@@ -111,6 +111,7 @@ def files(
       that also has a folder with Hive's name.
     - If a file has the column itself, its own values count, and conditions on that column skip no folders. `run()` looks for such columns
       only in the files that it needs, or in one other file if it needs none.
+    - In such CSV files, a line of empty fields is a record if all declared columns accept that. With one field, that is an empty line.
     - If CSV files have a title above their header, declare at least one column of that header.
 
     In CSV files:

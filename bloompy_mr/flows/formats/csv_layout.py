@@ -46,6 +46,7 @@ class CsvLayout:
         begin: the byte offset of the first record, which follows the header.
         header: the text of the header line; "" if the file has no header.
         unread: the positions of the declared columns that no rule reads.
+        keeps_empty: whether a line with `width` empty fields is a record.
     """
 
     dialect: dict[str, Any]
@@ -54,6 +55,7 @@ class CsvLayout:
     begin: int = 0
     header: str = ""
     unread: frozenset[int] = frozenset()
+    keeps_empty: bool = False
 
     def is_none(self, line: str) -> bool:
         """Return whether a line is not a record, and must be skipped.
@@ -64,6 +66,8 @@ class CsvLayout:
         """
         blank = self.dialect["delimiter"] + " \t"
         quote = self.quote
+        if self.keeps_empty and line.replace(quote * 2, "") == self.dialect["delimiter"] * (self.width - 1):
+            return False
         if line == self.header or not line.strip(blank):
             return True
         if line.strip(blank + quote) or line.count(quote) % 2:
@@ -105,6 +109,8 @@ class CsvLayout:
         """
         if escapes_quotes(line, self.dialect) and self._is_misread(line, fields):
             problems.setdefault(i, RecordProblem("has a backslash before a quote", ESCAPE_HINT))
+        if not line:  # Only a file with one column has such a record, and `csv` finds no field in it.
+            fields.append("")
         if len(fields) != self.width:
             why = f"has {counted(len(fields), 'field')}, not {self.width}"
             problems.setdefault(i, RecordProblem(why, partial(self._width_hint, line, len(fields))))

@@ -39,7 +39,7 @@ from bloompy_mr.io.line_reader import END, chunks_in
 from bloompy_mr.io.splits import Split
 
 
-@later_fields(unread=frozenset(), _unchecked=frozenset())
+@later_fields(unread=frozenset(), _unchecked=frozenset(), keeps_empty=False)
 @frozen
 class CsvReader(Reader):
     """The reader for CSV and TSV. Each line is a record, unless `multiline` is set.
@@ -52,6 +52,7 @@ class CsvReader(Reader):
         multiline: whether quoted fields may contain line breaks. Each file must then be a single split.
         unread: the positions of the declared columns that no rule of the flow reads.
         _unchecked: the same, if bad records are skipped. Only then can they change a result, and with it the fingerprint of a job.
+        keeps_empty: as for `CsvLayout`.
     """
 
     shape: RowShape
@@ -61,6 +62,7 @@ class CsvReader(Reader):
     multiline: bool = False
     unread: frozenset[int] = field(default=frozenset(), eq=False)
     _unchecked: frozenset[int] = field(init=False)
+    keeps_empty: bool = False
 
     @_unchecked.default
     def _unread_if_skipping(self) -> frozenset[int]:
@@ -125,7 +127,7 @@ class CsvReader(Reader):
         if has_swallowed_lines or has_open_quote(layout.header, layout.dialect):
             why = "a quote is still open at the end of the header"
             raise open_quote_error(path, 0, why, layout.header.split("\n"), layout, self.multiline)
-        return evolve(layout, unread=self.unread)
+        return evolve(layout, unread=self.unread, keeps_empty=self.keeps_empty)
 
 
 def _first_lines(files: TaskFileSystem, split: Split) -> Iterable[tuple[str, int]]:
@@ -145,6 +147,8 @@ def _parse_records(piece: TextPiece, layout: CsvLayout, fits_blank: bool) -> lis
     Raises:
         InputError: a quote is still open at the end of a line.
     """
+    if layout.keeps_empty and layout.width == 1 and "" in piece.lines:
+        return [_parse_by_splitting(piece, piece.text, layout) or _parse_line_by_line(piece, None, layout)]
     if has_escaped_quotes(piece.text, layout.dialect):  # Only the slowest parser checks the quotes of each line.
         return [_parse_line_by_line(piece, [i for i, line in enumerate(piece.lines) if line and not layout.is_none(line)], layout)]
     if layout.has_none(piece.text, fits_blank):  # Some lines are blank or repeat the header, and must be left out.
@@ -184,8 +188,8 @@ def _parse_by_splitting(piece: TextPiece, text: str, layout: CsvLayout, line_ind
     quote_count = text.count(quote)
     if edge and quote_count % (2 * width) or quote_count and not edge:
         return None
-    if width == 1 and (text.startswith("\n") or "\n\n" in text):  # An empty line would become a record with one empty field.
-        return None
+    if width == 1 and (edge or not layout.keeps_empty) and (text.startswith("\n") or "\n\n" in text):
+        return None  # An empty line would become a record with one empty field.
     field_break = f"{edge}{dialect['delimiter']}{edge}"
     line_break = f"{edge}\n{edge}"
     # Move the first quote to the end, so that the last line ends with a whole `line_break`, too.

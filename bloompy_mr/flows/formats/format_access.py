@@ -20,7 +20,7 @@ from bloompy_mr.flows.formats.partition_folders import TableFile
 from bloompy_mr.flows.formats.partitioned_reader import StoredColumns
 from bloompy_mr.flows.formats.reader import Bad, Reader, RowShape
 from bloompy_mr.flows.formats.text_pieces import ESCAPED, LineReader, pieces
-from bloompy_mr.flows.formats.type_conversion import witness_column
+from bloompy_mr.flows.formats.type_conversion import fits_blank, witness_column
 from bloompy_mr.io.file_systems import FS_SCHEME, TaskFileSystem
 from bloompy_mr.io.line_reader import opened
 from bloompy_mr.io.splits import PlacedSplit, Split, cut_files, examined_files
@@ -95,7 +95,10 @@ class FormatAccess:
         positions = [i for i in range(width) if i not in file.partition]
         columns = [self.columns[i] for i in positions] or self._columns_for_counting(first)
         place = {width: len(columns), width + 1: len(columns) + 1}  # the columns `file` and `at`
-        return StoredColumns(self.reader(columns, first), {i: stored for stored, i in enumerate(positions)} | place)
+        reader = self.reader(columns, first)
+        if file.partition and isinstance(reader, CsvReader):  # The folders give values even to a record whose own fields are all empty.
+            reader = evolve(reader, keeps_empty=all(map(fits_blank, columns)))
+        return StoredColumns(reader, {i: stored for stored, i in enumerate(positions)} | place)
 
     @property
     def has_headers(self) -> bool:

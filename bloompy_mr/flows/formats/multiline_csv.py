@@ -25,11 +25,11 @@ class MultilinePiece(TextPiece):
 
     Attributes:
         lines: the text of each record.
-        offsets: the byte offset of each record in the file.
+        places: the byte offset of each record in the file.
     """
 
     lines: list[str]
-    offsets: list[int]
+    places: list[int]
 
     @cached_property
     def text(self) -> str:
@@ -38,7 +38,7 @@ class MultilinePiece(TextPiece):
 
     def number(self, line: int) -> int:
         """Return the line number at which a record begins, or 0 if it is unknown. `line` is the index of the record in this piece."""
-        return line_number(self.files, self.split, self.offsets[line]) or 0
+        return line_number(self.files, self.split, self.places[line]) or 0
 
 
 def multiline_pieces(file_pieces: Iterable[TextPiece], layout: CsvLayout) -> Iterator[MultilinePiece]:

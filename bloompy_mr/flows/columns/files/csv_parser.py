@@ -104,14 +104,14 @@ class _SelectedLines(TextPiece):
     """A piece whose lines are not adjacent in the file. The parser uses it to pass the odd lines to the row reader.
 
     Attributes:
-        offsets: the byte offset of each line in the file.
+        places: the byte offset of each line in the file.
     """
 
-    offsets: list[int]
+    places: list[int]
 
     def number(self, line: int) -> int:
         """Convert the index of a line in this piece to its line number in the file. Return 0 if the number is unknown."""
-        return line_number(self.files, self.split, self.offsets[line]) or 0
+        return line_number(self.files, self.split, self.places[line]) or 0
 
 
 @define
@@ -189,6 +189,10 @@ class TextTableParser:
 
         columns = dict[int, Array]()
         is_good_row = np.ones(table.num_rows, bool)
+        if self.layout.width == 1 and not self.layout.keeps_empty and _may_be_blank(concatenated(table.column(0).chunks)):
+            # pyarrow makes a row of an empty line, but the row reader skips it.
+            first_bytes = np.delete(np.frombuffer(data, np.uint8)[line_starts(data)], skipped_lines)
+            is_good_row &= ~np.isin(first_bytes, list(b"\r\n"))
         for i, column in self._needed.items():
             if kind_of(column) is None:
                 raise RowFallback("a column that only the row reader can check")
@@ -229,8 +233,10 @@ class TextTableParser:
 
     @cached_property
     def _blank_line(self) -> re.Pattern[bytes]:
-        """A pattern that finds a line with nothing but delimiters, quotes, spaces and tabs."""
-        return re.compile(rb"(?:\A|\n)[%b\" \t]*\r?\n" % re.escape(self.layout.dialect["delimiter"].encode()))
+        """A pattern that finds a line with nothing but delimiters, quotes, spaces and tabs, unless it is certainly a record."""
+        delimiter = re.escape(self.layout.dialect["delimiter"].encode())
+        not_a_record = rb"(?!%b\r?\n)" % (delimiter * (self.layout.width - 1)) if self.layout.keeps_empty else b""
+        return re.compile(rb"(?:\A|\n)%b[%b\" \t]*\r?\n" % (not_a_record, delimiter))
 
     @cached_property
     def _notation(self) -> ValueNotation:

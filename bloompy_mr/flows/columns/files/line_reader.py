@@ -60,7 +60,7 @@ def tables(
     return read_tables(reader, files, split, wanted, bad)
 
 
-_ONE_COLUMN = CsvLayout({"delimiter": "\x1f", "quoting": QUOTE_NONE}, (0,), 1)
+_ONE_COLUMN = CsvLayout({"delimiter": "\x1f", "quoting": QUOTE_NONE}, (0,), 1, keeps_empty=True)
 """The CSV layout that makes each line a single field: quotes are ordinary characters, and the delimiter is a rare control character."""
 
 
