@@ -32,6 +32,9 @@ if TYPE_CHECKING:
 
 _log = logging.getLogger("bloompy.client")
 
+_STEP_FORMAT = 2
+"""Raise this if the files of a step change their layout or meaning. Earlier files are then computed again, so nobody needs to read them."""
+
 
 def fingerprint(work: RuleWork, environment: Environment, placed: Sequence[PlacedSplit], secret: FsSecret, stage: Any = None) -> str:
     """Return the name for a job's output directory. If the job cannot be hashed, log a warning and return a random name.
@@ -45,7 +48,7 @@ def fingerprint(work: RuleWork, environment: Environment, placed: Sequence[Place
     pieces = [piece for part in placed for piece in part.split.pieces] + [piece for load in work.loads for piece in load.splits]
     pieces += [piece for large in work.large_loads for split in large.splits for piece in split.pieces]
     states = {path: files_of(path, secret).state(path) for path in dict.fromkeys(piece.path for piece in pieces)}
-    versions = [sys.version, __version__, version("msgspec")]
+    versions = [sys.version, __version__, _STEP_FORMAT, version("msgspec")]
     files = [(piece.path, piece.start, piece.length) for piece in pieces], states
     # The package of the flow may be installed, and change without a new version.
     modules = {str(scope.globals.get("__name__")) for scope in environment.scopes.values()}

@@ -19,6 +19,10 @@ IN_JOBS = [
     "bloompy_mr.jobs.caller_state:CallerState",
     *(f"bloompy_mr.flows.formats.partitioned_reader:{name}" for name in ("PartitionedReader", "StoredColumns")),
     "bloompy_mr.flows.formats.partition_folders:TableFile",
+    "bloompy_mr.flows.ranking:RankEmission",
+    "bloompy_mr.flows.columnar_steps.on_cluster:ColumnarStage",
+    "bloompy_mr.flows.formats.column_blocks:ColumnBlockReader",
+    *(f"bloompy_mr.flows.records.order_preserving_shuffle:{name}" for name in ("RecordEmission", "ColumnCopyEmission")),
     *Path(__file__).with_name("names_in_jobs.txt").read_text().split(),  # from flows, streaming, mrjob and executors of b20e3aaa
 ]
 
