@@ -47,7 +47,7 @@ class _Operation(NamedTuple):
 @lru_cache(maxsize=4096)
 def names_in(code: CodeType) -> Names:
     """Return the names that a function uses, including those in its nested functions, classes and comprehensions."""
-    operations = [operation for inner in _with_nested(code) for operation in _operations_of(inner)]
+    operations = [operation for inner in with_nested(code) for operation in _operations_of(inner)]
     imports = _imports_in(operations)
     type_tests = set(_type_tests_in(operations))
     stored = {argument for kind, argument in operations if kind == "store variable"}
@@ -100,12 +100,12 @@ def _origin_of_variable(name: str, self_name: str | None, code: CodeType) -> Ori
     return "closure" if name in code.co_freevars else None
 
 
-def _with_nested(code: CodeType) -> Iterator[CodeType]:
+def with_nested(code: CodeType) -> Iterator[CodeType]:
     """Yield a code object, and those of all functions, classes and comprehensions inside it."""
     yield code
     for constant in code.co_consts:
         if isinstance(constant, CodeType):
-            yield from _with_nested(constant)
+            yield from with_nested(constant)
 
 
 def _operations_of(code: CodeType) -> list[_Operation]:

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Collection, Iterator
-from itertools import count, cycle
-from types import FunctionType, GeneratorType
+from types import FunctionType
 from typing import NamedTuple
 
 from bloompy.user_code.impure_functions import (
@@ -25,6 +24,8 @@ from bloompy.user_code.objects import CONTAINERS, MISSING, SCALARS, is_plain_dat
 from bloompy.user_code.reached import BlindSpot, Reached
 from bloompy.user_code.variables import looks_up_computed_names
 from bloompy.user_code.walk import THOROUGH_ITEMS, Walk
+
+_OUTPUT_METHODS = ("write", "writelines", "writerow", "writerows")
 
 
 class ImpureCall(NamedTuple):
@@ -75,14 +76,15 @@ class ImpurityWalk(Walk):
         return [spot for spot in spots if not self._is_allowed(spot.place) and not is_plain_data(spot.place.value)]
 
     def may_vary(self) -> bool:
-        """Run the walk, and return whether it matters how often the code runs: it may draw, read a clock, print, or use up an iterator.
+        """Run the walk, and return whether it matters how often the code runs: it may draw, read a clock, write, or use up an iterator.
 
         Any generator of random numbers counts, because its seed may be None, and so does `eval`.
         """
         return (
             bool(self.new_calls((CLOCK, OUTPUT)))
+            or any(names.mentions(method) for _, names in self.code for method in _OUTPUT_METHODS)
             or any(row is not None and row.impurity in DRAWS for row in map(_row_of, self.reached))
-            or any(type(reached.value) in (count, cycle, GeneratorType) and not reached.is_internal for reached in self.reached)
+            or any(issubclass(type(reached.value), Iterator) and not reached.is_internal for reached in self.reached)
             or any(looks_up_computed_names(spot.place.value) or spot.place.value is MISSING for spot in self.new_hiding_places())
         )
 

@@ -11,12 +11,13 @@ from functools import partial
 from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any, TypeAlias
 
-from bloompy.engine.names.references import add_rule, named_by_expressions
+from bloompy.engine.names.references import add_rule, named_by_expressions, named_by_query
 from bloompy.engine.rows.tick_types import Environment
 from bloompy.engine.split_evaluation import JoinInputs
-from bloompy.ir.nodes import Expression
+from bloompy.ir.nodes import Expression, Rule
 from bloompy.schema import PlainRow
 from bloompy.user_code.impure_calls import ImpurityWalk
+from bloompy.user_code.kept_state import changed_variables, state_in
 from bloompy.user_code.walk import QUICK_ITEMS
 from bloompy_mr.credentials import FsSecret
 from bloompy_mr.flows.formats.reader import Bad
@@ -111,14 +112,24 @@ def _in_memory(load: LargeJoinInput, kinds: Mapping[int, Any], secret: FsSecret)
 
 
 def _may_vary(environment: Environment, scope: str, expression: Expression) -> bool:
-    """Return whether each row needs an evaluation of its own. Raises `NotColumnar` for a counter, which only jobs by rows report."""
+    """Return whether each row needs an evaluation of its own. Raises `NotColumnar` if the code counts, or keeps state."""
     from bloompy_mr.flows.columns.expressions import NotColumnar
 
     walk = ImpurityWalk(max_items=QUICK_ITEMS)
     add_rule(walk, scope, named_by_expressions([expression]), environment)
     if any(reached.value is task_context.count for reached in walk.run().reached):
         raise NotColumnar(COUNTS)
+    if state := state_in(walk):
+        raise NotColumnar(f"calls a function that keeps state in {state}")
     return walk.may_vary()
+
+
+def has_effects(rules: Sequence[Rule], environment: Environment) -> bool:
+    """Return whether the user could notice how often, in which order, or in which thread some rules call their functions."""
+    walk = ImpurityWalk(max_items=QUICK_ITEMS)
+    for rule in rules:
+        add_rule(walk, rule.scope, named_by_query(rule.query), environment)
+    return walk.may_vary() or bool(state_in(walk)) or any(changed_variables(walk))
 
 
 def _plan_rule(work: RuleWork, number: int, kinds: Mapping[int, Any] | None, environment: Environment, partner: Partners) -> PlanOrReason:

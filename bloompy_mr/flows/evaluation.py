@@ -37,6 +37,7 @@ from bloompy.schema import Column, PlainRow, Schema, schema_of
 from bloompy_mr.data.default_sizes import SMALL_BYTES
 from bloompy_mr.errors import TooLarge
 from bloompy_mr.flows.collection_data import CollectionData
+from bloompy_mr.flows.column_planning import has_effects
 from bloompy_mr.flows.columnar_steps import steps
 from bloompy_mr.flows.columnar_steps.job_state import ColumnarResult
 from bloompy_mr.flows.columnar_steps.steps import ColumnarStep
@@ -246,10 +247,11 @@ class FlowEvaluation:
             return False
         weights = ([self.held[scan.collection].weight for scan in _scans(rule) if scan.collection in self.held] for rule in head.rules)
         if holds_records(head.collection.schema) and any(own and own[0] < max(own) for own in weights):
-            # Records of small data sets keep the order of the `for` clauses, but columns begin with the largest input.
+            # Columns would give the records in the order of the largest input, although the rule begins with another one.
             read = [name for name in read if self.held[name].column_kinds and not self.held[name].placed]
         inputs = (self.held[name] for name in read)
-        return any(data.weight > (steps.ROW_BYTES if data.column_kinds else LEAST_FILE_BYTES) for data in inputs if data.found)
+        has_many_rows = any(data.weight > (steps.ROW_BYTES if data.column_kinds else LEAST_FILE_BYTES) for data in inputs if data.found)
+        return has_many_rows and not has_effects(head.rules, self._context.environment)
 
     def _note_skipped(self, read: Iterable[CollectionData]) -> None:
         """Report the bad records that this process skipped while it read these inputs."""

@@ -23,6 +23,7 @@ from bloompy.ir.walk import free_names, target_names
 from bloompy.schema import Column, schema_of
 from bloompy.user_code.impure_calls import ImpurityWalk
 from bloompy.user_code.impure_functions import EVALUATION, LOCAL, OUTPUT
+from bloompy.user_code.kept_state import state_in
 from bloompy.user_code.walk import QUICK_ITEMS
 from bloompy_mr.flows.read_sets import columns_read, read_by
 from bloompy_mr.jobs import task_context
@@ -121,7 +122,7 @@ class _RowCondition:
     def _is_pure(self) -> bool:
         walk = ImpurityWalk(max_items=QUICK_ITEMS)
         add_rule(walk, self._rule.scope, named_by_expressions([self._condition]), self._environment)
-        return not walk.new_calls((*LOCAL, OUTPUT, EVALUATION)) and not walk.new_hiding_places()
+        return not (walk.new_calls((*LOCAL, OUTPUT, EVALUATION)) or walk.new_hiding_places() or walk.may_vary() or state_in(walk))
 
     @cached_property
     def _compiled(self) -> PartitionedRule:

@@ -21,7 +21,9 @@ LITTLE_INPUT = "has too little input for columns on a cluster"
 _REMEDIES = {
     WITH_EARLY: "If you do not need them, leave out early=",
     "pyarrow is not installed": "Install it",
-    "joins by other values": "Declare the same type on both sides: int, str or date",
+    "joins by values of different types": "Declare the same type on both sides, or convert one of them",
+    "keeps state": "If that is a cache, use functools.cache instead",
+    "changes its argument": "Let the function change a copy",
     "its groups need more than": "Group by fewer values, or filter the rows first",
     "ranks more than": "Rank fewer rows or columns, or find the best ones with agg.top",
     "may repeat a key": "If no record is there twice, declare the data set without an arrow",

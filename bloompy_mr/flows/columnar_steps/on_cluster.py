@@ -22,7 +22,7 @@ from bloompy_mr.flows.column_planning import COUNTS
 from bloompy_mr.flows.columnar_steps import job_state
 from bloompy_mr.flows.columnar_steps.in_threads import reason_for
 from bloompy_mr.flows.columnar_steps.job_state import ColumnarJob, ColumnarResult, plans_of
-from bloompy_mr.flows.columns.array_conversion import Array, RowFallback, as_numpy, from_numpy, holding, to_python
+from bloompy_mr.flows.columns.array_conversion import Array, ChangedArgument, RowFallback, as_numpy, from_numpy, holding, to_python
 from bloompy_mr.flows.columns.files.block_codec import block_of, columns_in
 from bloompy_mr.flows.columns.group_by import GroupArrays
 from bloompy_mr.flows.columns.hash_partitions import HashPartitions, in_batches
@@ -117,7 +117,7 @@ class ColumnarStage(Work):
                         size += len(block)
                     out.write(END)
                     footer.starts.append(footer.starts[-1] + size + len(END))
-        except (RowFallback, InputError, MemoryError) as error:
+        except (RowFallback, ChangedArgument, InputError, MemoryError) as error:
             footer.obstacle = reason_for(error)
         if task_context.uncounted(counts):
             footer.obstacle = COUNTS

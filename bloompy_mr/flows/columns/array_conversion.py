@@ -50,13 +50,17 @@ class RowFallback(Exception):
     """The current rows must be evaluated row by row, because Python might give a different result or raise an error."""
 
 
+class ChangedArgument(Exception):
+    """A function has changed an object that rows may share. Unlike after a `RowFallback`, no part of these rows may be tried again."""
+
+
 def warn_if_unexpected(error: Exception) -> None:
     """Warn about an error of columnar evaluation, unless the error is of an expected kind.
 
     An unexpected error means a bug in bloompy. The caller falls back to row-by-row evaluation, so the result is still right.
     """
     # The caller's decimal context and numpy's error state can make an error of any rounding.
-    if not isinstance(error, RowFallback | BloomError | MemoryError | DecimalException | FloatingPointError):
+    if not isinstance(error, RowFallback | ChangedArgument | BloomError | MemoryError | DecimalException | FloatingPointError):
         message = (
             f"bloompy failed to go by columns ({type(error).__name__}: {error}) and goes by rows, which takes longer; please report this"
         )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import pickle
 import time
 from collections.abc import Callable, Iterator, Sequence
 from itertools import islice, repeat, starmap
@@ -14,7 +15,7 @@ import numpy as np
 from bloompy.engine.planning.expressions_to_python_ast import place, to_ast
 from bloompy.ir.nodes import Const, Expression, Global
 from bloompy.ir.walk import walk
-from bloompy_mr.flows.columns.array_conversion import NumpyArray, RowFallback
+from bloompy_mr.flows.columns.array_conversion import ChangedArgument, NumpyArray, RowFallback
 from bloompy_mr.flows.columns.key_numbering import compact_codes
 from bloompy_mr.flows.columns.python_values import PythonValues, picked
 from bloompy_mr.flows.columns.slow_functions import note_time
@@ -24,7 +25,6 @@ _CALL_LOCK = RLock()
 """Lets only one thread at a time compute. Users expect their functions to run in single-threaded processes."""
 _CALLS_PER_SIGN = 64
 """A task shows that it is alive after so many calls, since a slow function can take long for a whole batch."""
-_CONTAINERS = frozenset({list, dict, set})
 
 
 def function_of(expression: Expression, variables: Sequence[str], value_of: Callable[[Any], Any]) -> Callable[..., Any]:
@@ -50,14 +50,18 @@ def call_for_rows(
 
     Args:
         may_vary: whether each row needs a call of its own, as it does if the function draws at random.
-        may_mutate: whether the function may change a list that it gets. Rows share their objects, so it then gets a copy.
+        may_mutate: whether the function may change an object that it gets. If it does, the rule must go by rows, which share none.
     """
     examples, call_of_row = (np.arange(count),) * 2 if may_vary else _distinct_rows(operands, count)
     if len(operands) == 1 and not may_vary:
         arguments = [operands[0].items]
     else:
         arguments = [picked(operand.items, operand.indices[examples]) for operand in operands]
-    results = _results(function, list(map(_unshared, arguments)) if may_mutate else arguments, len(examples), count)
+    watched = [operand.items for operand in operands if may_mutate and _has_mutable_objects(operand.items)]
+    before = list(map(_snapshot, watched))
+    results = _results(function, arguments, len(examples), count)
+    if list(map(_snapshot, watched)) != before:
+        raise ChangedArgument("a function changes its argument")
     if len(results) < count and any(issubclass(kind, Iterator) for kind in set(map(type, results))):
         # The first row would use up an iterator that several share.
         return call_for_rows(function, operands, count, may_vary=True, may_mutate=may_mutate)
@@ -77,10 +81,18 @@ def _distinct_rows(operands: Sequence[PythonValues], count: int) -> tuple[NumpyA
     return examples, numbers
 
 
-def _unshared(values: list[Any]) -> list[Any]:
-    if _CONTAINERS.isdisjoint(map(type, values)):
-        return values
-    return [value.copy() if type(value) in _CONTAINERS else value for value in values]
+def _has_mutable_objects(values: list[Any]) -> bool:
+    """Return whether some value has no hash of its contents. Iterators do not count, because rows do not share them."""
+    kinds: set[Any] = set(map(type, values)) - {type(None)}
+    return any(kind.__hash__ in (None, object.__hash__) and not issubclass(kind, Iterator) for kind in kinds)
+
+
+def _snapshot(values: list[Any]) -> bytes | None:
+    """Return bytes that change if one of the values does, or None if the values cannot be pickled."""
+    try:
+        return pickle.dumps(values)
+    except Exception:  # The user's classes can raise anything.
+        return None
 
 
 def _results(function: Callable[..., Any], arguments: Sequence[list[Any]], count: int, rows: int) -> list[Any]:
