@@ -19,7 +19,6 @@ from bloompy_mr.flows.columns.array_conversion import ChangedArgument, NumpyArra
 from bloompy_mr.flows.columns.key_numbering import compact_codes
 from bloompy_mr.flows.columns.python_values import PythonValues, picked
 from bloompy_mr.flows.columns.slow_functions import note_time
-from bloompy_mr.jobs import task_context
 
 _CALL_LOCK = RLock()
 """Lets only one thread at a time compute. Users expect their functions to run in single-threaded processes."""
@@ -97,6 +96,8 @@ def _snapshot(values: list[Any]) -> bytes | None:
 
 def _results(function: Callable[..., Any], arguments: Sequence[list[Any]], count: int, rows: int) -> list[Any]:
     """Make `count` calls, which serve so many rows."""
+    from bloompy_mr.jobs import task_context  # Imported late, because jobs are a higher layer.
+
     calls = map(function, *arguments) if arguments else starmap(function, repeat((), count))
     results: list[Any] = []
     with _CALL_LOCK:
