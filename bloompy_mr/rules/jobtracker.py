@@ -63,6 +63,7 @@ class JobTracker(FcfsJobTracker, LateForShortJobs, Reasons):
         remember_s: how long the cluster page shows a lost TaskTracker.
         retire_s, keep_jobs: the JobTracker forgets a finished job's tasks after `retire_s`, and forgets the job itself once there are
             `keep_jobs` newer jobs.
+            A submission that clients resend after `retire_s` runs again, so it must cover their `timeout_s` and `restart_s`.
         slow_start: the share of the map tasks that must be done before reduce tasks start.
         commit_slots: how many jobs can publish their output at once on one TaskTracker, in addition to its map and reduce slots.
         ahead_s: if the tasks of a job finish within this time, a slot gets several of them at once. With 0, it gets one at a time.
