@@ -57,14 +57,14 @@ def is_optimised() -> bool:
 def save(measured: Mapping[str, Sequence[Figure]], path: Path = RESULTS, measured_on: str = "") -> None:
     """Put figures, by benchmark, in the place of those that the file has of the same benchmarks.
 
-    The file names its setting once, at the top. A section from another setting names its own.
+    The file names its setting once, at the top. A section from another setting names its own. Text below a section's table stays.
     """
     measured_on = measured_on or setting()
     text = path.read_text(encoding="utf-8") if path.exists() else ""
     common_setting = match[1] if (match := _SETTING.search(text)) else measured_on
     remark = "" if measured_on == common_setting else f", measured on {measured_on}"
     sections = {match[1]: match[0].strip() for match in _SECTION.finditer(text)}
-    sections |= {name: _section(name, figures, remark) for name, figures in measured.items()}
+    sections |= {name: _section(name, figures, remark) + _below_table(sections.get(name, "")) for name, figures in measured.items()}
     everything = "\n\n".join(sections.values())
     header = HEADER.format(setting=common_setting, answers=answers(_figures(everything)))
     path.write_text(f"{header}\n{everything}\n", encoding="utf-8")
@@ -75,6 +75,12 @@ def _section(name: str, figures: Sequence[Figure], remark: str) -> str:
     lines += ["| what | value | goal |", "|---|---:|---|"]
     lines += [f"| {figure.what.replace('|', '/')} | {number(figure.value)} {figure.unit} | {figure.verdict} |" for figure in figures]
     return "\n".join(lines)
+
+
+def _below_table(section: str) -> str:
+    """Return what somebody has written below the table of a section."""
+    _, _, text = section.partition("|\n\n")
+    return f"\n\n{text}" if text else ""
 
 
 def newest(path: Path = RESULTS) -> dict[tuple[str, str], float]:

@@ -171,6 +171,14 @@ def test_only_figures_from_another_setting_name_their_own(tmp_path: Path) -> Non
     assert settings == ["Measured on Monday.", "`python -m benchmarks.three`, measured on Friday"]
 
 
+def test_new_figures_keep_the_text_below_their_table(tmp_path: Path) -> None:
+    path = tmp_path / "results.md"
+    results.save({"ticks": [Figure("a tick", 1, "s")]}, path, "a machine")
+    path.write_text(path.read_text(encoding="utf-8") + "\nA remark.\n", encoding="utf-8")
+    results.save({"ticks": [Figure("a tick", 2, "s")]}, path, "a machine")
+    assert path.read_text(encoding="utf-8").endswith("| a tick | 2 s |  |\n\nA remark.\n")
+
+
 def test_every_benchmark_has_saved_figures() -> None:
     lines = results.RESULTS.read_text(encoding="utf-8").splitlines()
     assert sorted(line.removeprefix("## ") for line in lines if line.startswith("## ")) == sorted(NAMES)
