@@ -38,13 +38,17 @@ def state_in(walk: Walk) -> str:
 
 def changed_variables(walk: Walk) -> Iterator[tuple[str, Any]]:
     """Yield the name and the value of each variable that outlives a call, and that a function assigns or changes in place."""
-    for reached, names in walk.run().code:
+    # The walk does not know the `self` of a method such as `__call__`, so any existing object of its class stands for that.
+    objects = {type(reached.value): reached.value for reached in walk.run().reached}
+    owners = {id(member): value for kind, value in objects.items() for base in kind.__mro__ for member in vars(base).values()}
+    for reached, names in walk.code:
         function = reached.value
         code = function.__code__
         lasting = {use.path[0]: function.__globals__.get(use.path[0]) for use in names.uses if use.origin == "global"}
         lasting |= closure_of(function) | _mutable_defaults(function)
-        if reached.receiver is not MISSING and code.co_argcount and not code.co_name.endswith("init__"):
-            lasting[code.co_varnames[0]] = reached.receiver
+        receiver = owners.get(id(function), MISSING) if reached.receiver is MISSING else reached.receiver
+        if receiver is not MISSING and code.co_argcount and not code.co_name.endswith("init__"):
+            lasting[code.co_varnames[0]] = receiver
         for name in (*names.assigned, *_changed_in_place(code)):
             if name in lasting and not issubclass(type(lasting[name]), ModuleType):  # `numpy.append(…)` changes nothing.
                 yield name, lasting[name]

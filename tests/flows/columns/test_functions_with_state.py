@@ -36,6 +36,9 @@ class Total:
         self.sum += n
         return self.sum
 
+    def __call__(self, n):
+        return self.plus(n)
+
 TOTAL = Total(0)
 
 def serial(value):
@@ -130,7 +133,7 @@ def steps_with_the_result_of_a_tick(program, query, **options):
     return steps
 
 
-@pytest.mark.parametrize("function", ["serial", "is_new", "occurrence", "number", "position", "TOTAL.plus", "rated", "queried"])
+@pytest.mark.parametrize("function", ["serial", "is_new", "occurrence", "number", "position", "TOTAL.plus", "TOTAL", "rated", "queried"])
 def test_a_function_with_state_goes_by_rows(program, function):
     query = f"({function}(r.n), {function}(r.n + 5)) for r in self.data"
     steps_with_the_result_of_a_tick(program, query)
