@@ -81,7 +81,7 @@ def figures(small: bool = False) -> list[Figure]:
             text[number] = ratio(number, from_text, cost_of("duckdb", number, text_files, "tbl"))
             memory_bytes = max(memory_bytes, ours.memory_bytes, from_text.memory_bytes)
     return [
-        *summary(f"scale {scale}, Parquet with Decimal ÷ DuckDB", parquet, 3, 10),
+        *summary(f"scale {scale}, Parquet with Decimal ÷ DuckDB", parquet, 2.5, 10),
         *summary(f"scale {scale}, text files with float ÷ DuckDB", text, 2, 6),
         *summary(f"Parquet, scale {scale} ÷ scale {scale / 10}", growth, None, 12),
         *summary("Parquet, a local cluster with its start ÷ one process", cluster, 3, None),

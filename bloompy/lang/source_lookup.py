@@ -48,17 +48,15 @@ class _SourceFile:
         lines: the lines of the file.
         functions: the syntax tree of each function, by place.
         classes: the syntax trees of all classes.
-        codes: the code object of each function, by place. It is None until the first call of `find` compiles the file.
     """
 
     def __init__(self, file: str, lines: list[str]) -> None:
         self.lines = lines
         self._file = file
-        self._flags = _TOP_LEVEL_AWAIT
         self._tree = ast.Module([], [])
         self.functions: dict[tuple[int, str], Definition] = {}
         self.classes: list[ast.ClassDef] = []
-        self.codes: dict[tuple[int, str], CodeType] | None = None
+        self._codes: dict[tuple[ast.stmt, ...], dict[tuple[int, str], CodeType]] = {}  # the results of `_codes_in`
         try:
             self._tree = quietly_parsed("".join(lines), file)
         except (SyntaxError, ValueError):
@@ -74,39 +72,35 @@ class _SourceFile:
         place = code.co_firstlineno, code.co_name
         if "@pytest_ar" in code.co_names:
             return self.functions.get(place)  # pytest has rewritten an `assert` in this function, so its bytecode cannot match.
-        if self.codes is None:
-            # The bytecode can only match if we compile with the same `__future__` flags as Python did.
-            self._flags = code.co_flags & _FUTURE_FLAGS | _TOP_LEVEL_AWAIT
-            self.codes = self._all_codes()
-        return self.functions.get(place) if any(_same_code(code, compiled) for compiled in self._candidates(place)) else None
+        # The bytecode can only match if we compile with the same `__future__` flags as Python did.
+        candidates = self._candidates(place, code.co_flags & _FUTURE_FLAGS | _TOP_LEVEL_AWAIT)
+        return self.functions.get(place) if any(_same_code(code, compiled) for compiled in candidates) else None
 
-    def _candidates(self, place: tuple[int, str]) -> Iterator[CodeType]:
-        """Yield the code objects that Python may have compiled for the function at this place.
+    def _candidates(self, place: tuple[int, str], flags: int) -> Iterator[CodeType]:
+        """Yield the code objects that Python may have compiled for the function at this place, the cheapest first.
 
         An import compiles the whole file, while a notebook compiles each top-level statement alone. The bytecode can differ:
         Python uses different instructions for `math.floor(x)` if it sees `import math` in the same text.
+        So the imports and the function's own statement usually give the same bytecode as the whole file.
         """
-        if self.codes and place in self.codes:
-            yield self.codes[place]
-            first_line, _ = place
-            for statement in self._tree.body:
-                # Find the top-level statement that contains the function.
-                if (statement.end_lineno or 0) >= first_line:
-                    compiled_alone = self._compiled(ast.Module([statement], []))
-                    yield from (code for code_place, code in _nested_codes(compiled_alone) if code_place == place)
-                    return
+        first_line, _ = place
+        body = self._tree.body
+        own = [statement for statement in body if (statement.end_lineno or 0) >= first_line][:1]
+        imports = [statement for statement in body if isinstance(statement, ast.Import | ast.ImportFrom)]
+        for statements in (imports + own, body, own):
+            if compiled := self._codes_in(tuple(statements), flags).get(place):
+                yield compiled
 
-    def _all_codes(self) -> dict[tuple[int, str], CodeType]:
-        """Compile the whole file, and return its code objects by place. Return {} if the file does not compile."""
-        try:
-            return dict(_nested_codes(self._compiled(self._tree)))
-        except (SyntaxError, ValueError):
-            return {}
-
-    def _compiled(self, tree: ast.Module) -> CodeType:
-        with _warnings_lock, warnings.catch_warnings(action="ignore"):
-            code: CodeType = compile(tree, self._file, "exec", self._flags, dont_inherit=True)
-        return code
+    def _codes_in(self, statements: tuple[ast.stmt, ...], flags: int) -> dict[tuple[int, str], CodeType]:
+        """Compile top-level statements, and return their code objects by place. Return {} if they do not compile."""
+        if statements not in self._codes:
+            try:
+                with _warnings_lock, warnings.catch_warnings(action="ignore"):
+                    module = compile(ast.Module(list(statements), []), self._file, "exec", flags, dont_inherit=True)
+                self._codes[statements] = dict(_nested_codes(module))
+            except (SyntaxError, ValueError):
+                self._codes[statements] = {}
+        return self._codes[statements]
 
 
 def quietly_parsed(text: str, file: str = "<unknown>") -> ast.Module:

@@ -164,6 +164,13 @@ class CollectionData:
         wanted = frozenset(range(self.collection.schema.width))
         return next((batch.rows for batch in self.found.reader.read(files_of(split.path, place.secret), split, wanted, Bad())), [])
 
+    def check_declaration(self, place: WorkDirectory) -> None:
+        """Raise InputError if the first rows of a data set do not fit its declaration, even in a column that no rule reads."""
+        if self.found is not None and self.found.splits:
+            split = self.found.splits[0].split
+            if self.found.reader.needs_rows_checked(files_of(split.path, place.secret), split):
+                self.first_rows(place)
+
     def for_columns(self, positions: Set[int]) -> CollectionData:
         """Return the data from which a columnar step reads these columns fastest."""
         return self.column_copy if self.column_copy and self.column_copy.column_kinds.keys() >= positions else self

@@ -231,15 +231,22 @@ class RuleWork(Work):
         """
         executor = RuleExecutor(self)
         loaded = {load.collection.name for load in self.loads} | {load.collection.name for load in self.large_loads}
-        for driving, split in zip(self.inputs, first, strict=True):
-            reading = driving.reader.read(files_of(split.path, secret), split, frozenset(range(driving.width)), Bad())
-            rows = next((batch.rows for batch in reading), [])
+
+        def try_columns(driving: MapInput, split: Split, wanted: frozenset[int]) -> None:
+            rows = next((batch.rows for batch in driving.reader.read(files_of(split.path, secret), split, wanted, Bad())), [])
             if isinstance(driving.reader, IntermediateReader):
                 rows = rows[:_MAX_TRIED_ROWS]
             for number in driving.rules:
                 # Rules that join cannot be tried, because their join inputs are not loaded here.
                 if loaded.isdisjoint(collection.name for collection in self.rules[number].collections):
                     executor.pieces[number].try_rows(rows)
+
+        for driving, split in zip(self.inputs, first, strict=True):
+            if not driving.reader.needs_rows_checked(files_of(split.path, secret), split):
+                with suppress(Exception):  # The attempt with all columns raises the error again, and shows the whole row.
+                    try_columns(driving, split, driving.wanted)
+                    continue
+            try_columns(driving, split, frozenset(range(driving.width)))
 
     def write(self, split: Split, out: BinaryIO, task: TaskContext) -> None:
         """Fail. Only map-only jobs call this method, and each job of a flow has reduce tasks."""

@@ -203,7 +203,7 @@ class ColumnarStep:
         keys = data.collection.schema.key_indexes
         if self.obstacle or data.found is None or not keys:
             return None
-        data.first_rows(self._context.work_directory)  # This shows a wrong declaration even of a column that no rule reads.
+        data.check_declaration(self._context.work_directory)
         # Text must be parsed whole, so a copy keeps the other columns for later. In Parquet, they cost nothing until then.
         is_parquet = data.found.reader.packed
         if not is_parquet or data.size > _CLIENT_FACTOR * self._context.small:
@@ -238,7 +238,7 @@ class ColumnarStep:
         for rule in rules:
             scans = [clause for clause in rule.query.body if isinstance(clause, nodes.Scan)]
             driver = max(scans, key=lambda scan: self._held[scan.collection].weight)
-            self._held[driver.collection].first_rows(self._context.work_directory)  # This checks the whole declaration.
+            self._held[driver.collection].check_declaration(self._context.work_directory)
             # Python computes what stands around the aggregates, so the collections that it reads there must be rows.
             grouped = tuple(filter(has_aggregate, rule.query.head))
             finishing = replaced(grouped, lambda node: nodes.Const(0) if isinstance(node, nodes.Aggregate) else None)

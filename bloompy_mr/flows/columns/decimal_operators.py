@@ -50,12 +50,17 @@ def _checked(integers: Any, places: int, bound: int) -> Unscaled:
     return Unscaled(integers, places, bound)
 
 
-def _unscaled(operand: Any) -> Unscaled:
+def unscaled_of(operand: Any) -> Unscaled:
+    """Convert an operand. Raises `RowFallback` if it has None."""
     if isinstance(operand, Unscaled):
         return operand
     array = operand if isinstance(operand, pa.Array) else from_python([operand])
-    integers = as_numpy(array)
-    return Unscaled(integers, getattr(array.type, "scale", 0), max(int(integers.max(initial=0)), -int(integers.min(initial=0))))
+    return with_bound(as_numpy(array), getattr(array.type, "scale", 0))
+
+
+def with_bound(integers: Any, places: int) -> Unscaled:
+    """Return the decimals with these unscaled integers."""
+    return Unscaled(integers, places, max(int(integers.max(initial=0)), -int(integers.min(initial=0))))
 
 
 def _aligned(left: Unscaled, right: Unscaled) -> tuple[Unscaled, Unscaled]:
@@ -71,8 +76,8 @@ def is_context_exact() -> bool:
 
 def calculate(op: type[ast.AST], left: Any, right: Any, ignores_sign_of_zero: bool) -> Unscaled:
     """Apply one of the `OPERATORS`. At least one operand must be an array, or an earlier result."""
-    first = _unscaled(left)
-    second = _unscaled(right)
+    first = unscaled_of(left)
+    second = unscaled_of(right)
     if op is ast.Mult:
         result = _checked(first.integers * second.integers, first.places + second.places, first.bound * second.bound)
         has_zeros = not result.integers.all()
@@ -90,7 +95,7 @@ def compare(operator: Callable[[Any, Any], Any], left: Any, right: Any) -> Array
     if not isinstance(left, pa.Array):
         return compare(lambda first, second: operator(second, first), right, left)
     if isinstance(right, pa.Array):
-        first, second = _aligned(_unscaled(left), _unscaled(right))
+        first, second = _aligned(unscaled_of(left), unscaled_of(right))
         return from_mask(operator(first.integers, second.integers))
     if not Decimal(right).is_finite() or abs(Decimal(right).adjusted()) > 400:
         raise RowFallback("a decimal beside a number that is out of its range")

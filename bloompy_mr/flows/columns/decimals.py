@@ -29,10 +29,11 @@ def decimal_type(places: int) -> Any:
     return pa.decimal128(MAX_DIGITS, places)
 
 
-def to_unscaled(array: _Array) -> _NumpyArray:
-    """Return the unscaled integers of a decimal array. A null appears as an arbitrary number."""
+def to_unscaled(array: _Array, rows: _NumpyArray | None = None) -> _NumpyArray:
+    """Return the unscaled integers of a decimal array, or of some of its rows. A null appears as an arbitrary number."""
     # Take every second word, which is the low word of each value.
-    return np.frombuffer(array.buffers()[1] or b"", np.int64, len(array) * 2, array.offset * 16)[::2].copy()
+    low_words = np.frombuffer(array.buffers()[1] or b"", np.int64, len(array) * 2, array.offset * 16)[::2]
+    return low_words.copy() if rows is None else low_words[rows]
 
 
 def from_unscaled(unscaled: _NumpyArray, type_: Any) -> _Array:

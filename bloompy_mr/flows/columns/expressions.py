@@ -6,6 +6,7 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from datetime import date, datetime
+from decimal import Decimal
 from typing import Any
 
 import numpy as np
@@ -132,7 +133,13 @@ def column(place: tuple[str, int], kind: Any) -> ColumnExpression:
     """Compile the reading of a column."""
     if kind is object:
         return evolve(computed(lambda bindings: bindings.exact(*place), []), place=place)
-    return ColumnExpression(kind, lambda bindings: bindings.column(*place), place=place, fallback=lambda bindings: bindings.exact(*place))
+    return ColumnExpression(
+        kind,
+        lambda bindings: bindings.column(*place),
+        place=place,
+        as_unscaled=(lambda bindings: bindings.unscaled(*place)) if kind is Decimal else None,
+        fallback=lambda bindings: bindings.exact(*place),
+    )
 
 
 def constant(value: Any) -> ColumnExpression:
@@ -156,7 +163,7 @@ def truth_of(values: Values) -> NumpyArray:
     kind = kind_of(values)
     if kind is object:
         objects = as_python(values)
-        return np.array(call_for_rows(bool, [objects], len(objects.indices)).items, bool)[objects.indices]
+        return np.frombuffer(bytes(call_for_rows(bool, [objects], len(objects.indices)).items), bool)[objects.indices]
     if is_dictionary(values):
         return truth_of(values.dictionary).take(as_numpy(values.indices))
     if kind in (date, datetime):

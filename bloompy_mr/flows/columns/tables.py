@@ -7,6 +7,7 @@ from copy import copy
 from typing import Any
 
 import numpy as np
+import pyarrow as pa
 
 from bloompy_mr.flows.columns.array_conversion import (
     Array,
@@ -21,6 +22,8 @@ from bloompy_mr.flows.columns.array_conversion import (
     to_python,
     uniform,
 )
+from bloompy_mr.flows.columns.decimal_operators import Unscaled, unscaled_of, with_bound
+from bloompy_mr.flows.columns.decimals import to_unscaled
 from bloompy_mr.flows.columns.key_numbering import compact_codes
 from bloompy_mr.flows.columns.mixed_arrays import PACKED, is_mixed, taken, variant_numbers
 from bloompy_mr.flows.columns.python_values import PythonValues, Values, as_array, as_python, as_stored, has_kind, picked
@@ -83,6 +86,13 @@ class ColumnTable:
         is_encoded = self.has_codes(index) or (as_codes and 2 * len(row_numbers) > self.count)
         values = pc.take(self.column(index, is_encoded), from_numpy(row_numbers))
         return dictionary_encoded(values) if as_codes else dictionary_decoded(values)
+
+    def unscaled(self, index: int, row_numbers: NumpyArray | None) -> Unscaled:
+        """Do as `selected` does for decimals, but copy only their unscaled integers. Raises `RowFallback` if a value is None."""
+        column = self._columns.get(index)
+        if isinstance(column, pa.Decimal128Array) and not column.null_count:
+            return with_bound(to_unscaled(column, row_numbers), column.type.scale)
+        return unscaled_of(self.selected(index, row_numbers, False))
 
     def values(self, index: int, row_numbers: NumpyArray | None) -> list[Any]:
         """Return some rows of a column as Python values."""
@@ -163,8 +173,8 @@ class ColumnBindings:
         # Each name maps to a table and an array, which gives the table's row number for each result row.
         # None stands for all rows of the table, in order.
         self._tables: dict[str, tuple[ColumnTable, NumpyArray | None]] = {name: (table, None)}
-        # A cache of the results of `column`, which is valid until the result rows change.
-        self._column_cache: dict[tuple[str, int, bool], Array] = {}
+        # A cache of the results of `column` and `unscaled`, which is valid until the result rows change.
+        self._column_cache: dict[tuple[object, ...], Any] = {}
 
     def column(self, name: str, index: int, as_codes: bool = False) -> Array:
         """Return a column of the table `name`, with one value for each result row. It is dictionary-encoded if `as_codes`."""
@@ -173,6 +183,15 @@ class ColumnBindings:
             table, row_numbers = self._matched(name)
             self._column_cache[cache_key] = table.selected(index, row_numbers, as_codes)
         return self._column_cache[cache_key]
+
+    def unscaled(self, name: str, index: int) -> Unscaled:
+        """Do as `column` does for decimals that will be added or multiplied."""
+        cache_key = name, index, Unscaled
+        if cache_key not in self._column_cache:
+            table, row_numbers = self._matched(name)
+            self._column_cache[cache_key] = table.unscaled(index, row_numbers)
+        result: Unscaled = self._column_cache[cache_key]
+        return result
 
     def values(self, name: str, index: int) -> list[Any]:
         """Return a column as Python values. This also works for a column of a small collection that no array can hold."""

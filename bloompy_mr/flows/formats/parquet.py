@@ -8,7 +8,7 @@ from contextlib import contextmanager, suppress
 from datetime import date
 from decimal import Decimal
 from functools import partial
-from itertools import accumulate, groupby
+from itertools import accumulate
 from typing import Any, ClassVar
 
 from attrs import evolve, frozen
@@ -35,6 +35,8 @@ _ROW_BUFFER_BYTES = 64 << 10
 """Rows are read page by page, through such a buffer. Without one, a look at the first rows would read a whole row group."""
 _MAX_CODE_BYTES = 2
 """If a column of texts takes at most so many bytes for each row, the file has codes for a few texts. The reader keeps these codes."""
+_PLAIN_TYPES = (int, float, str, bool, date, Decimal)
+"""A column of such a type needs no conversion if the file has the same type."""
 _UNREADABLE_HINT = "Python has only the years 1 to 9999, times before 24:00 and texts in UTF-8; write a null in the place of such a value"
 
 
@@ -121,10 +123,8 @@ class ParquetReader(Reader):
             offsets = _row_group_offsets(file.metadata)
             groups = [group for group, offset in enumerate(offsets) if split.start <= offset < split.start + split.length]
             total_rows = sum(row_counts[group] for group in groups)
-            needed_groups = [group for group in groups if self._is_needed(file.metadata.row_group(group), stored)]
-            # Neighbouring groups are read together, so that small groups still give large batches.
-            for _, numbered in groupby(enumerate(needed_groups), lambda pair: pair[1] - pair[0]):
-                neighbours = [group for _, group in numbered]
+            needed_groups = self._needed_groups(file.metadata, groups, stored)
+            for neighbours in _read_together(needed_groups, first_rows, size):
                 next_row = first_rows[neighbours[0]]
                 for batch in file.iter_batches(size, row_groups=neighbours, columns=[*stored.values()], use_threads=False):
                     arrays = {i: in_microseconds(batch.column(name)) for i, name in stored.items()}
@@ -135,24 +135,45 @@ class ParquetReader(Reader):
                 if next_row != first_rows[neighbours[-1] + 1]:
                     raise _damage_error(path, "its pages do not have as many rows as its footer says")
 
+    def needs_rows_checked(self, files: TaskFileSystem, split: Split) -> bool:
+        """Return False if the footer confirms the declaration. Even one row of a column costs a whole page and its dictionary."""
+        columns = self.shape.columns
+        with _open_parquet(files, split.path) as file:
+            types = {field.name: _type_name(field.type) for field in file.schema_arrow}
+            names = _names_in_file(self.shape.name(split.path), [*file.schema_arrow.names, *_folder_columns(split.path, file)], columns)
+            chunks = (group.column(i) for group in _first_row_groups(file.metadata) for i in range(group.num_columns))
+            with_nulls = {chunk.path_in_schema for chunk in chunks if chunk.statistics is None or chunk.statistics.null_count != 0}
+
+        def is_confirmed(column: Column, name: str | None) -> bool:
+            kind, is_optional = without_none(column.type)
+            return kind in _PLAIN_TYPES and types.get(name) == kind.__name__ and (is_optional or name not in with_nulls)
+
+        return not all(map(is_confirmed, columns, names))
+
     def within(self, may_match: Callable[[Ranges], bool]) -> Reader:
         """Return a reader that uses the statistics of row groups. If bad records may be skipped, all must be counted, so it cannot."""
         return self if self.shape.skips else evolve(self, may_match=may_match)
 
-    def _is_needed(self, row_group: Any, names: Mapping[int, str]) -> bool:
-        if self.may_match is None:
-            return True
-        chunks = {chunk.path_in_schema: chunk for chunk in map(row_group.column, range(row_group.num_columns))}
+    def _needed_groups(self, metadata: Any, groups: list[int], names: Mapping[int, str]) -> list[int]:
+        """Return the row groups that `may_match` accepts. `names` has the columns that are read, by their declared position."""
+        if self.may_match is None or not groups:
+            return groups
+        first = metadata.row_group(groups[0])
+        numbers = {first.column(number).path_in_schema: number for number in range(first.num_columns)}
+        chunk_numbers = {i: numbers[name] for i, name in names.items() if name in numbers}
+        return [group for group in groups if self.may_match(self._ranges(metadata.row_group(group), chunk_numbers))]
+
+    def _ranges(self, row_group: Any, chunk_numbers: Mapping[int, int]) -> Ranges:
         ranges = {}
-        for i, name in names.items():
-            statistics = chunks[name].statistics if name in chunks else None
+        for i, number in chunk_numbers.items():
+            statistics = row_group.column(number).statistics
             kind, _ = without_none(self.shape.columns[i].type)
             # A null may be an error that the user must see. The statistics of floats leave NaN out.
             if statistics is not None and statistics.has_min_max and statistics.null_count == 0 and kind in (int, str, date, Decimal):
                 with suppress(OverflowError, ValueError):
-                    if type(statistics.min) is kind:
-                        ranges[i] = statistics.min, statistics.max
-        return self.may_match(ranges)
+                    if type(least := statistics.min) is kind:
+                        ranges[i] = least, statistics.max
+        return ranges
 
     def names(self, files: TaskFileSystem, split: Split) -> Sequence[str]:
         """Return the column names of the split's file."""
@@ -166,6 +187,29 @@ class ParquetReader(Reader):
         """
         with _open_parquet(files, split.path) as file:
             return {field.name: _type_name(field.type) for field in file.schema_arrow}
+
+
+def _read_together(groups: Sequence[int], first_rows: Sequence[int], size: int) -> list[list[int]]:
+    """Divide row groups into runs of neighbours. A run is one group, or several that together have at most `size` rows.
+
+    So small groups still give large batches. A batch across two large groups would come in two pieces, one for each dictionary.
+    """
+    runs: list[list[int]] = []
+    for group in groups:
+        if runs and runs[-1][-1] == group - 1 and first_rows[group + 1] - first_rows[runs[-1][0]] <= size:
+            runs[-1].append(group)
+        else:
+            runs.append([group])
+    return runs
+
+
+def _first_row_groups(metadata: Any) -> Iterator[Any]:
+    """Yield the row groups from which the first batch of rows can come."""
+    count = 0
+    for group in map(metadata.row_group, range(metadata.num_row_groups)):
+        yield group
+        if (count := count + group.num_rows) >= _READ_BATCH_ROWS:
+            return
 
 
 def _type_name(arrow_type: Any) -> str | None:

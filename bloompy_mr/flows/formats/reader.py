@@ -143,6 +143,10 @@ class Reader(ABC):
         """Return a reader for a flow whose rules read only the columns at these positions. By default, it is this reader."""
         return self
 
+    def needs_rows_checked(self, files: TaskFileSystem, split: Split) -> bool:
+        """Return whether only the first rows of the split's file can show that the declaration fits."""
+        return True
+
     def within(self, may_match: Callable[[Ranges], bool]) -> Reader:
         """Return a reader that may leave out the parts of files for which `may_match` is false. By default, it is this reader."""
         return self
