@@ -38,8 +38,11 @@ def to_unscaled(array: _Array, rows: _NumpyArray | None = None) -> _NumpyArray:
 
 def from_unscaled(unscaled: _NumpyArray, type_: Any) -> _Array:
     """Return an array of the decimal type `type_` with these unscaled integers."""
+    words = np.empty(2 * len(unscaled), np.int64)
+    words[::2] = unscaled
     # The shift gives the high word: 0 for a positive number, and -1 for a negative one.
-    return pa.Array.from_buffers(type_, len(unscaled), [None, pa.py_buffer(np.column_stack([unscaled, unscaled >> 63]))])
+    np.right_shift(unscaled, 63, out=words[1::2])
+    return pa.Array.from_buffers(type_, len(unscaled), [None, pa.py_buffer(words)])
 
 
 def numbers_of(values: Sequence[Decimal]) -> tuple[_NumpyArray, Any]:

@@ -34,6 +34,9 @@ def numbered(columns: Sequence[Array | SortNumbers], count: int, *, in_order: bo
         count: the number of rows.
         in_order: whether the numbers must follow the order of the keys, in which None comes first.
     """
+    only = columns[0] if len(columns) == 1 and count else None
+    if isinstance(only, pa.Int64Array) and not only.null_count and (runs := _numbered_runs(as_numpy(only))):
+        return runs
     keys = _codes_or_order(columns, count, in_order)
     if isinstance(keys, RowOrder):
         numbers = np.empty(count, np.int64)
@@ -41,8 +44,22 @@ def numbered(columns: Sequence[Array | SortNumbers], count: int, *, in_order: bo
         return numbers, keys.rows[keys.is_first]
     codes = keys.numbers.view(np.int64)
     slots = _row_by_code(keys)
-    is_used = slots >= 0
-    return (codes, slots) if is_used.all() else ((np.cumsum(is_used) - 1)[codes], slots[is_used])
+    used = np.flatnonzero(slots >= 0)
+    if len(used) == len(slots):
+        return codes, slots
+    examples = slots[used]
+    slots[used] = np.arange(len(used))
+    return slots.take(codes), examples
+
+
+def _numbered_runs(values: NumpyArray) -> tuple[NumpyArray, NumpyArray] | None:
+    """Do as `numbered` does if integers are sorted already, as the keys in files often are. Otherwise return None."""
+    if any((part[1:] < part[:-1]).any() for part in (values[:_SAMPLE_ROWS], values)):
+        return None
+    is_first = np.append(True, values[1:] != values[:-1])
+    numbers = is_first.astype(np.int64)
+    numbers[0] = 0
+    return np.cumsum(numbers, out=numbers), np.flatnonzero(is_first)
 
 
 def distinct_rows(columns: Sequence[Array | SortNumbers], count: int, *, in_order: bool = False) -> NumpyArray:

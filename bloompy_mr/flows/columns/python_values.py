@@ -145,6 +145,8 @@ def has_kind(values: Values, kind: Any) -> bool:
     """Return whether the values are an array in which kernels for this type can meet no other type."""
     if isinstance(values, PythonValues):
         return False
+    if not is_mixed(values):
+        return kind in (object, kind_of(values)) or values.type == PACKED
     return kind is object or all(kind_of(variant) is kind or variant.type == PACKED for _, variant in variants_of(values))
 
 

@@ -83,9 +83,12 @@ def _find_by_arrow(column: Array, values: Array) -> NumpyArray:
 
 def _with_nulls(column: Array, find_valid: Find) -> Find:
     """Extend an index of the column's other values to None."""
-    is_valid = as_numpy(pc.is_valid(column))
-    null_row = int(is_valid.argmin()) if column.null_count else -1
-    valid_rows = np.append(np.flatnonzero(is_valid), -1) if column.null_count else None
+    null_row = -1
+    valid_rows = None
+    if column.null_count:
+        is_valid = as_numpy(pc.is_valid(column))
+        null_row = int(is_valid.argmin())
+        valid_rows = np.append(np.flatnonzero(is_valid), -1)
 
     def find(values: Array) -> NumpyArray:
         if not values.null_count:
