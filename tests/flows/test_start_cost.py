@@ -7,8 +7,12 @@ from pathlib import Path
 
 import pytest
 
+from bloompy import agg, interface, rule
+from bloompy_mr import Flow, files
+from bloompy_mr.errors import InputError
 from bloompy_mr.flows.columns.memory_reuse import memory_reused
 from bloompy_mr.flows.formats import parquet_footers
+from bloompy_mr.flows.formats.parquet import ParquetReader
 from tests.flows.harness import rows
 
 pa = pytest.importorskip("pyarrow")
@@ -60,6 +64,58 @@ def test_a_run_loads_no_module_that_it_does_not_need(file_format, small, needles
     loaded = subprocess.check_output([sys.executable, "totals.py", file_format, str(small)], cwd=tmp_path, env=environment, text=True)
     assert set(loaded.split()) & (LIBRARIES | CLUSTER | needless) == set()
     assert [row[0] for row in rows(tmp_path / f"totals.{file_format}", "brand: str")] == ["Acme", "Best"]
+
+
+class Shares(Flow, records=True):
+    parts = files("parts.parquet", "size: int, note: str")
+    total = interface.output("-> share: int")
+
+    @rule
+    def add(self):
+        self.total <= (agg.sum(12 // part.size) for part in self.parts)
+
+
+def shares_of(directory, sizes, notes):
+    pq.write_table(pa.table({"size": sizes, "note": notes}), directory / "parts.parquet", row_group_size=1)
+    flow = Shares(parts=directory / "parts.parquet")
+    flow.run(small=0)
+    return list(flow.total)
+
+
+def test_a_column_that_no_rule_reads_is_not_decoded_if_the_footer_confirms_its_type(tmp_path, monkeypatch):
+    decoded = set()
+    batches = ParquetReader.batches
+
+    def watched(*arguments, **options):
+        for batch in batches(*arguments, **options):
+            decoded.update(batch.arrays)
+            yield batch
+
+    monkeypatch.setattr(ParquetReader, "batches", watched)
+    assert shares_of(tmp_path, [3, 4], ["a", "b"]) == [(7,)]
+    assert decoded == {0}
+
+
+@pytest.mark.parametrize("notes", [[1, 2], ["a", None]], ids=["another type", "a null in the second row group"])
+def test_a_wrong_declaration_is_reported_even_if_no_rule_reads_the_column(notes, tmp_path):
+    with pytest.raises(InputError, match="note"):
+        shares_of(tmp_path, [3, 4], notes)
+
+
+def test_an_error_in_the_first_rows_shows_the_columns_that_no_rule_reads(tmp_path):
+    with pytest.raises(ZeroDivisionError, match="the empty one"):
+        shares_of(tmp_path, [3, 0], ["a", "the empty one"])
+
+
+@pytest.mark.parametrize(
+    "keys", [[7], [-(2**63), 0, 0, 2**63 - 1], [*range(0, 6000, 2), 4]], ids=["one row", "sorted", "sorted except for the last"]
+)
+def test_keys_get_their_ranks_whether_or_not_they_are_sorted(keys):
+    from bloompy_mr.flows.columns.key_numbering import numbered
+
+    numbers, examples = numbered([pa.array(keys)], len(keys), in_order=True)
+    assert [keys[row] for row in examples] == sorted(set(keys))
+    assert [keys[examples[number]] for number in numbers] == keys
 
 
 def test_a_footer_is_parsed_once_for_all_splits_and_again_after_a_change(tmp_path):
