@@ -12,7 +12,7 @@ from contextlib import suppress
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from fractions import Fraction
-from functools import cache, partial
+from functools import cache
 from typing import Any
 
 from bloompy.errors import UsageError
@@ -48,7 +48,10 @@ def digests(values: Iterable[Any]) -> list[bytes]:
     Usually the values are tuples of equal length, and then this is faster than calling `digest` on each.
     """
     items = list(values)
-    if set(map(type, items)) == {tuple} and len(set(map(len, items))) == 1 and items[0]:
+    types = set(map(type, items))
+    if types == {int} and min(items) > -_LONG_INT_LIMIT and max(items) < _LONG_INT_LIMIT:
+        return _digests(map(b"i%d".__mod__, items))
+    if types == {tuple} and len(set(map(len, items))) == 1 and items[0]:
         return digests_of(list(zip(*items, strict=True)))
     return _digests([_encoded(value, nan=b"?") for value in items])
 
@@ -60,8 +63,13 @@ def digests_of(columns: Sequence[Sequence[Any]]) -> list[bytes]:
 
 def _digests(encoded: Iterable[bytes]) -> list[bytes]:
     """Hash each of these encoded values."""
-    blake2b = _blake2b()
-    return list(map(blake2b.digest, map(partial(blake2b, digest_size=BITS // 8), encoded)))
+    new_hash = _blake2b()(digest_size=BITS // 8).copy  # Copying is faster than the constructor, which parses its keywords.
+    results = []
+    for data in encoded:
+        hashed = new_hash()
+        hashed.update(data)
+        results.append(hashed.digest())
+    return results
 
 
 def _encoded_rows(columns: Sequence[Sequence[Any]]) -> Iterable[bytes]:

@@ -82,9 +82,13 @@ def estimate(state: bytes) -> int:
     """
     if len(state) < REGISTERS:
         return len(state) // _HASH_BYTES
-    ranks = Counter(state)
-    empty_share = ranks.pop(0, 0) / REGISTERS
-    harmonic = sum(math.ldexp(ranks[rank], -rank) for rank in sorted(ranks)) + REGISTERS * _empty_register_term(empty_share)
+    return estimate_from_ranks(Counter(state))
+
+
+def estimate_from_ranks(ranks: Mapping[int, int]) -> int:
+    """Do as `estimate` does for a HyperLogLog, given how many of its registers hold each rank."""
+    empty_share = ranks.get(0, 0) / REGISTERS
+    harmonic = sum(math.ldexp(ranks[rank], -rank) for rank in sorted(ranks) if rank) + REGISTERS * _empty_register_term(empty_share)
     return round(REGISTERS**2 / (2 * math.log(2) * harmonic))
 
 

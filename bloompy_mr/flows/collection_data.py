@@ -217,11 +217,12 @@ def stored_columns(collection: Collection, columns: Sequence[Any], directory: st
             out.write(block_of([dictionary_decoded(column.slice(first, _BLOCK_ROWS)) for column in columns], first))
         out.write(END)
         split = Split(path, 0, out.tell())
-    kinds = tuple(map(expected_kind, columns))
+    kinds = tuple(expected_kind(column) or object for column in columns)
     reader = ColumnBlockReader(kinds=(*kinds, int) if holds_records(collection.schema) else kinds)
     # Limits such as `small` must not reject columns whose rows they would accept. Those can be up to three times smaller.
+    # In a row, even a long tuple counts as one value.
     sample = list(zip(*[to_python(column.slice(0, _SAMPLE_ROWS)) for column in columns], strict=True))
-    size_as_rows = max(CollectionData.of(collection, sample).size * count // len(sample), split.length // 3)
+    size_as_rows = max(CollectionData.of(collection, sample).size * count // len(sample), 0 if object in kinds else split.length // 3)
     return CollectionData(collection, min(split.length, size_as_rows), DataSetFiles(reader, (PlacedSplit(split),)))
 
 

@@ -13,15 +13,17 @@ from contextlib import suppress
 from datetime import date, datetime, timedelta
 from decimal import Decimal, DecimalException
 from functools import cache
+from itertools import pairwise
 from typing import Any, TypeAlias
 
 import numpy as np
 import pyarrow as pa
 
+from bloompy.base.gc_pause import gc_paused
 from bloompy.errors import BloomError
 from bloompy_mr.errors import DataError
 from bloompy_mr.flows.columns import decimals, epochs
-from bloompy_mr.flows.columns.mixed_arrays import PACKED, Piece, assembled, packed, unpacked, variants_of
+from bloompy_mr.flows.columns.mixed_arrays import DECIMAL_TEXTS, PACKED, Piece, assembled, is_opaque, packed, unpacked, variants_of
 from bloompy_mr.flows.columns.mixed_arrays import is_mixed as is_mixed
 from bloompy_mr.flows.formats import arrow_compute as pc
 
@@ -95,7 +97,7 @@ def _numpy_dtype(type_: Any) -> Any:
     return np.dtype(_DATE_DTYPES.get(type_.id) or str(type_).replace("double", "float64"))
 
 
-_DATE_DTYPES = {pa.date32().id: "int32", pa.timestamp("us").id: "int64"}
+_DATE_DTYPES = {pa.date32().id: "int32", pa.timestamp("us").id: "int64", pa.duration("us").id: "int64"}
 
 
 def from_numpy(values: NumpyArray) -> Array:
@@ -112,7 +114,7 @@ def from_mask(mask: NumpyArray) -> Array:
 def python_type_of(type_: Any) -> Any:
     """Return the Python type that corresponds to a pyarrow type. For a mixed array, this is the type of its first ordinary variant."""
     if pa.types.is_union(type_):
-        return next((python_type_of(variant.type) for variant in type_ if variant.type != PACKED), None)
+        return next((python_type_of(variant.type) for variant in type_ if not is_opaque(variant.type)), None)
     return next(kind for kind, arrow_type in ARROW_TYPES.items() if arrow_type.id == type_.id)
 
 
@@ -191,7 +193,7 @@ def column_of(values: Sequence[Any], kind: Any) -> Array:
     """Do as `holding` does for the values of an input. Raises `RowFallback` if most of many values are odd: rows are then faster."""
     if len(values) >= _MANY_VALUES:
         sample = holding([values[i * len(values) // _SAMPLE_SIZE] for i in range(_SAMPLE_SIZE)], kind)
-        if any(variant.type == PACKED and len(variant) > 0.75 * _SAMPLE_SIZE for _, variant in variants_of(sample)):
+        if any(is_opaque(variant.type) and len(variant) > 0.75 * _SAMPLE_SIZE for _, variant in variants_of(sample)):
             raise RowFallback("most values of a column are too long, or have another type")
     return holding(values, kind)
 
@@ -238,13 +240,13 @@ def uniform(array: Array) -> Array:
     if not is_mixed(array):
         return array
     rows, variant = next(variants_of(array))
-    if len(rows) < len(array) or variant.type == PACKED:
+    if len(rows) < len(array) or is_opaque(variant.type):
         raise RowFallback("values that fit no single type of column")
     return variant
 
 
 def has_objects(array: Array) -> bool:
-    """Return whether an array has a value whose type is none of the `ARROW_TYPES`."""
+    """Return whether an array has a packed value whose type is none of the `ARROW_TYPES`."""
     variants = [variant for _, variant in variants_of(array) if variant.type == PACKED] if is_mixed(array) else []
     # The first value usually decides, and then the others need not be unpacked.
     return any(type(value) not in ARROW_TYPES for variant in variants for part in (variant[:1], variant[1:]) for value in unpacked(part))
@@ -265,7 +267,7 @@ def to_python(array: Array) -> list[Any]:
     if is_mixed(array):
         values = np.empty(len(array), object)
         for rows, variant in variants_of(array):
-            values[rows] = np.fromiter(unpacked(variant) if variant.type == PACKED else to_python(variant), object, len(rows))
+            values[rows] = np.fromiter(to_python(variant), object, len(rows))
         return list(values)
     if is_dictionary(array) and len(array.dictionary) > len(array):
         return to_python(dictionary_decoded(array))
@@ -277,11 +279,32 @@ def to_python(array: Array) -> list[Any]:
             # numpy reads the smallest int64 as NaT ("not a time"), and converts NaT to None.
             numbers = np.where(as_numpy(pc.is_valid(array)), numbers.astype(np.int64), np.iinfo(np.int64).min)
         return epochs.values_of(numbers, array.type)
-    if pa.types.is_duration(array.type):
-        return [None if length is None else _MICROSECOND * length for length in to_python(array.view(pa.int64()))]
+    if is_opaque(array.type):
+        return _opaque_values(array)
     if array.null_count or array.type not in (pa.int64(), pa.float64()):
         return array.to_pylist()  # type: ignore[no-any-return]
     return as_numpy(array).tolist()  # type: ignore[no-any-return]
+
+
+def list_elements(lists: Array) -> Array:
+    """Return the elements of a list array without nulls. Its method `flatten` would import `pyarrow.compute`."""
+    offsets = as_numpy(lists.offsets)
+    return lists.values[int(offsets[0]) : int(offsets[-1])]
+
+
+def _opaque_values(array: Array) -> list[Any]:
+    if array.type == PACKED:
+        return unpacked(array)
+    if array.type == DECIMAL_TEXTS:
+        return list(map(Decimal, array.to_pylist()))
+    if pa.types.is_duration(array.type):
+        return [None if length is None else _MICROSECOND * length for length in to_python(array.view(pa.int64()))]
+    with gc_paused(len(array)):
+        if pa.types.is_struct(array.type):
+            return list(zip(*map(to_python, array.flatten()), strict=True))
+        elements = tuple(to_python(list_elements(array)))
+        offsets = as_numpy(array.offsets)
+        return [elements[begin:end] for begin, end in pairwise((offsets - offsets[0]).tolist())]
 
 
 def dictionary_encoded(array: Array) -> Array:

@@ -47,6 +47,7 @@ from bloompy_mr.flows.columns.expressions import ColumnExpression, NoKernel, Not
 from bloompy_mr.flows.columns.kernels import kernel_of
 from bloompy_mr.flows.columns.key_numbering import compact_codes
 from bloompy_mr.flows.columns.operations import Operation, operand_name
+from bloompy_mr.flows.columns.operator_compiler import division
 from bloompy_mr.flows.columns.python_calls import function_of
 from bloompy_mr.flows.columns.python_values import spread
 from bloompy_mr.flows.columns.tables import ColumnBindings, ColumnTable
@@ -103,6 +104,11 @@ class ColumnarCompiler:
             return value
         # Even where the kernel fails, Python's results may fit into an array.
         return evolve(computed(value.exact, [], value.kind if value.kind in ARROW_TYPES else object), as_unscaled=value.as_unscaled)
+
+    def for_reductions(self, node: Expression) -> ColumnExpression:
+        """Do as `value` does, but keep the forms that only aggregates can use: arrays of timedeltas, and `as_quotients`."""
+        self._compiled_nodes.clear()
+        return self._compiled(node)
 
     def condition(self, node: Expression) -> ColumnExpression:
         """Compile an expression of which only the truth counts."""
@@ -233,6 +239,9 @@ class ColumnarCompiler:
             kernel = kernel_of(node, self._kernel_operand)
             return evolve(self._on_distinct_texts(kernel, node), fallback=operation)
         value = computed(operation, operands)
+        if node.template == "_0 / _1":
+            with suppress(NoKernel):
+                value = evolve(value, as_quotients=division(*map(self._kernel_operand, node.parts)))
         has_only_operators = all(isinstance(parsed(part.template), _OPERATORS) for part in walk(shape) if isinstance(part, Python))
         if has_only_operators and any(operand.kind is object for operand in operands):
             return value  # Its operands will probably turn out to have types with a kernel.
@@ -240,7 +249,8 @@ class ColumnarCompiler:
 
     def _kernel_operand(self, node: Expression) -> ColumnExpression:
         """Compile an operand of a kernel. A kernel may be tried several times, so Python must have no part in it."""
-        if (value := self._compiled(node)).in_python or value.kind is object:
+        value = self._compiled(node)
+        if (value.in_python or value.kind is object) and not value.as_quotients:
             raise NoKernel
         return value
 

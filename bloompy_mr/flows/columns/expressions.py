@@ -53,9 +53,10 @@ class ColumnExpression:
             It raises `RowFallback` if a value has another type than `kind`, or if the values fit no ordinary array.
         known: `(value,)` if the expression is a constant, and `()` otherwise.
         place: if the expression only reads a column, the name of its table and the position of the column.
-        parts: if the expression is a tuple, its elements. Only the arguments of aggregates can be tuples.
+        parts: if the expression is a tuple, its elements. Only the arguments of aggregates, and the keys beside them, can be tuples.
         as_codes: like `of`, but the array stays dictionary-encoded if it was computed in that form. Only some expressions have this.
         as_unscaled: likewise, a function that returns decimals as `decimal_operators.Unscaled`.
+        as_quotients: for a division of decimals, a function that returns `decimal_quotients.Quotients`.
         branches: for `x if c else y`, these are `c`, `x` and `y`. If `x` and `y` have different types, `kind` is `object`.
         may_hold: for a condition, a function that gets the least and greatest values of some columns, by their places. It returns False
             only if no row with such values satisfies the condition.
@@ -71,6 +72,7 @@ class ColumnExpression:
     parts: tuple[ColumnExpression, ...] = ()
     as_codes: Callable[[ColumnBindings], Array] | None = None
     as_unscaled: Callable[[ColumnBindings], Any] | None = None
+    as_quotients: Callable[[ColumnBindings], Any] | None = None
     branches: tuple[ColumnExpression, ...] = ()
     may_hold: Callable[[Mapping[tuple[str, int], tuple[Any, Any]]], bool] = field(default=lambda ranges: True)
     fallback: Callable[[ColumnBindings], Values] | None = None
@@ -109,6 +111,8 @@ class ColumnExpression:
 
     def values(self, bindings: ColumnBindings) -> list[Any]:
         """Return the result of `exact` as a list."""
+        if self.parts:
+            return list(zip(*[part.values(bindings) for part in self.parts], strict=True))
         values = self.exact(bindings)
         return values.of_rows() if isinstance(values, PythonValues) else to_python(values)
 

@@ -19,10 +19,18 @@ from bloompy_mr.flows.columns.decimal_operators import NegativeZero
 from bloompy_mr.flows.columns.expressions import ColumnExpression, condition_mask
 from bloompy_mr.flows.columns.key_numbering import concatenated_keys, numbered, require_plain_floats
 from bloompy_mr.flows.columns.mixed_arrays import is_mixed
-from bloompy_mr.flows.columns.partial_aggregates import PartialAggregate, reduce_sum, sum_of_integers
+from bloompy_mr.flows.columns.partial_aggregates import PartialAggregate, reduce_max, reduce_sum, sum_of_integers
 from bloompy_mr.flows.columns.row_order import rows_at
 from bloompy_mr.flows.columns.rule_plans import ColumnPlan
-from bloompy_mr.flows.columns.supported_aggregates import SUM_OF_BRANCHES, AggregateFunction, elements_of, reduction, reductions_for
+from bloompy_mr.flows.columns.supported_aggregates import (
+    EXTREME_QUOTIENTS,
+    SUM_OF_BRANCHES,
+    SUMMED_QUOTIENTS,
+    AggregateFunction,
+    elements_of,
+    reduction,
+    reductions_for,
+)
 from bloompy_mr.flows.columns.tables import ColumnBindings
 
 
@@ -32,6 +40,7 @@ class GroupArrays:
 
     Attributes:
         keys: the key columns. Each has one value for each group. Texts may be dictionary-encoded.
+            A tuple has a column for each of its elements.
         size: the number of groups.
         parts: the result of each reduction, in the order of `reductions_of`.
     """
@@ -58,7 +67,7 @@ def grouped(plan: ColumnPlan, bindings: ColumnBindings) -> GroupArrays:
     Raises `RowFallback` if Python must process these rows.
     """
     # Without aggregates, the first columns are often a key already. Nobody then needs codes for the texts beside them.
-    columns = [_column(expression, bindings, is_hashed=bool(plan.aggregates)) for expression in plan.groups]
+    columns = [_column(expression, bindings, is_hashed=bool(plan.aggregates)) for expression in elements_of(plan.groups)]
     require_plain_floats(columns)
     group_of_row, examples = numbered(columns, bindings.count)
     size = len(examples)
@@ -69,6 +78,9 @@ def grouped(plan: ColumnPlan, bindings: ColumnBindings) -> GroupArrays:
             mask = condition_mask(arguments[0], bindings)
             for branch, rows in zip(arguments[1:], (np.flatnonzero(mask), np.flatnonzero(~mask)), strict=True):
                 parts += [_counts(group_of_row[rows], size), _sums(branch, bindings.only(rows), group_of_row[rows], size)]
+            continue
+        if function in SUMMED_QUOTIENTS:
+            parts += [counts(), *_sums_of_quotients(arguments[0], bindings, group_of_row, size)]
             continue
         for name in reductions_for(function):
             if name == "count":
@@ -93,6 +105,10 @@ def _reduced_columns(
     name: str, function: AggregateFunction, arguments: Sequence[ColumnExpression], bindings: ColumnBindings
 ) -> list[Array]:
     """Return the input for the reduction `name` of an aggregate. The constants `n` and `q` get no column."""
+    if function in EXTREME_QUOTIENTS:
+        assert arguments[0].as_quotients is not None
+        quotients = arguments[0].as_quotients(bindings)
+        return [quotients.floats(), *(from_numpy(np.broadcast_to(field, bindings.count)) for field in quotients)]
     if name == "for Python":
         return [element.stored(bindings) for element in elements_of(arguments)]
     values = [_column(element, bindings, is_hashed=name in ("different", "all")) for element in elements_of(arguments[:1])]
@@ -121,6 +137,13 @@ def _sums(value: ColumnExpression, bindings: ColumnBindings, group_of_row: Numpy
         if not np.bincount(group_of_row, as_numpy(values) != 0, size)[group_of_row].all():
             raise
         return reduce_sum(PartialAggregate(group_of_row, (values,)), size)
+
+
+def _sums_of_quotients(value: ColumnExpression, bindings: ColumnBindings, group_of_row: NumpyArray, size: int) -> list[PartialAggregate]:
+    assert value.as_quotients is not None
+    places, limbs = value.as_quotients(bindings).digits()
+    sums = [reduce_sum(PartialAggregate(group_of_row, (from_numpy(limb),)), size) for limb in limbs]
+    return [reduce_max(PartialAggregate(group_of_row, (from_numpy(places),)), size), *sums]
 
 
 def merged(plan: ColumnPlan, batches: Sequence[GroupArrays], *, in_order: bool = False) -> GroupArrays:

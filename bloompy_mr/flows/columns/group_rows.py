@@ -28,14 +28,25 @@ from bloompy_mr.flows.columns.array_conversion import (
     from_pieces,
     to_python,
 )
+from bloompy_mr.flows.columns.decimal_quotients import addends_of, quotient_of
 from bloompy_mr.flows.columns.expressions import ColumnExpression
 from bloompy_mr.flows.columns.group_by import GroupArrays
 from bloompy_mr.flows.columns.key_numbering import distinct_rows, numbered
-from bloompy_mr.flows.columns.mixed_arrays import packed
+from bloompy_mr.flows.columns.mixed_arrays import as_column, is_mixed, packed, variants_of
 from bloompy_mr.flows.columns.partial_aggregates import PartialAggregate
+from bloompy_mr.flows.columns.python_values import as_python
 from bloompy_mr.flows.columns.row_order import SortNumbers, rows_at, sorted_rows
 from bloompy_mr.flows.columns.rule_plans import ColumnPlan
-from bloompy_mr.flows.columns.supported_aggregates import SUM_OF_BRANCHES, AggregateFunction, elements_of, mergeable, reductions_for
+from bloompy_mr.flows.columns.supported_aggregates import (
+    EXTREME_QUOTIENTS,
+    SUM_OF_BRANCHES,
+    SUMMED_QUOTIENTS,
+    AggregateFunction,
+    elements_of,
+    mergeable,
+    reductions_for,
+)
+from bloompy_mr.flows.columns.tuple_arrays import cut_into_tuples, zipped
 
 Values: TypeAlias = Array | list[Any]
 """One value for each group, as an array, which may be mixed, or as Python objects."""
@@ -47,7 +58,13 @@ _CONVERTED_VALUES = 1 << 16
 
 def finished_columns(plan: ColumnPlan, groups: GroupArrays) -> list[Values]:
     """Return the key columns, followed by the final values of each aggregate. Raises `RowFallback` if an aggregate fails."""
-    return [*groups.keys, *(_finished(*aggregate, groups.size) for aggregate in _aggregates_with_parts(plan, groups))]
+    results = [_finished(*aggregate, groups.size) for aggregate in _aggregates_with_parts(plan, groups)]
+    return [values if isinstance(values, list) else as_column(values) for values in (*key_columns(plan, groups), *results)]
+
+
+def key_columns(plan: ColumnPlan, groups: GroupArrays) -> list[Array]:
+    """Return the values of each expression by which a rule groups."""
+    return _argument_values(groups.keys, plan.groups)
 
 
 def rows_of(plan: ColumnPlan, groups: GroupArrays) -> list[tuple[Any, ...]]:
@@ -61,7 +78,7 @@ def states_of(plan: ColumnPlan, groups: GroupArrays) -> tuple[list[Any], list[An
     A key is a tuple, unless it has exactly one column. Likewise, a state is a tuple, unless the rule has exactly one aggregate.
     """
     states = [list(_states(*aggregate, groups.size)) for aggregate in _aggregates_with_parts(plan, groups)]
-    return _bare_or_zipped(groups.keys, groups.size), _bare_or_zipped(states, groups.size)
+    return _bare_or_zipped(key_columns(plan, groups), groups.size), _bare_or_zipped(states, groups.size)
 
 
 def zip_rows(columns: Sequence[Values], size: int) -> list[Any]:
@@ -88,18 +105,20 @@ def _aggregates_with_parts(plan: ColumnPlan, groups: GroupArrays) -> Iterator[tu
 # -- the values of each group
 
 
-def _argument_values(columns: Sequence[Array], arguments: _Arguments) -> list[Values]:
+def _argument_values(columns: Sequence[Array], arguments: _Arguments) -> list[Array]:
     """Return the values of each argument, given columns that begin with those of the arguments' elements."""
     remaining = iter(columns)
-    return [
-        zip_rows(list(islice(remaining, len(argument.parts))), len(columns[0])) if argument.parts else next(remaining)
-        for argument in arguments
-    ]
+    return [zipped(list(islice(remaining, len(argument.parts)))) if argument.parts else next(remaining) for argument in arguments]
 
 
-def _values_by_group(partial: PartialAggregate, arguments: _Arguments, size: int, *, in_order: bool = False) -> Iterator[list[Any]]:
-    """Yield a list with the values of each group, sorted if `in_order`. With several arguments, each value is a tuple of them."""
-    order = sorted_rows([SortNumbers.of_codes(partial.groups, size), *(partial.columns if in_order else ())], len(partial.groups)).rows
+def _rows_by_group(partial: PartialAggregate, size: int, *, in_order: bool = False) -> NumpyArray:
+    """Return the positions of the values, sorted by group, and then by value if `in_order`."""
+    return sorted_rows([SortNumbers.of_codes(partial.groups, size), *(partial.columns if in_order else ())], len(partial.groups)).rows
+
+
+def _values_by_group(partial: PartialAggregate, arguments: _Arguments, size: int) -> Iterator[list[Any]]:
+    """Yield a list with the values of each group. With several arguments, each value is a tuple of them."""
+    order = _rows_by_group(partial, size)
     columns = partial.columns[: len(elements_of(arguments))]
     values: list[Any] = []
     offset = 0  # the position of `values` in the order
@@ -133,6 +152,14 @@ def _states(function: AggregateFunction, arguments: _Arguments, parts: list[Part
         # For each branch and group, this is the state of a mean: the count, followed by numbers that add up to the sum.
         branches = zip(_states("avg", (), parts[:2], size), _states("avg", (), parts[2:], size), strict=True)
         return (begin([addend for count, *addends in both if count for addend in addends]) for both in branches)
+    if function in EXTREME_QUOTIENTS:
+        _, *fields = parts[0].at(_rows_by_group(parts[0], size)).columns
+        quotients = map(quotient_of, *map(to_python, fields))
+        return (begin(list(islice(quotients, count))) for count in np.bincount(parts[0].groups).tolist())
+    if function in SUMMED_QUOTIENTS:
+        sums = zip_rows([part.columns[0] for part in parts], size)
+        states = ((count, *addends_of(places, limbs)) for count, places, *limbs in sums)
+        return states if function == "avg of quotients" else (state[1:] for state in states)
     # The other aggregates have one value for each group, except that a sum of floats has several exact parts.
     # Its column holds the first part of all `size` groups, then the second part, and so on.
     columns = [part.columns[0].slice(first, size) for part in parts for first in range(0, len(part.groups), size)]
@@ -149,13 +176,14 @@ def _finished(function: AggregateFunction, arguments: _Arguments, parts: list[Pa
         case "count" | "min" | "max" | "choose" | "any" | "all":
             return partial.columns[0]
         case "sum":
-            return _sums(partial, size)
+            return _with_packed_integers(_sums(partial, size))
         case "avg":
             return _means(as_numpy(partial.columns[0]), _sums(parts[1], size))
         case "argmin" | "argmax":
             return _argument_values(partial.columns, arguments[:1])[0]
         case "top" | "sample" | "collect":
-            return list(map(tuple, _values_by_group(partial, arguments[:1], size, in_order=function == "collect")))
+            ordered = partial.at(_rows_by_group(partial, size, in_order=function == "collect"))
+            return cut_into_tuples(_argument_values(ordered.columns, arguments[:1])[0], partial.starts(size))
         case "collect_set":
             return list(map(frozenset, _values_by_group(partial, arguments, size)))
         case "count_distinct":
@@ -182,7 +210,27 @@ def _finished(function: AggregateFunction, arguments: _Arguments, parts: list[Pa
 def _sums(partial: PartialAggregate, size: int) -> Array:
     """Return the sum of each of the `size` groups. A sum of floats is stored in several exact parts, which are added here."""
     (sums,) = partial.columns
-    return from_numpy(exact_sums.totals(list(as_numpy(sums).reshape(-1, size)))) if sums.type == pa.float64() else sums
+    if is_mixed(sums) and len(sums) > size:
+        # All parts of a group have one type, so each variant has the layout of the whole.
+        pieces = [(rows[rows < size], variant) for rows, variant in variants_of(sums)]
+        return from_pieces((rows, _totals(variant, len(rows))) for rows, variant in pieces)
+    return _totals(sums, size)
+
+
+def _totals(parts: Array, size: int) -> Array:
+    return from_numpy(exact_sums.totals(list(as_numpy(parts).reshape(-1, size)))) if parts.type == pa.float64() else parts[:size]
+
+
+def _with_packed_integers(sums: Array) -> Array:
+    """Pack the integers among other numbers, so that no kernel takes them for floats or decimals."""
+
+    def packed_integers(integers: Array) -> Array:
+        distinct, indices = as_python(integers)
+        return rows_at(packed(distinct), indices)
+
+    if not is_mixed(sums):
+        return sums
+    return from_pieces((rows, packed_integers(variant) if variant.type == pa.int64() else variant) for rows, variant in variants_of(sums))
 
 
 def _sums_or_zeros(counts: NumpyArray, sums: Array) -> Values:
@@ -222,13 +270,25 @@ def _estimated_counts(partial: PartialAggregate, arguments: _Arguments, size: in
     pieces = np.array_split(examples, len(examples) // _CONVERTED_VALUES + 1)
     values = (_as_list(_argument_values(partial.at(rows).columns, arguments)[0]) for rows in pieces)
     hashes = np.frombuffer(b"".join(map(b"".join, map(digests, values))), ">u8").astype(np.uint64)[value_numbers]
-    rows = distinct_rows([SortNumbers.of_codes(partial.groups, size), SortNumbers(hashes, 2**64)], len(hashes), in_order=True)
+    # The sketch of a small group is exact. A group with twice as many values has enough distinct hashes, so these need no sorting.
+    least_estimated = sketches.REGISTERS // hashes.itemsize
+    is_large = np.bincount(partial.groups, minlength=size) >= 2 * least_estimated
+    rows = np.flatnonzero(~is_large[partial.groups])
+    if len(rows):
+        rows = rows[distinct_rows([SortNumbers.of_codes(partial.groups[rows], size), SortNumbers(hashes[rows], 2**64)], len(rows))]
     counts = np.bincount(partial.groups[rows], minlength=size)
-    ends = np.cumsum(counts)
-    for group in np.flatnonzero(counts * hashes.itemsize >= sketches.REGISTERS):  # The sketch of a smaller group is exact.
-        indexes, rests = np.divmod(hashes[rows[ends[group] - counts[group] : ends[group]]], np.uint64(1 << sketches.REST_BITS))
-        _, bit_lengths = np.frexp(rests.astype(np.float64))  # A float holds so few bits exactly.
-        registers = np.zeros(sketches.REGISTERS, np.uint8)
-        np.maximum.at(registers, indexes.view(np.int64), (sketches.REST_BITS + 1 - bit_lengths).astype(np.uint8))
-        counts[group] = sketches.estimate(registers.tobytes())
+    is_large |= counts >= least_estimated
+    rows = np.flatnonzero(is_large[partial.groups])
+    registers = _registers((np.cumsum(is_large) - 1)[partial.groups[rows]], hashes[rows], int(is_large.sum()))
+    counts[is_large] = [sketches.estimate_from_ranks(dict(enumerate(np.bincount(ranks).tolist()))) for ranks in registers]
     return from_numpy(counts)
+
+
+def _registers(groups: NumpyArray, hashes: NumpyArray, size: int) -> NumpyArray:
+    """Return the HyperLogLog of each of `size` groups, given the group of each hash."""
+    indexes = (hashes >> np.uint64(sketches.REST_BITS)).view(np.int64)
+    rests = (hashes & np.uint64((1 << sketches.REST_BITS) - 1)).view(np.int64)
+    _, bit_lengths = np.frexp(rests.astype(np.float64))  # A float holds so few bits exactly.
+    registers = np.zeros(size * sketches.REGISTERS, np.uint8)
+    np.maximum.at(registers, groups * sketches.REGISTERS + indexes, (sketches.REST_BITS + 1 - bit_lengths).astype(np.uint8))
+    return registers.reshape(size, sketches.REGISTERS)

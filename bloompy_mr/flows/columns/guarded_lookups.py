@@ -7,16 +7,21 @@ call `int` with each text. So the key gets the same guard, and becomes `int(s) i
 from __future__ import annotations
 
 import ast
-from collections.abc import Callable
-from typing import Any
+from collections.abc import Callable, Iterator
+from typing import Any, TypeAlias
 
 from attrs import evolve
 
 from bloompy.ir.ast_templates import parsed
 from bloompy.ir.lookup_key_expressions import parts_of, row_of
-from bloompy.ir.nodes import Const, Exists, Expression, Get, Lookup, Member, Python, Select
+from bloompy.ir.nodes import Aggregate, Const, Exists, Expression, Field, Get, Lookup, Member, Python, Select
 from bloompy.ir.rewrite import rebuild, replaced
 from bloompy.ir.walk import walk
+
+Guards: TypeAlias = tuple[tuple[Expression, bool], ...]
+"""The tests that Python evaluates on its way to a part of an expression, each with the truth that it must have."""
+_IN_ORDER = (ast.BoolOp, ast.BinOp, ast.UnaryOp, ast.Call, ast.Attribute, ast.Subscript, ast.Tuple, ast.JoinedStr)
+"""These evaluate each part at most once. Only `and` and `or` skip any."""
 
 
 def with_guarded_keys(query: Select, may_vary: Callable[[Expression], bool]) -> Select:
@@ -53,3 +58,25 @@ def with_guarded_keys(query: Select, may_vary: Callable[[Expression], bool]) -> 
         return node
 
     return rebuild(query, with_guards)
+
+
+def lookups_in_branches(node: Expression, guards: Guards = ()) -> Iterator[tuple[Lookup, Guards]]:
+    """Yield the lookups that Python may skip, in the order of evaluation. Leave out those whose guard is a test with `in` of their key."""
+    match node:
+        case Field(Lookup() as lookup) | (Lookup() as lookup):
+            tested = [(test.collection, test.key) for test, truth in guards if isinstance(test, Member) and truth != test.negated]
+            if guards and (lookup.collection, lookup.key) not in tested:
+                yield lookup, guards
+        case Python("_0 if _1 else _2", (if_true, test, if_false)):
+            yield from lookups_in_branches(test, guards)
+            yield from lookups_in_branches(if_true, (*guards, (test, True)))
+            yield from lookups_in_branches(if_false, (*guards, (test, False)))
+        case Python(template, parts):
+            tree = parsed(template)
+            for part in parts if isinstance(tree, _IN_ORDER) else parts[:2] if isinstance(tree, ast.Compare) else ():
+                yield from lookups_in_branches(part, guards)
+                if isinstance(tree, ast.BoolOp):
+                    guards = (*guards, (part, isinstance(tree.op, ast.And)))
+        case Aggregate():
+            for argument in node.arguments:
+                yield from lookups_in_branches(argument)

@@ -7,6 +7,7 @@ The exception is NaN, which `require_no_nan` keeps out of indexes.
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 from datetime import datetime
 from decimal import Decimal
 from typing import Any
@@ -15,6 +16,7 @@ import numpy as np
 import pyarrow as pa
 
 from bloompy_mr.flows.columns.array_conversion import (
+    MAX_EXACT_INTEGER,
     Array,
     NumpyArray,
     RowFallback,
@@ -26,10 +28,13 @@ from bloompy_mr.flows.columns.array_conversion import (
     null_scalar,
     python_type_of,
 )
-from bloompy_mr.flows.columns.mixed_arrays import PACKED, is_mixed, variants_of
+from bloompy_mr.flows.columns.mixed_arrays import is_mixed, is_opaque, variants_of
+from bloompy_mr.flows.columns.python_values import PythonValues, Values, as_python, kind_of
 from bloompy_mr.flows.formats import arrow_compute as pc
 
 _PLACES_BITS = 5
+_WITHOUT_MATCH = {float: float("nan"), int: "\ud800 is not an integer"}
+"""For each type of number, a key that an index accepts but never finds (see `odd_keys`)."""
 
 
 def converted_kind(column: Array) -> Any:
@@ -49,7 +54,7 @@ def as_integers(column: Array, kind: Any) -> Array:
         return from_pieces((rows, as_integers(variant, kind)) for rows, variant in variants_of(column))
     if column.null_count == len(column):
         return pa.nulls(len(column), pa.int64())
-    if column.type == PACKED or python_type_of(column.type) is not kind:
+    if is_opaque(column.type) or python_type_of(column.type) is not kind:
         raise RowFallback("a join by values of several types, or of many digits")
     if not column.null_count:
         return from_numpy(_CONVERSIONS[kind](column))
@@ -57,6 +62,24 @@ def as_integers(column: Array, kind: Any) -> Array:
     integers = np.zeros(len(column), np.int64)
     integers[as_numpy(is_valid).view(bool)] = _CONVERSIONS[kind](pc.drop_null(column))
     return pc.if_else(is_valid, from_numpy(integers), null_scalar(pa.int64()))
+
+
+def as_equal_numbers(values: Values, kind: Any) -> Values:
+    """Convert integers to floats, or floats to integers, so that they find their equals in a column of the type `kind`."""
+    if kind_of(values) in (int, float):
+        values = dictionary_decoded(values)
+        numbers = as_numpy(pc.drop_null(values))
+        if ((numbers > -MAX_EXACT_INTEGER) & (numbers < MAX_EXACT_INTEGER) & (numbers == np.trunc(numbers))).all():
+            return pc.cast(values, pa.int64() if kind is int else pa.float64())
+    items, indices = as_python(values)
+    return PythonValues([_equal_number(item, kind) if type(item) in (int, float) else item for item in items], indices)
+
+
+def _equal_number(number: float, kind: Any) -> Any:
+    with suppress(OverflowError, ValueError):
+        if kind(number) == number:
+            return kind(number)
+    return _WITHOUT_MATCH[kind]
 
 
 def require_no_nan(column: Array) -> None:

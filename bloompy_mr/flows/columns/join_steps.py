@@ -10,7 +10,7 @@ import numpy as np
 from attrs import frozen
 
 from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, dictionary_encoded, from_mask
-from bloompy_mr.flows.columns.expressions import ColumnExpression
+from bloompy_mr.flows.columns.expressions import ColumnExpression, condition_mask
 from bloompy_mr.flows.columns.join_tables import JoinIndex, LargeInput
 from bloompy_mr.flows.columns.python_values import as_stored, kind_of
 from bloompy_mr.flows.columns.tables import ColumnBindings, ColumnTable
@@ -74,6 +74,16 @@ class OuterJoin(Join):
 def bind_membership(looked_up: str, answers: str, negated: bool, bindings: ColumnBindings) -> None:
     """Bind the table `answers`, whose only column says whether the outer join `looked_up` has found a row."""
     bindings.bind(answers, ColumnTable({0: from_mask((bindings.row_numbers(looked_up) >= 0) != negated)}, bindings.count))
+
+
+def drop_unmatched(looked_up: str, guards: Sequence[tuple[ColumnExpression, bool]], bindings: ColumnBindings) -> None:
+    """Drop the rows for which the outer join `looked_up` has found nothing, if they pass the guards of its lookup."""
+    rows = np.flatnonzero(bindings.row_numbers(looked_up) < 0)
+    for test, truth in guards:
+        if len(rows):
+            rows = rows[condition_mask(test, bindings.only(rows)) == truth]
+    if len(rows):
+        bindings.take(np.delete(np.arange(bindings.count), rows))
 
 
 @frozen

@@ -93,7 +93,9 @@ class JoinTable(ColumnTable):
 def whole_column(tables: Sequence[ColumnTable], index: int, kind: Any) -> Array:
     """Concatenate one column of some tables. The result may be mixed. If a table has codes for its texts, the result has, too."""
     if not any(table.has_codes(index) for table in tables) or kind is not str or any(table.mixed_columns for table in tables):
-        return concatenated([table.stored(index) for table in tables] or [from_python([], kind)], may_mix=True)
+        return concatenated(
+            [table.stored(index) for table in tables] or [from_python([], kind if kind in ARROW_TYPES else None)], may_mix=True
+        )
     pieces = [table.column(index, as_codes=True) for table in tables]
     # pyarrow cannot unite dictionaries that have None.
     united = dictionary_encoded(concatenated([piece.dictionary for piece in pieces]))

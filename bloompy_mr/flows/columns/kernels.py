@@ -9,7 +9,7 @@ from __future__ import annotations
 import ast
 from collections.abc import Callable
 from datetime import date, datetime, timedelta
-from decimal import Decimal
+from decimal import ROUND_HALF_EVEN, Decimal
 from functools import partial, reduce
 from typing import Any
 
@@ -22,7 +22,7 @@ from bloompy_mr.flows.columns.array_conversion import Array
 from bloompy_mr.flows.columns.branching import negation, short_circuit
 from bloompy_mr.flows.columns.date_parts import DATE_METHODS, date_part, date_part_type
 from bloompy_mr.flows.columns.expressions import ColumnExpression, NoKernel, constant
-from bloompy_mr.flows.columns.operator_compiler import arithmetic, comparison, in_constants, negative
+from bloompy_mr.flows.columns.operator_compiler import arithmetic, comparison, in_constants, negative, rounded_decimals
 from bloompy_mr.flows.columns.python_operators import require_no_nulls
 from bloompy_mr.flows.columns.string_methods import WHITESPACE, in_lower_case, in_upper_case, partition_item, split_item, without_prefix
 from bloompy_mr.flows.columns.time_operators import duration_part, microseconds_of, new_duration, replaced_parts, time_arithmetic
@@ -135,6 +135,10 @@ def _method_call(name: str, value: ColumnExpression, arguments: list[Any], keywo
     """Compile a call of a method whose positional arguments are constants."""
     if name == "replace" and value.kind in (date, datetime) and not arguments:
         return replaced_parts(value, keywords)
+    if name == "quantize" and keywords.keys() <= {"rounding"} and arguments and type(arguments[0]) is Decimal and arguments[0].is_finite():
+        match [*arguments[1:], *_constants([*keywords.values()])] or [ROUND_HALF_EVEN]:
+            case [mode]:
+                return rounded_decimals(value, -int(arguments[0].as_tuple().exponent), mode)
     if keywords:
         raise NoKernel
     if value.kind is timedelta and not arguments:
@@ -164,11 +168,15 @@ def _function_call(function: Any, arguments: list[ColumnExpression], keywords: d
     if function is timedelta:
         return new_duration(arguments, keywords)
     match arguments:
+        case [value] if function is float and (quotients := value.as_quotients) and not keywords:
+            return ColumnExpression(float, lambda bindings: quotients(bindings).floats())
         case [value] if not keywords:
             for (candidate, argument_kind), (kind, kernel) in number_functions.KERNELS.items():  # A user's callable may have no hash.
                 if candidate is function and argument_kind is value.kind:
                     return _applied(kind, kernel, value)
-        case [value, ColumnExpression(known=(int(places),))] if function is round and value.kind is float and not keywords:
+        case [value, ColumnExpression(known=(int(places),))] if function is round and not keywords:
+            if value.kind is not float:
+                return rounded_decimals(value, places, ROUND_HALF_EVEN)
             if 0 <= places <= number_functions.MAX_PLACES:
                 return _applied(float, number_functions.rounded, value, places)
     raise NoKernel

@@ -2,20 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from operator import itemgetter
 from typing import Any
 
 import numpy as np
+import pyarrow as pa
 
 from bloompy.engine.reference.query import unpacked
 from bloompy.engine.rule_codegen.runtime_support import ordered
 from bloompy.ir.nodes import Target
-from bloompy_mr.flows.columns.array_conversion import NumpyArray, RowFallback
+from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, RowFallback
 from bloompy_mr.flows.columns.expressions import ColumnExpression
+from bloompy_mr.flows.columns.mixed_arrays import as_column
 from bloompy_mr.flows.columns.python_operators import require_no_nulls
 from bloompy_mr.flows.columns.python_values import PythonValues, as_python, flattened, in_arrays, joined
 from bloompy_mr.flows.columns.string_methods import split_words
 from bloompy_mr.flows.columns.tables import ColumnBindings, ColumnTable
+from bloompy_mr.flows.columns.tuple_arrays import elements_in
 
 _FIRST_ROWS = 256
 """A loop begins with so many rows, to learn how many items a row has."""
@@ -26,8 +30,55 @@ _MAX_GROWTH = 16
 
 
 def items_for(target: Target, source: Any) -> list[Any]:
-    """Return what a loop binds in each round: a value, or a dict of values by variable if the target takes its item apart."""
-    return list(ordered(source)) if isinstance(target, str) else [unpacked(target, item) for item in ordered(source)]
+    """Return what a loop binds in each round: a value for a variable, a tuple for several, and a dict by variable for a nested target."""
+    if isinstance(target, str):
+        return list(ordered(source))
+    return list(map(tuple, ordered(source))) if _is_flat(target) else [unpacked(target, item) for item in ordered(source)]
+
+
+def _is_flat(target: Target) -> bool:
+    return tuple not in map(type, target)
+
+
+def _items_by_variable(target: Target, variables: Iterable[str], items: list[Any]) -> Mapping[Any, list[Any]]:
+    """Take the results of `items_for` apart."""
+    if isinstance(target, str):
+        return {target: items}
+    if not _is_flat(target):
+        return {variable: list(map(itemgetter(variable), items)) for variable in variables}
+    if set(map(len, items)) - {len(target)}:
+        raise RowFallback("ValueError: too many or too few values to unpack")
+    return {variable: list(map(itemgetter(position), items)) for position, variable in enumerate(target)}
+
+
+def _arrays_by_variable(target: Target, elements: Array) -> Mapping[Any, Array] | None:
+    """Take the result of `elements_in` apart, or return None if Python must."""
+    if isinstance(target, str):
+        return {target: elements}
+    fits = _is_flat(target) and pa.types.is_struct(elements.type) and elements.type.num_fields == len(target)
+    return dict(zip(target, elements.flatten(), strict=True)) if fits else None
+
+
+def loop_over_column(
+    source: ColumnExpression,
+    target: Target,
+    tables: Mapping[str, str],
+    lists: ColumnExpression,
+    bindings: ColumnBindings,
+    max_rows: int | None,
+) -> Iterator[ColumnBindings]:
+    """Do as `loop` does for the tuples in the column `source`. If their elements are in arrays, they stay there."""
+    flat = elements_in(source.exact(bindings))
+    if flat is None or (arrays := _arrays_by_variable(target, flat[1])) is None:
+        yield from loop(target, tables, lists, bindings, max_rows)
+        return
+    rows, _ = flat
+    size = max_rows or len(rows)
+    for begin in range(0, len(rows), size):
+        part = bindings.only(rows[begin : begin + size])
+        for variable, table in tables.items():
+            part.bind_values(table, as_column(arrays[variable].slice(begin, size)))
+        yield part
 
 
 def loop(
@@ -43,9 +94,9 @@ def loop(
     for positions, some_lists in pieces if max_rows else [(np.arange(bindings.count), _all_lists(pieces))]:
         rows, (items, indices) = flattened(some_lists)
         part = bindings.only(positions[rows])
+        by_variable = _items_by_variable(target, tables, items)
         for variable, table in tables.items():
-            own = items if isinstance(target, str) else [item[variable] for item in items]
-            part.bind_values(table, in_arrays(PythonValues(own, indices)))
+            part.bind_values(table, in_arrays(PythonValues(by_variable[variable], indices)))
         yield part
 
 

@@ -1,6 +1,6 @@
 """Holds the values of a column that fit no single pyarrow type, such as the decimals 1.5 and 1.25, or an integer beyond 64 bits.
 
-A *mixed* array is a dense union. Each of its children is a *variant*: an ordinary array, or the *packed* values that only Python can hold.
+A *mixed* array is a dense union. Each of its children is a *variant*: an ordinary array, or an *opaque* one, which only Python can use.
 pyarrow can select, slice and store a union, so an odd value passes through joins, partitions and files like any other.
 No operator computes with a mixed array. `odd_rows` divides the rows until each part has one variant.
 """
@@ -24,6 +24,9 @@ Piece: TypeAlias = tuple[_NumpyArray, _Array]
 
 PACKED = pa.large_binary()
 """The type of the variant that holds Python values. Each is encoded like map output."""
+DECIMAL_TEXTS = pa.large_string()
+"""The type of a variant that holds decimals of any length as their texts, which is much faster than packing them."""
+_OPAQUE_IDS = frozenset(type_.id for type_ in (PACKED, DECIMAL_TEXTS, pa.duration("us"), pa.large_list(PACKED), pa.struct([])))
 MAX_VARIANTS = 127
 """A union cannot have more children."""
 
@@ -31,6 +34,16 @@ MAX_VARIANTS = 127
 def is_mixed(array: _Array) -> bool:
     """Return whether an array is mixed."""
     return isinstance(array, pa.UnionArray)
+
+
+def is_opaque(type_: Any) -> bool:
+    """Return whether a variant of this type holds packed values, long decimals, timedeltas or tuples (see `tuple_arrays`)."""
+    return type_.id in _OPAQUE_IDS
+
+
+def as_column(array: _Array) -> _Array:
+    """Return an array in the form for a table. There, an opaque array must be inside a mixed one, which no kernel accepts."""
+    return assembled(variants_of(array)) if is_opaque(array.type) else array
 
 
 def variant_numbers(array: _Array) -> _NumpyArray:
@@ -61,13 +74,13 @@ def assembled(pieces: Iterable[Piece]) -> _Array:
     """
     flat = [(rows[own], variant) for rows, array in pieces for own, variant in variants_of(array)]
     # None fits any type, so a piece without values must not add a variant.
-    plain_types = [array.type for _, array in flat if array.type != PACKED and array.null_count < len(array)]
+    plain_types = [array.type for _, array in flat if not is_opaque(array.type) and array.null_count < len(array)]
     by_type: dict[Any, list[Piece]] = {}
     for rows, array in flat:
         typed = pa.nulls(len(array), plain_types[0]) if plain_types and array.null_count == len(array) else array
         by_type.setdefault(typed.type, []).append((rows, typed))
     variants = list(map(_in_order, by_type.values()))
-    if len(variants) == 1 and PACKED not in by_type:
+    if len(variants) == 1 and not is_opaque(*by_type):
         return variants[0][1]
     if len(variants) > MAX_VARIANTS:
         raise ValueError("values of very many types or time zones")
@@ -88,7 +101,7 @@ def taken(array: _Array, rows: _NumpyArray) -> _Array:
     """Return the values at these rows. The result is mixed only if it must be."""
     if is_mixed(array) and len(rows):
         numbers = variant_numbers(array)[rows]
-        if (numbers == numbers[0]).all() and (variant := array.field(int(numbers[0]))).type != PACKED:
+        if (numbers == numbers[0]).all() and not is_opaque((variant := array.field(int(numbers[0]))).type):
             return pc.take(variant, _wrapped(_offsets(array)[rows]))
     return narrowed(pc.take(array, _wrapped(np.ascontiguousarray(rows))))
 

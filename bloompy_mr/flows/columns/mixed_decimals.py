@@ -10,11 +10,13 @@ from collections.abc import Callable
 import numpy as np
 import pyarrow as pa
 
-from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, RowFallback, as_numpy, from_pieces
+from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, RowFallback, as_numpy, from_numpy, from_pieces
 from bloompy_mr.flows.columns.decimals import MAX_DIGITS, decimal_type, from_unscaled
 from bloompy_mr.flows.columns.mixed_arrays import Piece, variants_of
 from bloompy_mr.flows.formats import arrow_compute as pc
 
+_INTEGER = -1
+"""This number of places marks an integer. A sum is an integer only if all its values are."""
 _MAX_PLAIN_PLACES = 6
 """With more places, the `repr` of a decimal may have an exponent."""
 
@@ -31,10 +33,10 @@ def with_same_places(column: Array) -> Array:
 
 def sums(groups: NumpyArray, column: Array, size: int, sum_integers: Callable[[NumpyArray], NumpyArray]) -> Array:
     """Return the sum of each of `size` groups, given a function that does so for integers. A sum has the most places of its values."""
-    unscaled, places = _unscaled_and_places(column)
-    most_places = np.zeros(size, np.int64)
+    unscaled, places = _unscaled_and_places(column, allows_integers=True)
+    most_places = np.full(size, places.min(initial=0))
     np.maximum.at(most_places, groups, places)
-    return _array_of(sum_integers(_shifted(unscaled, most_places[groups] - places)), most_places)
+    return _array_of(sum_integers(_shifted(unscaled, most_places.clip(0)[groups] - places.clip(0))), most_places)
 
 
 def extremes(groups: NumpyArray, column: Array, size: int, better: np.ufunc) -> Array:
@@ -52,19 +54,19 @@ def extremes(groups: NumpyArray, column: Array, size: int, better: np.ufunc) -> 
     return _array_of(best // 10 ** (most_places - best_places), best_places)
 
 
-def _variants(column: Array) -> list[Piece]:
+def _variants(column: Array, *, allows_integers: bool = False) -> list[Piece]:
     variants = list(variants_of(column))
-    if not all(pa.types.is_decimal(variant.type) for _, variant in variants):
+    if not all(pa.types.is_decimal(variant.type) or (allows_integers and variant.type == pa.int64()) for _, variant in variants):
         raise RowFallback("values of several types")
     return variants
 
 
-def _unscaled_and_places(column: Array) -> tuple[NumpyArray, NumpyArray]:
+def _unscaled_and_places(column: Array, *, allows_integers: bool = False) -> tuple[NumpyArray, NumpyArray]:
     unscaled = np.empty(len(column), np.int64)
     places = np.empty(len(column), np.int64)
-    for rows, variant in _variants(column):
+    for rows, variant in _variants(column, allows_integers=allows_integers):
         unscaled[rows] = as_numpy(variant)
-        places[rows] = variant.type.scale
+        places[rows] = getattr(variant.type, "scale", _INTEGER)
     return unscaled, places
 
 
@@ -76,5 +78,8 @@ def _shifted(unscaled: NumpyArray, more_places: NumpyArray) -> NumpyArray:
 
 
 def _array_of(unscaled: NumpyArray, places: NumpyArray) -> Array:
-    rows_by_places = {int(count): np.flatnonzero(places == count) for count in np.flatnonzero(np.bincount(places))}
-    return from_pieces((rows, from_unscaled(unscaled[rows], decimal_type(count))) for count, rows in rows_by_places.items())
+    rows_by_places = {int(count): np.flatnonzero(places == count) for count in np.flatnonzero(np.bincount(places + 1)) - 1}
+    return from_pieces(
+        (rows, from_numpy(unscaled[rows]) if count == _INTEGER else from_unscaled(unscaled[rows], decimal_type(count)))
+        for count, rows in rows_by_places.items()
+    )

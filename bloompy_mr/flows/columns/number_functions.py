@@ -15,6 +15,7 @@ from bloompy_mr.flows.columns.array_conversion import MAX_EXACT_INTEGER, Array, 
 from bloompy_mr.flows.columns.python_operators import parse_numbers
 from bloompy_mr.flows.formats import arrow_compute as pc
 
+_OF_FLOATS: list[Callable[[float], float]] = [math.log, math.log2, math.log10, math.log1p, math.exp, math.sin, math.cos, math.radians]
 MAX_PLACES = 22
 """A float holds the powers of ten up to this one exactly."""
 
@@ -45,6 +46,14 @@ def _square_roots(floats: Array) -> Array:
     if not (as_numpy(floats) >= 0).all():
         raise RowFallback("the root of a negative number")
     return from_numpy(np.sqrt(as_numpy(floats)))
+
+
+def _one_by_one(function: Callable[[float], float], floats: Array) -> Array:
+    """Apply a function of `math`. That of numpy may differ in the last bit."""
+    try:
+        return from_numpy(np.fromiter(map(function, as_numpy(floats).tolist()), np.float64, len(floats)))
+    except (ValueError, OverflowError) as error:
+        raise RowFallback(str(error)) from None
 
 
 def rounded(floats: Array, places: int) -> Array:
@@ -79,6 +88,7 @@ KERNELS: dict[tuple[Any, type], tuple[type, Callable[[Array], Array]]] = {
     (math.floor, float): (int, partial(_integers, np.floor)),
     (math.ceil, float): (int, partial(_integers, np.ceil)),
     (math.sqrt, float): (float, _square_roots),
+    **{(function, float): (float, partial(_one_by_one, function)) for function in _OF_FLOATS},
     (math.isnan, float): (bool, lambda floats: from_mask(np.isnan(as_numpy(floats)))),
     (math.isfinite, float): (bool, pc.is_finite),
 }

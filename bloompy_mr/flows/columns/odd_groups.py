@@ -35,8 +35,8 @@ from bloompy_mr.flows.columns.array_conversion import (
 )
 from bloompy_mr.flows.columns.expressions import ColumnExpression, condition_mask
 from bloompy_mr.flows.columns.group_by import GroupArrays, grouped, merged
-from bloompy_mr.flows.columns.group_rows import states_of
-from bloompy_mr.flows.columns.mixed_arrays import taken
+from bloompy_mr.flows.columns.group_rows import key_columns, states_of
+from bloompy_mr.flows.columns.mixed_arrays import is_mixed, is_opaque, taken
 from bloompy_mr.flows.columns.odd_rows import in_parts
 from bloompy_mr.flows.columns.partial_aggregates import PartialAggregate
 from bloompy_mr.flows.columns.python_values import PythonValues, Values, may_fit_arrays
@@ -129,7 +129,7 @@ class GroupMerger:
             return numbers
         # A branch must see only the rows that take it.
         arguments = [value for function, given in self.plan.aggregates if function != SUM_OF_BRANCHES for value in elements_of(given)]
-        for expression in (*self.plan.groups, *arguments):
+        for expression in (*elements_of(self.plan.groups), *arguments):
             if expression.kind in (float, object) and (is_odd := _odd_mask(expression.exact(bindings))).any():
                 if is_odd.all():
                     raise RowFallback("all rows are odd")
@@ -158,7 +158,7 @@ class GroupMerger:
 
     def settled(self, batches: Sequence[GroupBatch], *, in_order: bool = False) -> SettledGroups:
         """Merge batches, which must have the order of the input. `in_order` is that of `merged`."""
-        return self._settled(batches, (key for batch in batches for key in _keys_in(batch)), in_order)
+        return self._settled(batches, (key for batch in batches for key in _keys_in(self.plan, batch)), in_order)
 
     def _settled(self, batches: Sequence[GroupBatch], keys_in_order: Iterable[Key], in_order: bool = False) -> SettledGroups:
         odd = [batch for batch in batches if isinstance(batch, OddGroups)]
@@ -169,12 +169,12 @@ class GroupMerger:
         candidates = [groups for alike in by_types.values() for groups in self._merged(alike, in_order)]
         sizes = sorted(groups.size for groups in candidates)
         if len(sizes) > 1 and sum(sizes[:-1]) * _PYTHON_SLOWDOWN > sizes[-1]:
-            with suppress(RowFallback):  # This succeeds if only the decimal places of sums and extremes differ.
+            with suppress(RowFallback):  # This succeeds if only the types of sums, or the decimal places of extremes, differ.
                 candidates = [merged(self.plan, candidates, in_order=in_order)]
         arrays = max(candidates, key=lambda groups: groups.size, default=None)
         odd += [self.in_python(groups) for groups in candidates if groups is not arrays]
         if arrays is not None and odd:
-            is_touched = _may_have_keys(arrays, [key for groups in odd for key in groups])
+            is_touched = _may_have_keys(arrays, _flat_keys(self.plan, [key for groups in odd for key in groups]))
             if is_touched.any():
                 odd.append(self.in_python(_selected(arrays, is_touched)))
                 arrays = None if is_touched.all() else _selected(arrays, ~is_touched)
@@ -193,7 +193,7 @@ class GroupMerger:
     def in_python(self, groups: GroupArrays) -> OddGroups:
         """Convert merged groups to Python values."""
         keys, states = states_of(self.plan, groups)
-        return OddGroups(zip(zip(keys) if len(groups.keys) == 1 else keys, states, strict=True))
+        return OddGroups(zip(zip(keys) if len(self.plan.groups) == 1 else keys, states, strict=True))
 
     def _united(self, batches: Sequence[OddGroups], keys_in_order: Iterable[Key]) -> OddGroups:
         """Merge the states of equal keys. Of keys such as 0.0 and -0.0, or 1.5 and 1.50, the first in the input stays, as in a dict."""
@@ -238,6 +238,8 @@ def _odd_mask(values: Values) -> NumpyArray:
         if not may_fit_arrays(values.items):
             return np.ones(len(values.indices), bool)
         return np.array([item is not None and type(item) not in ARROW_TYPES for item in values.items], bool)[values.indices]
+    if is_mixed(values) and all(is_opaque(variant.type) for variant in values.type):
+        return np.ones(len(values), bool)
     if values.type != pa.float64():
         return np.empty(0, bool)
     floats = as_numpy(pc.coalesce(values, to_scalar(1.0)))
@@ -251,10 +253,7 @@ def _arguments_of(function: AggregateFunction, arguments: Sequence[ColumnExpress
         branches = zip(arguments[1:], (np.flatnonzero(mask), np.flatnonzero(~mask)), strict=True)
         if_true, if_false = (iter(branch.values(bindings.only(rows)) if len(rows) else ()) for branch, rows in branches)
         return [next(if_true if holds else if_false) for holds in mask.tolist()]
-    columns = [
-        _zipped([part.values(bindings) for part in value.parts], bindings.count) if value.parts else value.values(bindings)
-        for value in arguments
-    ]
+    columns = [value.values(bindings) for value in arguments]
     if function in ("sum", "avg") and any(value is None for value in columns[0]):
         raise RowFallback("None among numbers")  # The error should not wait for the end of the input.
     return columns[0] if len(columns) == 1 else _zipped(columns, bindings.count)
@@ -264,8 +263,15 @@ def _zipped(columns: Sequence[list[Any]], count: int) -> list[Key]:
     return list(zip(*columns, strict=True)) if columns else [()] * count
 
 
-def _keys_in(batch: GroupBatch) -> Iterable[Key]:
-    return batch if isinstance(batch, OddGroups) else _zipped(list(map(to_python, batch.keys)), batch.size)
+def _keys_in(plan: ColumnPlan, batch: GroupBatch) -> Iterable[Key]:
+    return batch if isinstance(batch, OddGroups) else _zipped(list(map(to_python, key_columns(plan, batch))), batch.size)
+
+
+def _flat_keys(plan: ColumnPlan, keys: list[Key]) -> list[Key]:
+    """Return keys with a value for each column of `GroupArrays.keys`."""
+    if not any(group.parts for group in plan.groups):
+        return keys
+    return [sum((value if group.parts else (value,) for group, value in zip(plan.groups, key, strict=True)), ()) for key in keys]
 
 
 def _types_of(columns: Iterable[Array]) -> tuple[Any, ...]:

@@ -6,8 +6,8 @@ from typing import Any
 
 import numpy as np
 
-from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, RowFallback, from_python, is_beyond_arrays
-from bloompy_mr.flows.columns.mixed_arrays import PACKED, unpacked, variants_of
+from bloompy_mr.flows.columns.array_conversion import Array, NumpyArray, RowFallback, from_python, is_beyond_arrays, to_python
+from bloompy_mr.flows.columns.mixed_arrays import is_opaque, variants_of
 
 
 def divided_keys(column: Array) -> tuple[NumpyArray, Array, dict[int, Any]]:
@@ -19,8 +19,8 @@ def divided_keys(column: Array) -> tuple[NumpyArray, Array, dict[int, Any]]:
     usual = []
     odd: dict[int, Any] = {}
     for rows, variant in variants_of(column):
-        if variant.type == PACKED:
-            odd.update(zip(rows.tolist(), unpacked(variant), strict=True))
+        if is_opaque(variant.type):
+            odd.update(zip(rows.tolist(), to_python(variant), strict=True))
         else:
             usual.append((rows, variant))
     if len(usual) > 1 or not all(map(is_beyond_arrays, odd.values())):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import ast
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from datetime import date, datetime
 from decimal import Decimal
 from functools import partial
@@ -16,6 +16,8 @@ from bloompy_mr.flows.columns.array_conversion import (
     RowFallback,
     from_python,
 )
+from bloompy_mr.flows.columns.decimal_quotients import ROUNDINGS, Quotients, is_context_usual
+from bloompy_mr.flows.columns.decimals import MAX_DIGITS
 from bloompy_mr.flows.columns.expressions import ColumnExpression, NoKernel, constant
 from bloompy_mr.flows.columns.python_operators import is_array, require_no_nulls
 from bloompy_mr.flows.columns.tables import ColumnBindings
@@ -55,6 +57,30 @@ def arithmetic(op: type[ast.AST], left: ColumnExpression, right: ColumnExpressio
 _ARITHMETIC_OPERATORS = {ast.Add, ast.Sub, ast.Mult, ast.Div, ast.FloorDiv, ast.Mod, ast.Pow}
 
 
+def division(left: ColumnExpression, right: ColumnExpression) -> Callable[[ColumnBindings], Quotients]:
+    """Compile a division of decimals, one of which may be an integer."""
+    if {left.kind, right.kind} - {int} != {Decimal} or not is_context_usual():
+        raise NoKernel
+    try:
+        for value in (*left.known, *right.known):
+            from_python([value])
+    except RowFallback:
+        raise NoKernel from None
+    return lambda bindings: Quotients.of(left.array(bindings), right.array(bindings))
+
+
+def _as_quotients(value: ColumnExpression) -> Callable[[ColumnBindings], Quotients]:
+    return value.as_quotients or division(value, constant(Decimal(1)))
+
+
+def rounded_decimals(value: ColumnExpression, places: object, mode: object) -> ColumnExpression:
+    """Compile the rounding of a decimal, or of a quotient of decimals."""
+    if value.kind is int or type(places) is not int or not 0 <= places <= MAX_DIGITS or type(mode) is not str or mode not in ROUNDINGS:
+        raise NoKernel
+    quotients = _as_quotients(value)
+    return ColumnExpression(Decimal, lambda bindings: quotients(bindings).rounded(places, mode))
+
+
 def negative(value: ColumnExpression) -> ColumnExpression:
     """Compile `-value` for a float. Raises `NoKernel` for any other type."""
     if value.kind is not float:
@@ -81,6 +107,9 @@ def comparison(op: type[ast.AST], left: ColumnExpression, right: ColumnExpressio
         raise NoKernel
     if left.known and right.known:
         return _fold_constants(op, left, right)
+    if left.as_quotients or right.as_quotients:
+        first, second = map(_as_quotients, (left, right))
+        return ColumnExpression(bool, lambda bindings: first(bindings).compared(python_operators.PYTHON_OPERATORS[op], second(bindings)))
     has_decimals = Decimal in kinds and all(side.kind in (int, Decimal) or (side.known and side.kind is float) for side in (left, right))
     if not (has_decimals or kinds <= {int, float} or len(kinds) == 1 and kinds <= _COMPARABLE_TYPES):
         raise NoKernel

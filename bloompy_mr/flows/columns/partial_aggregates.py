@@ -16,15 +16,17 @@ from attrs import frozen
 
 from bloompy_mr.flows.columns import decimals, epochs, exact_sums, mixed_decimals
 from bloompy_mr.flows.columns.array_conversion import (
+    MAX_EXACT_INTEGER,
     Array,
     NumpyArray,
     RowFallback,
     as_numpy,
     dictionary_encoded,
     from_numpy,
+    from_pieces,
 )
 from bloompy_mr.flows.columns.key_numbering import distinct_rows, require_plain_floats
-from bloompy_mr.flows.columns.mixed_arrays import is_mixed
+from bloompy_mr.flows.columns.mixed_arrays import is_mixed, variants_of
 from bloompy_mr.flows.columns.row_order import SortNumbers, compacted, has_none, rows_at
 from bloompy_mr.flows.formats import arrow_compute as pc
 
@@ -61,17 +63,39 @@ def reduce_sum(partial: PartialAggregate, size: int) -> PartialAggregate:
     """Reduce each group to its sum. A sum of floats is kept in several exact parts, so that nothing is rounded yet."""
     (column,) = partial.columns
     if is_mixed(column):
+        if {variant.type for variant in column.type} == {pa.int64(), pa.float64()}:
+            return _sums_of_integers_and_floats(partial.groups, column, size)
         sums = mixed_decimals.sums(partial.groups, column, size, lambda integers: sum_of_integers(partial.groups, integers, size))
         return PartialAggregate(np.arange(size), (sums,))
     values = as_numpy(column)
     if column.type != pa.float64():
         totals = sum_of_integers(partial.groups, values, size)
         sums = decimals.from_unscaled(totals, column.type) if pa.types.is_decimal(column.type) else from_numpy(totals)
-        return PartialAggregate(np.arange(size), (sums,))
+        return PartialAggregate(np.arange(size), (sums.view(column.type) if pa.types.is_duration(column.type) else sums,))
     max_group_size = int(np.bincount(partial.groups).max(initial=0))
     part_sums = [np.bincount(partial.groups, part, size) for part in exact_sums.split_into_parts(values, max_group_size)]
     # The result holds the first part of every group, then the second part of every group, and so on.
     return PartialAggregate(np.tile(np.arange(size), len(part_sums)), (from_numpy(np.concatenate(part_sums, dtype=np.float64)),))
+
+
+def _sums_of_integers_and_floats(groups: NumpyArray, column: Array, size: int) -> PartialAggregate:
+    """Add up values such as `x or 0`. A group without floats has its integer sum as its first part, and integer zeros as the others."""
+    floats = np.empty(len(column))
+    has_floats = np.zeros(size, bool)
+    integer_sums = np.zeros(size, np.int64)
+    for rows, variant in variants_of(column):
+        floats[rows] = as_numpy(variant)
+        if variant.type == pa.float64():
+            has_floats[groups[rows]] = True
+        elif np.abs(floats[rows]).max() < MAX_EXACT_INTEGER:
+            integer_sums = sum_of_integers(groups[rows], as_numpy(variant), size)
+        else:
+            raise RowFallback("an integer that no float is equal to")
+    sums = reduce_sum(PartialAggregate(groups, (from_numpy(floats),)), size)
+    integers = from_numpy(np.pad(integer_sums, (0, len(sums.groups) - size)))
+    is_float = has_floats[sums.groups]
+    pieces = [(np.flatnonzero(is_float), sums.columns[0]), (np.flatnonzero(~is_float), integers)]
+    return PartialAggregate(sums.groups, (from_pieces((rows, rows_at(parts, rows)) for rows, parts in pieces if len(rows)),))
 
 
 def sum_of_integers(groups: NumpyArray, values: NumpyArray, size: int) -> NumpyArray:
@@ -137,7 +161,7 @@ def _sort_keys(column: Array) -> tuple[NumpyArray, Callable[[NumpyArray], Array]
         if numbers.dtype == np.float64 and np.isnan(numbers).any():
             raise RowFallback("NaN has no order")
         return numbers, from_numpy
-    if column.type.id in epochs.NUMPY_DTYPES:
+    if column.type.id in epochs.NUMPY_DTYPES or pa.types.is_duration(column.type):
         return as_numpy(column), lambda keys: from_numpy(keys).view(column.type)
     if pa.types.is_decimal(column.type):
         return as_numpy(column), lambda keys: decimals.from_unscaled(keys, column.type)
@@ -162,6 +186,13 @@ def _extreme_by_group(groups: NumpyArray, numbers: NumpyArray, size: int, better
         affected = np.flatnonzero(np.bincount(negative_zero_groups, minlength=size))
         extremes[affected[extremes[affected] == 0]] = -0.0
     return extremes
+
+
+def keep_contenders(better: np.ufunc, partial: PartialAggregate, size: int) -> PartialAggregate:
+    """Reduce each group to the distinct values whose first column has its minimum or maximum. Python later chooses among them."""
+    numbers = as_numpy(partial.columns[0])
+    extremes = _extreme_by_group(partial.groups, numbers, size, better)
+    return reduce_distinct(partial.at(np.flatnonzero(numbers == extremes[partial.groups])), size)
 
 
 def keep_all(partial: PartialAggregate, _: int) -> PartialAggregate:

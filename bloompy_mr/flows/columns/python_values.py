@@ -31,7 +31,7 @@ from bloompy_mr.flows.columns.array_conversion import (
     uniform,
 )
 from bloompy_mr.flows.columns.key_numbering import compact_codes
-from bloompy_mr.flows.columns.mixed_arrays import PACKED, is_mixed, taken, variants_of
+from bloompy_mr.flows.columns.mixed_arrays import is_mixed, is_opaque, taken, variants_of
 from bloompy_mr.flows.formats import arrow_compute as pc
 
 Values: TypeAlias = Any
@@ -74,7 +74,7 @@ def as_python(values: Values) -> PythonValues:
         # Values such as 1 and True, or 1.5 and 1.50, are in different variants.
         return _joined_objects(
             [
-                (rows, PythonValues(to_python(taken(values, rows)), np.arange(len(rows))) if variant.type == PACKED else variant)
+                (rows, PythonValues(to_python(variant), np.arange(len(rows))) if is_opaque(variant.type) else variant)
                 for rows, variant in variants_of(values)
             ]
         )
@@ -127,7 +127,9 @@ def spread(results: Array, indices: NumpyArray) -> Array:
 
 def as_array(values: Values, kind: Any) -> Array:
     """Return values as an array of one type, which is any type if `kind` is `object`. Raises `RowFallback` if they do not fit."""
-    if not isinstance(values, PythonValues) and kind in (object, kind_of(values := uniform(values))):
+    if isinstance(values, PythonValues):
+        from_python(values.items[:_TRIED_ITEMS])  # This fails early if it can.
+    elif kind in (object, kind_of(values := uniform(values))):
         return values
     items, indices = as_python(values)
     return spread(from_python(items, None if kind is object else kind), indices)
@@ -146,8 +148,8 @@ def has_kind(values: Values, kind: Any) -> bool:
     if isinstance(values, PythonValues):
         return False
     if not is_mixed(values):
-        return kind in (object, kind_of(values)) or values.type == PACKED
-    return kind is object or all(kind_of(variant) is kind or variant.type == PACKED for _, variant in variants_of(values))
+        return kind in (object, kind_of(values)) or is_opaque(values.type)
+    return kind is object or all(kind_of(variant) is kind or is_opaque(variant.type) for _, variant in variants_of(values))
 
 
 def selection(values: Values, rows: NumpyArray) -> Values:

@@ -26,11 +26,12 @@ from bloompy_mr.flows.columns.expressions import NotColumnar
 from bloompy_mr.flows.columns.group_by import GroupArrays
 from bloompy_mr.flows.columns.group_rows import Values, finished_columns, zip_rows
 from bloompy_mr.flows.columns.key_numbering import distinct_rows, require_plain_floats
-from bloompy_mr.flows.columns.mixed_arrays import PACKED, variants_of
-from bloompy_mr.flows.columns.python_values import PythonValues, picked
+from bloompy_mr.flows.columns.mixed_arrays import DECIMAL_TEXTS, as_column, is_opaque, variants_of
+from bloompy_mr.flows.columns.python_values import PythonValues, may_fit_arrays, picked
 from bloompy_mr.flows.columns.row_order import rows_at
 from bloompy_mr.flows.columns.rule_plans import ColumnPlan
 from bloompy_mr.flows.columns.tables import ColumnTable
+from bloompy_mr.flows.formats import arrow_compute as pc
 
 _TRIED_VALUES = 100
 
@@ -61,7 +62,7 @@ class RuleResult:
         """Return the rows of the rule as columns, which may be mixed. Raises `RowFallback` if they must be rows."""
         if not self._is_final:
             self._compute_head()
-        return list(map(_as_array, self._values))
+        return list(map(_as_stored, self._values))
 
     def _compute_head(self) -> None:
         """Replace the values of the groups by those of the rule's head."""
@@ -92,7 +93,7 @@ class _GroupTable(ColumnTable):
                 arrays[position] = _as_array(values)
         super().__init__(arrays, count)
         self._lists = {position: values for position, values in enumerate(columns) if position not in arrays}
-        self.kinds = dict.fromkeys(self._lists, object) | {position: expected_kind(array) for position, array in arrays.items()}
+        self.kinds = dict.fromkeys(self._lists, object) | {position: expected_kind(array) or object for position, array in arrays.items()}
 
     def column(self, index: int, as_codes: bool = False) -> Array:
         if index in self._lists:
@@ -108,7 +109,7 @@ class _GroupTable(ColumnTable):
 def expected_kind(column: Array) -> Any:
     """Return the Python type of most values that kernels can read in a column, or None if there are none."""
     if is_mixed(column):
-        variants = [variant for _, variant in variants_of(column) if variant.type != PACKED]
+        variants = [variant for _, variant in variants_of(column) if not is_opaque(variant.type)]
         return python_type_of(max(variants, key=len).type) if variants else None
     return python_type_of(column.type.value_type if is_dictionary(column) else column.type)
 
@@ -123,12 +124,22 @@ def _as_array(values: Values) -> Array:
     return from_python(values)
 
 
+def _as_stored(values: Values) -> Array:
+    """Do as `_as_array` does, but also accept any decimals, such as means."""
+    try:
+        return _as_array(values)
+    except RowFallback:
+        if set(map(type, values)) != {Decimal}:
+            raise
+    if may_fit_arrays(values):
+        return holding(values, Decimal)
+    return as_column(pc.cast(from_python(list(map(str, values))), DECIMAL_TEXTS))
+
+
 def united(results: Sequence[RuleResult], rows: Sequence[PlainRow]) -> list[Array]:
     """Return the results of some rules, and some further rows, as one set of columns. Raises `RowFallback` if they must be rows."""
     pieces = [result.columns() for result in results]
     kinds = list(map(expected_kind, pieces[0]))
-    if None in kinds:
-        raise RowFallback("values of other types")
     if rows:
         pieces.append([holding(values, kind) for values, kind in zip(zip(*rows, strict=True), kinds, strict=True)])
     return [concatenated(column, may_mix=True) for column in zip(*pieces, strict=True)]

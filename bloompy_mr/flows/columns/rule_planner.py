@@ -12,6 +12,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
+from datetime import timedelta
 from decimal import Decimal
 from functools import partial
 from itertools import count
@@ -46,12 +47,13 @@ from bloompy.values.partial_aggregates import partial_of
 from bloompy_mr.flows.columns.array_conversion import ARROW_TYPES, RowFallback
 from bloompy_mr.flows.columns.expression_compiler import ColumnarCompiler
 from bloompy_mr.flows.columns.expressions import ColumnExpression, NotColumnar, column, computed, condition_mask
-from bloompy_mr.flows.columns.guarded_lookups import with_guarded_keys
+from bloompy_mr.flows.columns.guarded_lookups import lookups_in_branches, with_guarded_keys
 from bloompy_mr.flows.columns.head_expressions import grouping_and_aggregates, head_over
-from bloompy_mr.flows.columns.join_steps import Expansion, Join, OuterJoin, SemiJoin, Step, bind_membership
+from bloompy_mr.flows.columns.join_keys import as_equal_numbers
+from bloompy_mr.flows.columns.join_steps import Expansion, Join, OuterJoin, SemiJoin, Step, bind_membership, drop_unmatched
 from bloompy_mr.flows.columns.join_tables import JoinTable, LargeInput
 from bloompy_mr.flows.columns.late_types import checked_arguments
-from bloompy_mr.flows.columns.loop_steps import bind_words, items_for, loop
+from bloompy_mr.flows.columns.loop_steps import bind_words, items_for, loop, loop_over_column
 from bloompy_mr.flows.columns.rule_plans import DRIVER, ColumnPlan, LargeJoin, Place
 from bloompy_mr.flows.columns.supported_aggregates import SUM_OF_BRANCHES, AggregateFunction, is_supported
 from bloompy_mr.flows.columns.tables import ColumnBindings
@@ -112,7 +114,7 @@ def _plan(rule: Rule, driver: Scan, context: ColumnPlanContext) -> ColumnPlan:
     # Plan the head's lookups before compiling its expressions, because the expressions read the tables that the lookups bind.
     for expression in (*grouping, *calls):
         steps += planner.reads(expression)
-    groups = tuple(map(planner.head_value, grouping))
+    groups = tuple(map(planner.group_key if calls else planner.head_value, grouping))
     aggregates = tuple(map(planner.aggregate, calls))
     steps += planner.head_steps
     used = {index: tables.kind(name, index) for name, index in tables.read_from(0) if name == DRIVER}
@@ -337,6 +339,8 @@ class _ColumnPlanner:
                 return lambda bindings: bind_words(bindings, tables.get(variable, name), value)
         lists = self.expressions.value(calling(items_for, Const(clause.target), clause.source, span=clause.source.span))
         self._tables.kinds |= dict.fromkeys(tables.values(), lambda _: object)
+        if self.expressions.place(clause.source):
+            return Expansion(partial(loop_over_column, self.expressions.value(clause.source), clause.target, tables, lists))
         return Expansion(partial(loop, clause.target, tables, lists))
 
     def _let(self, name: str, value: ColumnExpression) -> Step:
@@ -410,11 +414,14 @@ class _ColumnPlanner:
 
     def aggregate(self, node: Aggregate) -> tuple[AggregateFunction, tuple[ColumnExpression, ...]]:
         """Return the function and the compiled arguments of an aggregate."""
+        takes_quotients = node.function in ("sum", "avg", "min", "max") and not node.user
+        if takes_quotients and (value := self.expressions.for_reductions(node.arguments[0])).as_quotients:
+            return f"{node.function} of quotients", (value,)
         if node.function == "sum" and not node.user and self.expressions.is_repeatable(node.arguments[0]):
             addend = self.expressions.value(node.arguments[0])
             if addend.branches and addend.kind in (object, Decimal) and is_supported(SUM_OF_BRANCHES, addend.branches):
                 return SUM_OF_BRANCHES, addend.branches
-        values = tuple(map(self._argument, node.arguments))
+        values = tuple(_by_elements(self._argument, argument) for argument in node.arguments)
         if not node.user and (checked := checked_arguments(node.function, values)) is not None:
             return node.function, checked
         self._tables.in_python[f"{'' if node.user else 'agg.'}{node.function}(…)"] = None
@@ -424,15 +431,26 @@ class _ColumnPlanner:
         return partial_of(node.function), values
 
     def _argument(self, node: Expression) -> ColumnExpression:
-        """Compile an argument of an aggregate. Unlike other expressions, it may be a tuple."""
-        match node:
-            case Python(template, parts) if _TUPLE.fullmatch(template):
-                return ColumnExpression(tuple, _reject_tuple, parts=tuple(map(self.head_value, parts)))
-        return self.head_value(node)
+        """Compile an argument of an aggregate, or an element of one."""
+        value = self.expressions.for_reductions(node)
+        return value if value.kind is timedelta and not value.known else self.head_value(node)
+
+    def group_key(self, node: Expression) -> ColumnExpression:
+        """Compile a column of the head that stands beside aggregates."""
+        return _by_elements(self.head_value, node)
 
     def reads(self, node: Expression) -> list[Step]:
+        """Return the steps that bind what an expression reads, and that drop the rows for which a lookup in a branch finds nothing."""
+        steps = self._joins_in(node)
+        for lookup, guards in lookups_in_branches(node):
+            if all(self.expressions.is_repeatable(test) for test, _ in guards):
+                tests = [(self.expressions.condition(test), truth) for test, truth in guards]
+                steps.append(partial(drop_unmatched, self.expressions.lookups[lookup], tests))
+        return steps
+
+    def _joins_in(self, node: Expression) -> list[Step]:
         """Return a step for each new lookup, test with `in` and subquery in an expression, the innermost first."""
-        steps = [step for part in parts_in(node) for step in self.reads(part)]
+        steps = [step for part in parts_in(node) for step in self._joins_in(part)]
         tables = self._tables
         if isinstance(node, Lookup | Get | Member) and (node.collection, node.key) not in self._looked_up:
             join = self._join_by_key(node)
@@ -479,9 +497,18 @@ class _ColumnPlanner:
             value = computed(value.exact, [value], partner.kind(position))
         if value.kind not in ARROW_TYPES:
             raise NotColumnar(f"joins by values of {_OTHER_TYPE}")
-        if not is_empty and partner.kind(position) is not value.kind:
+        if not is_empty and (kind := partner.kind(position)) is not value.kind:
+            if {kind, value.kind} == {int, float} and not value.known:
+                return computed(lambda bindings: as_equal_numbers(value.exact(bindings), kind), [value], kind)
             raise NotColumnar("joins by values of different types")
         return value
+
+
+def _by_elements(compile_node: Callable[[Expression], ColumnExpression], node: Expression) -> ColumnExpression:
+    """Compile an expression, or each of its elements if it is written as a tuple."""
+    if isinstance(node, Python) and _TUPLE.fullmatch(node.template):
+        return ColumnExpression(tuple, _reject_tuple, parts=tuple(map(compile_node, node.parts)))
+    return compile_node(node)
 
 
 def _reject_tuple(_: ColumnBindings) -> Any:

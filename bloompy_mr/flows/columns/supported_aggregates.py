@@ -7,14 +7,18 @@ computes that one aggregate from them.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from datetime import timedelta
 from decimal import Decimal
 from functools import partial
 from typing import TypeAlias
+
+import numpy as np
 
 from bloompy.values.partial_aggregates import MergeableAggregate, partial_of
 from bloompy_mr.flows.columns import partial_aggregates, top_and_sample
 from bloompy_mr.flows.columns.array_conversion import ARROW_TYPES
 from bloompy_mr.flows.columns.decimal_operators import is_context_exact
+from bloompy_mr.flows.columns.decimal_quotients import LIMBS
 from bloompy_mr.flows.columns.expressions import ColumnExpression
 from bloompy_mr.flows.columns.partial_aggregates import Reduction
 
@@ -27,11 +31,18 @@ SUM_OF_BRANCHES = "sum of branches"
 The sum of a group is a Decimal only if one of its values is. So each branch gets a count and a sum of its own.
 """
 
+SUMMED_QUOTIENTS = ("sum of quotients", "avg of quotients")
+"""These stand for `agg.sum(x / y)` and `agg.avg(x / y)` with decimals. They keep a count, the most places, and a sum for each limb."""
+EXTREME_QUOTIENTS = ("min of quotients", "max of quotients")
+"""Likewise for `agg.min` and `agg.max`. Their columns are the nearest float, and the fields of `Quotients`."""
+
 _REDUCTIONS: dict[str, Reduction] = {
     "count": partial_aggregates.reduce_sum,  # `group_by.grouped` counts the rows, so this only adds up counts.
     "sum": partial_aggregates.reduce_sum,
     "min": partial_aggregates.reduce_min,
     "max": partial_aggregates.reduce_max,
+    "least": partial(partial_aggregates.keep_contenders, np.minimum),
+    "greatest": partial(partial_aggregates.keep_contenders, np.maximum),
     "different": partial_aggregates.reduce_distinct,
     "all": partial_aggregates.keep_all,
     "for Python": lambda values, _: values,
@@ -41,6 +52,9 @@ REDUCTIONS_BY_AGGREGATE: dict[str, tuple[str, ...]] = {
     "sum": ("sum",),
     "avg": ("count", "sum"),
     SUM_OF_BRANCHES: ("count", "sum") * 2,
+    **dict.fromkeys(SUMMED_QUOTIENTS, ("count", "max", *["sum"] * LIMBS)),
+    "min of quotients": ("least",),
+    "max of quotients": ("greatest",),
     **dict.fromkeys(("min", "choose", "all"), ("min",)),
     **dict.fromkeys(("max", "any"), ("max",)),
     **dict.fromkeys(("count_distinct", "collect_set", "approx_distinct"), ("different",)),
@@ -64,12 +78,17 @@ def reduction(name: str, function: AggregateFunction, arguments: Sequence[Column
 
 def mergeable(function: AggregateFunction) -> MergeableAggregate:
     """Return Python's form of an aggregate of a plan."""
-    return partial_of("sum" if function == SUM_OF_BRANCHES else function) if isinstance(function, str) else function
+    return partial_of(function.partition(" of ")[0]) if isinstance(function, str) else function
 
 
 def elements_of(arguments: Sequence[ColumnExpression]) -> list[ColumnExpression]:
     """Return an expression for each column that these arguments take. A tuple takes one for each of its elements."""
     return [element for argument in arguments for element in argument.parts or (argument,)]
+
+
+def has_array(value: ColumnExpression) -> bool:
+    """Return whether an expression gives an array that reductions can take."""
+    return value.kind in ARROW_TYPES or (value.kind is timedelta and not value.known)
 
 
 def is_supported(function: str, arguments: Sequence[ColumnExpression]) -> bool:
@@ -79,11 +98,11 @@ def is_supported(function: str, arguments: Sequence[ColumnExpression]) -> bool:
         return False  # Python would round the sum.
     if function == SUM_OF_BRANCHES:
         return {int, float}.issuperset(kinds[1:]) or {int, Decimal}.issuperset(kinds[1:])
-    if function not in REDUCTIONS_BY_AGGREGATE or any(element.kind not in ARROW_TYPES for element in elements_of(arguments)):
+    if function not in REDUCTIONS_BY_AGGREGATE or not all(map(has_array, elements_of(arguments))):
         return False
     match function:
         case "sum" | "avg":
-            return kinds[0] in (int, float, bool, Decimal)
+            return kinds[0] in (int, float, bool, Decimal, timedelta)
         case "any" | "all":
             return kinds[0] is bool
         case "min" | "max" | "choose":

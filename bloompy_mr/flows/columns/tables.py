@@ -25,7 +25,7 @@ from bloompy_mr.flows.columns.array_conversion import (
 from bloompy_mr.flows.columns.decimal_operators import Unscaled, unscaled_of, with_bound
 from bloompy_mr.flows.columns.decimals import to_unscaled
 from bloompy_mr.flows.columns.key_numbering import compact_codes
-from bloompy_mr.flows.columns.mixed_arrays import PACKED, is_mixed, taken, variant_numbers
+from bloompy_mr.flows.columns.mixed_arrays import is_mixed, is_opaque, taken, variant_numbers
 from bloompy_mr.flows.columns.python_values import PythonValues, Values, as_array, as_python, as_stored, has_kind, picked
 from bloompy_mr.flows.formats import arrow_compute as pc
 
@@ -81,6 +81,7 @@ class ColumnTable:
         if row_numbers is None:
             return self.column(index, as_codes)
         if is_mixed(self._array(index)):
+            uniform(self.stored(index, row_numbers[:16]))  # The first few rows often fail already.
             values = uniform(self.stored(index, row_numbers))
             return dictionary_encoded(values) if as_codes else values
         is_encoded = self.has_codes(index) or (as_codes and 2 * len(row_numbers) > self.count)
@@ -103,12 +104,17 @@ class ColumnTable:
         if self.has_codes(index):
             return self.selected(index, row_numbers, True)
         if index in self._columns:
-            values = self.stored(index, row_numbers)
-            if len(values) <= self.count or not is_mixed(values) or all(variant.type != PACKED for variant in values.type):
-                return values
+            column = self._columns[index]
+            repeats = row_numbers is not None and len(row_numbers) > self.count
+            if not (repeats and is_mixed(column) and _has_opaque_values(column, row_numbers)):
+                return self.stored(index, row_numbers)
         # A subclass holds this column as Python objects. Or a join repeats packed values, each of which should be unpacked only once.
         used, indices = compact_codes(np.arange(self.count) if row_numbers is None else row_numbers, self.count)
         return PythonValues(self.values(index, used), indices)
+
+
+def _has_opaque_values(mixed: Array, row_numbers: NumpyArray) -> bool:
+    return bool(np.array([is_opaque(variant.type) for variant in mixed.type])[variant_numbers(mixed)[row_numbers]].any())
 
 
 class _ObjectTable(ColumnTable):

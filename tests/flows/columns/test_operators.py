@@ -35,7 +35,13 @@ from bloompy_mr.flows.columns.expressions import constant
 from bloompy_mr.flows.columns.files.csv_writer import _format_column
 from bloompy_mr.flows.columns.group_by import grouped, merged
 from bloompy_mr.flows.columns.group_rows import rows_of, states_of
-from bloompy_mr.flows.columns.supported_aggregates import REDUCTIONS_BY_AGGREGATE, SUM_OF_BRANCHES, is_supported
+from bloompy_mr.flows.columns.supported_aggregates import (
+    EXTREME_QUOTIENTS,
+    REDUCTIONS_BY_AGGREGATE,
+    SUM_OF_BRANCHES,
+    SUMMED_QUOTIENTS,
+    is_supported,
+)
 from bloompy_mr.flows.columns.tables import ColumnBindings, ColumnTable
 
 BERLIN = ZoneInfo("Europe/Berlin")
@@ -122,7 +128,11 @@ MORE_VALUES = VALUES | {
 }
 KERNELS: dict[tuple[type, ...], list[str]] = {
     (int,): ["abs(_0)", "float(_0)", "str(_0)", "timedelta(_0, hours=_0)"],
-    (float,): [*(f"{name}(_0)" for name in ("abs", "int", "round", "bool", "math.floor", "math.ceil", "math.sqrt", "math.isnan")), "round(_0, 2)", "round(_0, 0)"],
+    (float,): [
+        *(f"{name}(_0)" for name in ("abs", "int", "round", "bool", "math.floor", "math.ceil", "math.sqrt", "math.isnan")),
+        "round(_0, 2)",
+        "round(_0, 0)",
+    ],
     (Decimal,): ["float(_0)", "bool(_0)"],
     (float, float): ["min(_0, _1)", "max(_0, _1)", "_0 // _1", "_0 % _1"],
     (str,): [
@@ -145,7 +155,9 @@ def test_functions_and_methods(kinds: tuple[type, ...]) -> None:
     assert [template for template in KERNELS[kinds] if not compare_with_python(template, kinds, [], MORE_VALUES)] == []
 
 
-@pytest.mark.parametrize("function", sorted(REDUCTIONS_BY_AGGREGATE.keys() - {"count", SUM_OF_BRANCHES}))
+@pytest.mark.parametrize(
+    "function", sorted(REDUCTIONS_BY_AGGREGATE.keys() - {"count", SUM_OF_BRANCHES, *SUMMED_QUOTIENTS, *EXTREME_QUOTIENTS})
+)
 def test_aggregates_of_two_values(function: str) -> None:
     """The values are in two tables. An aggregate that ranks takes each value as the item, and ranks by it or by a constant."""
     results = 0

@@ -19,6 +19,7 @@ from bloompy_mr.data.key_order import place
 from bloompy_mr.flows.columns.array_conversion import dictionary_encoded, from_python
 from bloompy_mr.flows.columns.files import parquet_columns
 from bloompy_mr.flows.columns.key_numbering import numbered
+from bloompy_mr.flows.columns.odd_groups import GroupMerger
 from bloompy_mr.flows.columns.result_columns import RuleResult
 from bloompy_mr.flows.job_runner import FlowJobRunner
 from tests.flows.harness import imported, written
@@ -40,6 +41,7 @@ VALUES = {
 COLUMNS = [f"r.{declaration.partition(':')[0]}" for declaration in VALUES]
 ORDERED = [column for column, values in zip(COLUMNS, VALUES.values(), strict=True) if None not in values]
 PROGRAM = """
+import math
 from datetime import date, datetime
 from decimal import Decimal
 from bloompy import agg, aggregate, interface, rule, scratch
@@ -56,7 +58,7 @@ class Query(Flow, records=True):
 
     @rule
     def fill(self):
-        self.middle <= ((r.note, r.wide, agg.sum(r.small)) for r in self.data)
+        self.middle <= ((r.note, r.wide, {middle}) for r in self.data)
         {rules}
 """
 
@@ -73,13 +75,15 @@ def few_rows_count_as_many(monkeypatch, tmp_path):
     monkeypatch.setattr("bloompy_mr.flows.columnar_map.LEAST_BYTES", 0)
 
 
-def flow_class(directory, schema, *queries, seed=0):
+def flow_class(directory, schema, *queries, seed=0, middle="agg.sum(r.small)"):
     """Return a flow whose output these queries fill, over a random table with the distinct numbers `id`."""
     random = Random(seed)
     columns = {name[2:]: random.choices(values, k=150) for name, values in zip(COLUMNS, VALUES.values(), strict=True)}
     pq.write_table(pa.table({"id": random.sample(range(999), 150), **columns}), directory / "data.parquet", row_group_size=100)
     rules = "; ".join(f"self.out <= ({query})" for query in queries)
-    text = PROGRAM.format(path=str(directory / "data.parquet"), columns=", ".join(["id: int", *VALUES]), schema=schema, rules=rules)
+    text = PROGRAM.format(
+        path=str(directory / "data.parquet"), columns=", ".join(["id: int", *VALUES]), schema=schema, rules=rules, middle=middle
+    )
     (directory / "results_query.py").write_text(text, "utf-8")
     with warnings.catch_warnings():
         warnings.simplefilter("ignore", SyntaxWarning)
@@ -104,6 +108,9 @@ def random_aggregate(random):
         "agg.max(r.small) - agg.min(r.x)", "agg.sum(r.gap if r.gap is not None else 0) * 2", "agg.sum(r.price) * 2", "round(agg.avg(r.x), 1)",
         "agg.sum(r.gap or 0) / agg.count()", "agg.count() if agg.min(r.flag) else None", f"agg.percentile(r.id / 7, {q})",
         f"agg.approx_distinct(({a}, {anything}))", "agg.min(r.word + str(r.id))", "agg.max(r.word + r.word)",
+        "agg.sum(r.price / r.small)", "agg.sum(round(r.price / r.small, 1))", "agg.max(float(r.price / r.small))", "agg.avg(r.gap or 0)",
+        "agg.sum(r.price / r.small > r.id)", "agg.min((r.price / 4).quantize(Decimal('0.01'), rounding='ROUND_HALF_UP'))",
+        "agg.max(r.day - date(2000, 1, 1)).days", f"agg.collect({a})",
     ])  # fmt: skip
 
 
@@ -183,7 +190,9 @@ def test_keys_are_numbered_in_their_order(seeds):
     "call", ["collect(_)", "collect_set(_)", "min(_)", "argmax(_, _)", "top(_, _, 2)", "sample(_, _, 2)", "percentile(_, 50)"]
 )
 def test_a_tuple_of_one_element_stays_a_tuple(tmp_path, call):
-    query = flow_class(tmp_path, "key -> value", f"(r.flag, agg.{call.replace('(_', '((r.id,)').replace(' _', ' (r.id,)')}) for r in self.data")
+    query = flow_class(
+        tmp_path, "key -> value", f"(r.flag, agg.{call.replace('(_', '((r.id,)').replace(' _', ' (r.id,)')}) for r in self.data"
+    )
     for client in (None, InProcess(tmp_path / "tasks")):
         flow = query()
         assert flow.run(small=0, on=client).steps[0].by_columns == (client is None)
@@ -275,9 +284,76 @@ def test_unusual_heads_give_the_rows_of_a_tick(tmp_path, queries):
         assert list(map(repr, flow.out)) == expected
 
 
-@pytest.mark.parametrize("texts", ["0 -0.00 10", "1.5 -0.250", "1E+3 2", "1E-9", f"0.0{'3' * 28} 12.5", "9" * 21, f"{'9' * 30} 0.{'1' * 20}"])
+@pytest.mark.parametrize(
+    "texts", ["0 -0.00 10", "1.5 -0.250", "1E+3 2", "1E-9", f"0.0{'3' * 28} 12.5", "9" * 21, f"{'9' * 30} 0.{'1' * 20}"]
+)
 def test_decimals_get_the_parquet_type_that_pyarrow_infers(tmp_path, monkeypatch, texts):
     rows = [(None,), *((Decimal(text),) for text in texts.split())]
     fast = written(tmp_path / "fast.parquet", "price: Decimal | None ->", rows, {"Decimal": Decimal})
     monkeypatch.setattr(parquet_columns, "from_plain_values", lambda *_: None)
     assert contents(fast) == contents(written(tmp_path / "inferred.parquet", "price: Decimal | None ->", rows, {"Decimal": Decimal}))
+
+
+def assert_same_by_columns(query, directory, small=0):
+    expected = sorted(map(repr, rows_of_tick(query)))
+    assert expected
+    for client in (None, InProcess(directory / "tasks")):
+        flow = query()
+        steps = flow.run(small=small, split_bytes=2_000, on=client).steps
+        assert sorted(map(repr, flow.out)) == expected
+        assert client or [step.why_by_rows for step in steps if not step.by_columns] == []
+
+
+@pytest.mark.parametrize(
+    "head",
+    [
+        "(r.note, r.small), agg.count()",
+        "(r.word,), agg.max(r.day - date(2000, 1, 1))",
+        "r.word, (agg.sum(r.day - date(2000, 1, 1)), agg.avg(r.day - date(2000, 1, 1)), agg.percentile(r.day - date(2000, 1, 1), 50))",
+        "r.id // 20, (agg.avg(r.gap or 0), agg.sum((r.gap or 1) * r.small) * 2)",
+        "r.id // 20, agg.sum((r.price or 1) * r.small)",
+        "r.id // 20, (agg.sum(r.price / r.small), agg.avg(r.id / (r.price + 8)))",
+        "r.id // 20, (agg.max(r.price / r.small), agg.min(r.id / (r.price + 8)), agg.sum(math.exp(r.x)))",
+    ],
+)
+def test_python_groups_no_rows_of_tuples_timedeltas_or_mixed_numbers(tmp_path, monkeypatch, head):
+    monkeypatch.setattr("bloompy_mr.flows.columns.odd_rows.FEW_ROWS", 1)
+    monkeypatch.setattr(GroupMerger, "_grouped_in_python", None)
+    monkeypatch.setattr(GroupMerger, "in_python", None)
+    assert_same_by_columns(flow_class(tmp_path, "key -> value", f"({head}) for r in self.data"), tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("value", "text"),
+    [
+        ("agg.collect(r.day)", "(m.key, day.year) for m in self.middle for day in m.value"),
+        ("agg.top((r.id, r.note), r.x, 2)", "(note, n + 1) for m in self.middle if m.key for n, note in m.value"),
+        ("agg.top((r.id, r.note), r.x, 2)", "(m.key, pair[0]) for m in self.middle for pair in m.value"),
+        ("agg.collect(r.id)", "(m.key, b - a) for m in self.middle for a, b in zip(m.value, m.value[1:])"),
+        ("agg.collect(r.id)", "(r.id, len(self.middle[r.note, r.wide].value)) for r in self.data"),
+        ("agg.argmax((r.id, r.word), r.x)", "(m.key, m.value) for m in self.middle"),
+        ("agg.avg(r.price)", "(r.id, r.price) for r in self.data if r.price > self.middle[r.note, r.wide].value"),
+    ],
+)
+def test_tuples_and_means_reach_the_next_rule_in_columns(tmp_path, monkeypatch, value, text):
+    monkeypatch.delattr(RuleResult, "rows")
+    assert_same_by_columns(flow_class(tmp_path, "key, value", text, middle=value), tmp_path)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "(r.id, self.middle[r.note, r.small].value if r.flag else 0) for r in self.data",
+        "(r.word, agg.sum(r.flag or 1 + self.middle[r.note, r.small].value)) for r in self.data",
+        "(r.id, 0) for r in self.data if r.flag or not (r.gap and self.middle[r.note, r.small].value > 9)",
+        "(r.id, all(s.flag or self.middle[s.note, s.small].value > 9 for s in self.data if s.id == r.id)) for r in self.data",
+        "((r.x * 0, r.flag), agg.count()) for r in self.data if r.x >= 0 or r.small == 1",
+        "(r.id, m.value) for r in self.data for m in self.middle if m.other == r.x",
+        "(r.id, m.value) for r in self.data for m in self.middle if m.other == r.small * 1.0",
+        "(r.id, agg.count()) for r in self.data for s in self.data if s.gap == r.maybe",
+        "(r.id, agg.count()) for r in self.data for s in self.data if s.x == r.wide",
+    ],
+)
+def test_missing_rows_and_unusual_keys_go_by_columns(tmp_path, text):
+    # A lookup inside a subquery needs its collection in memory.
+    assert_same_by_columns(flow_class(tmp_path, "key, value ->", text), tmp_path, small=2_000 if "all(" in text else 0)

@@ -31,7 +31,7 @@ from bloompy_mr.flows.columns.array_conversion import (
 )
 from bloompy_mr.flows.columns.epochs import to_local_time
 from bloompy_mr.flows.columns.files.block_codec import columns_in
-from bloompy_mr.flows.columns.mixed_arrays import PACKED, taken, variants_of
+from bloompy_mr.flows.columns.mixed_arrays import is_opaque, taken, variants_of
 from bloompy_mr.flows.formats import arrow_compute as pc
 from bloompy_mr.flows.formats.formula_escaping import FORMULA_START, TEXT_MARK
 from bloompy_mr.flows.formats.type_conversion import without_none
@@ -72,7 +72,10 @@ def lines_of(payload: bytes, columns: Sequence[Column], delimiter: str, escape_f
 def _survives_round_trip(column: Column, array: Array) -> bool:
     """Return whether reading the file back with this column declaration would give the array's values unchanged."""
     if is_mixed(array):  # Texts among other values would get no quotes.
-        return all(variant.type not in (PACKED, pa.string()) and _survives_round_trip(column, variant) for _, variant in variants_of(array))
+        return all(
+            not is_opaque(variant.type) and variant.type != pa.string() and _survives_round_trip(column, variant)
+            for _, variant in variants_of(array)
+        )
     kind, optional = without_none(column.type)
     if kind in (Any, object):
         return True
