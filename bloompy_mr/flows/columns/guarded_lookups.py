@@ -71,9 +71,8 @@ def lookups_in_branches(node: Expression, guards: Guards = ()) -> Iterator[tuple
             yield from lookups_in_branches(test, guards)
             yield from lookups_in_branches(if_true, (*guards, (test, True)))
             yield from lookups_in_branches(if_false, (*guards, (test, False)))
-        case Python(template, parts):
-            tree = parsed(template)
-            for part in parts if isinstance(tree, _IN_ORDER) else parts[:2] if isinstance(tree, ast.Compare) else ():
+        case Python(template, parts) if isinstance(tree := parsed(template), (*_IN_ORDER, ast.Compare)):
+            for part in parts[:2] if isinstance(tree, ast.Compare) else parts:  # A chain of comparisons may skip the others.
                 yield from lookups_in_branches(part, guards)
                 if isinstance(tree, ast.BoolOp):
                     guards = (*guards, (part, isinstance(tree.op, ast.And)))
