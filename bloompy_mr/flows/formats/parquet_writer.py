@@ -132,6 +132,9 @@ def _checked_array(column: Column, values: Sequence[Any]) -> Any:
 
     Raises DataError if a tuple, set or object would not survive a round trip through Parquet.
     """
+    declared, _ = without_none(column.type)
+    if declared is Decimal:  # `price or 0` gives an int for a missing price.
+        values = [Decimal(value) if type(value) is int else value for value in values]
     if find_spec("numpy"):  # pyarrow itself does not need it.
         from bloompy_mr.flows.columns.files.parquet_columns import from_plain_values
 
