@@ -29,7 +29,7 @@ Other parts build on these:
 - `flows` compiles rules that read files into MapReduce jobs.
 - `online` provides partial results, and `executor` runs function calls on the cluster.
 - `streaming` runs other programs as tasks, and `mrjob` uses it to run classes written for mrjob.
-- `cluster` starts a cluster on this machine, with an `in_process_client`. `hosted` starts TaskTrackers on Ray and Dask.
+- `cluster` starts a cluster on this machine. `hosted` starts TaskTrackers on Ray and Dask.
 - `extending` has the base class for your own features of the JobTracker.
 - `simulation` tries scheduling policies on simulated clusters.
 - `credentials` holds the secrets and the TLS settings of a process, and `node` runs a JobTracker with them.

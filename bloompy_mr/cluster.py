@@ -1,9 +1,6 @@
 """`LocalCluster`, a whole MapReduce cluster on this machine or in a simulation, for the command line, notebooks and tests.
 
 Its base class `InProcessCluster` runs the JobTracker and a client in this process. The clusters on Ray and Dask build on that class, too.
-
-The servers and the client are imported when a cluster starts. The fork servers load at the same time, and a program that starts no
-cluster does not pay for them.
 """
 
 from __future__ import annotations
@@ -11,27 +8,32 @@ from __future__ import annotations
 from collections.abc import Callable
 from contextlib import AbstractContextManager, ExitStack, suppress
 from functools import partial
+from math import inf
 from typing import TYPE_CHECKING, Any
 
-from bloompy.base.gc_pause import gc_slowed
+import bloompy.engine.incremental.evaluator  # noqa: F401 - the JobTracker needs this module; loading it now shortens the start of a cluster
 from bloompy.base.os_compat import cores
-from bloompy.errors import BloomError, UsageError
+from bloompy.errors import BloomError, CallTimeout, UsageError
 from bloompy.runtime.deferred_signals import let_interrupts_through
+from bloompy.runtime.node import Node
 from bloompy.runtime.not_running import ended_by, set_at_start
 from bloompy.tools.serving.launchers import Server
 from bloompy.tools.serving.local_cluster import LocalServers
 from bloompy.transports.credentials import Credentials, GivenTLS, Secret, credentials_of
+from bloompy_mr.client import Client
 from bloompy_mr.credentials import ClusterSecret, cluster_secret_of, fs_secret_of, tls_in
 from bloompy_mr.errors import ClusterError
 from bloompy_mr.jobs.jobfile import output_of
+from bloompy_mr.jobs.status import JobStatus
+from bloompy_mr.jobtracker import FcfsJobTracker
+from bloompy_mr.node import jobtracker_node
+from bloompy_mr.policies import make_jobtracker
 from bloompy_mr.tracker.fork_server_launcher import ForkServerProcess, start_fork_servers
+from bloompy_mr.tracker.tasktracker import TaskTracker
+from bloompy_mr.tracker.worker_pool import Limits
 
 if TYPE_CHECKING:
-    from bloompy.runtime.node import Node
     from bloompy.sim import Simulation
-    from bloompy_mr.client import Client
-    from bloompy_mr.jobtracker import FcfsJobTracker
-    from bloompy_mr.tracker.tasktracker import TaskTracker
 
 _ANY_PORT = "127.0.0.1:0"
 _SIMULATED_SLOTS = 2
@@ -54,6 +56,46 @@ class _EnteredServer:
         self._stack.close()
 
     kill = stop
+
+
+class _InProcessClient(Client):
+    """A client in the same process as its JobTracker. It wakes up as soon as a job ends, instead of at its next poll.
+
+    This JobTracker cannot restart, so the client neither waits for a restart nor warns about a silent server.
+    """
+
+    def __init__(self, cluster: InProcessCluster) -> None:
+        super().__init__(cluster.address, secret=cluster.secret, fs_secret=cluster.fs_credentials, quiet_s=inf, restart_s=0.0)
+        self._cluster = cluster
+
+    def check_running(self) -> None:
+        """Raise NodeStopped as `Client.check_running` does, and ClusterError if an error has ended the JobTracker."""
+        super().check_running()
+        if (error := self._cluster._jobtracker_node.error) is not None:
+            raise ended_by(f"the JobTracker at {self.jobtracker}", error, "mend the cause, and start a new cluster", ClusterError)
+
+    def _ask(self, question: str, *values: Any) -> Any:
+        try:
+            return super()._ask(question, *values)
+        except CallTimeout:
+            self.check_running()  # The JobTracker may have ended while the request was in flight.
+            raise
+
+    def status(self, jobid: int) -> JobStatus:
+        """Return the state of a job, as `Client.status` does.
+
+        Raises:
+            ClusterError: the job can never finish, because the cluster has lost its TaskTrackers and cannot start new ones.
+        """
+        status = super().status(jobid)
+        # Both `wait` and executors poll this method, so neither waits for ever.
+        if not status.over:
+            self._cluster._check_can_run_jobs()
+        return status
+
+    def _wait_before_next_poll(self, jobid: int, pause_s: float) -> None:
+        """Wait for `pause_s`, but return early when the job ends."""
+        self._cluster.until(lambda: jobid in self._cluster.jobtracker.over, pause_s)
 
 
 class InProcessCluster(LocalServers):
@@ -107,9 +149,6 @@ class InProcessCluster(LocalServers):
 
     def _new_jobtracker_node(self, listen: str, **options: Any) -> Node[FcfsJobTracker]:
         """Create `jobtracker`, and return its node, which has not started."""
-        from bloompy_mr.node import jobtracker_node
-        from bloompy_mr.policies import make_jobtracker
-
         self.jobtracker = make_jobtracker(secret=self.secret, **self.parameters)
         self._jobtracker_node = jobtracker_node(self.jobtracker, listen, secret=self.secret, **options)
         for table in (self.jobtracker.tracker, self.jobtracker.over):
@@ -117,9 +156,7 @@ class InProcessCluster(LocalServers):
         return self._jobtracker_node
 
     def _start_client(self) -> None:
-        from bloompy_mr.in_process_client import InProcessClient
-
-        self.client = self._stack.enter_context(InProcessClient(self))
+        self.client = self._stack.enter_context(_InProcessClient(self))
 
     def _check_can_run_jobs(self) -> None:
         """Raise ClusterError if no TaskTracker is left and none can be started. The default does nothing."""
@@ -193,8 +230,6 @@ class LocalCluster(InProcessCluster):
         sim: Simulation | None = None,
         **parameters: Any,
     ) -> None:
-        from bloompy_mr.tracker.worker_pool import Limits
-
         super().__init__(secret, fs_secret, tls, parameters, sim)
         if parameters.get("group_address"):
             self.machine.require_real("a JobTracker with standbys", "leave out group_address=; the JobTracker then restarts with its store")
@@ -223,16 +258,13 @@ class LocalCluster(InProcessCluster):
         self.launched += start_fork_servers(self.count - len(self.launched))
         # Each TaskTracker takes its fork server out of the list. If the start fails, this callback stops the remaining fork servers.
         self._stack.callback(lambda: [fork_server.end() for fork_server in self.launched])
-        with gc_slowed():  # The first start loads many modules, in which the collector would find nothing.
-            self._start_jobtracker(_ANY_PORT)
-            self._start_tasktrackers()
-            self._start_client()
+        self._start_jobtracker(_ANY_PORT)
+        self._start_tasktrackers()
+        self._start_client()
         self._await_trackers()
 
     def _start_in_simulation(self) -> None:
         """Start a cluster whose JobTracker can crash. So it gets a store, and the client is an ordinary one, which waits for a restart."""
-        from bloompy_mr.client import Client
-
         self._make_directory()
         server = self._launch(partial(self._new_jobtracker_node, _ANY_PORT, store=self.directory / "jobtracker.db"), [], "jobtracker")
         self.address = server.wait_until_listening()
@@ -284,8 +316,6 @@ class LocalCluster(InProcessCluster):
         self._take_server(self.tasktrackers, name).kill()
 
     def _new_tasktracker(self, name: str, **place: Any) -> TaskTracker:
-        from bloompy_mr.tracker.tasktracker import TaskTracker
-
         self._latest[name] = TaskTracker(
             self.address,
             secret=self.secret,

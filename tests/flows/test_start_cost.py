@@ -66,12 +66,6 @@ def test_a_run_loads_no_module_that_it_does_not_need(file_format, small, needles
     assert [row[0] for row in rows(tmp_path / f"totals.{file_format}", "brand: str")] == ["Acme", "Best"]
 
 
-def test_the_servers_are_not_loaded_before_a_cluster_starts():
-    program = "import sys; from bloompy_mr import LocalCluster; print(*sys.modules)"
-    loaded = subprocess.check_output([sys.executable, "-c", program], cwd=Path(__file__).parents[2], text=True)
-    assert set(loaded.split()) & (CLUSTER | {"bloompy_mr.rules"}) == {"bloompy_mr.cluster"}
-
-
 class Shares(Flow, records=True):
     parts = files("parts.parquet", "size: int, note: str")
     total = interface.output("-> share: int")
