@@ -245,11 +245,10 @@ class FlowEvaluation:
             return False
         if self._context.environment.debug:  # Only the ordinary engine checks the types of derived rows.
             return False
-        weights = ([self.held[scan.collection].weight for scan in _scans(rule) if scan.collection in self.held] for rule in head.rules)
-        if holds_records(head.collection.schema) and any(own and own[0] < max(own) for own in weights):
-            # Columns would give the records in the order of the largest input, although the rule begins with another one.
-            read = [name for name in read if self.held[name].column_kinds and not self.held[name].placed]
-        inputs = (self.held[name] for name in read)
+        inputs = [self.held[name] for name in read]
+        if holds_records(head.collection.schema) and len(inputs) > 1:
+            # A join by columns gives the order of its largest input, but the records of small files must keep their own order.
+            inputs = [data for data in inputs if data.column_kinds and not data.placed]
         has_many_rows = any(data.weight > (steps.ROW_BYTES if data.column_kinds else LEAST_FILE_BYTES) for data in inputs if data.found)
         return has_many_rows and not has_effects(head.rules, self._context.environment)
 
