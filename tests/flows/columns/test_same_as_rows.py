@@ -189,7 +189,11 @@ def rows(flow: Any, run: Any) -> Any:
     return sorted(repr([sorted(map(repr, one)) if isinstance(one, frozenset) else one for one in row]) for row in flow.out), by_columns
 
 
-@pytest.mark.campaign(size=40, regressions=[3184])
+def without_signs_of_zeros(texts: list[str] | None) -> list[str] | None:
+    return texts and sorted(re.sub(r"-0\.0\b", "0.0", text) for text in texts)
+
+
+@pytest.mark.campaign(size=40, regressions=[3184, 782832061])
 def test_columns_give_what_rows_give(seeds: Seeds, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     went = 0
     for seed in seeds:
@@ -209,7 +213,14 @@ def test_columns_give_what_rows_give(seeds: Seeds, tmp_path: Path, monkeypatch: 
             with monkeypatch.context() as patch:
                 patch.setattr(steps, "in_threads", lambda *_: "is told to")
                 expected, _ = rows(made(), lambda one: one.run(small=200, workers=2, split_bytes=3000))
-        assert (found, by_tasks) == (expected, expected), f"seed {seed}\n{program.read_text()}"
+        expected_of_tasks = expected
+        if by_tasks != expected and without_signs_of_zeros(by_tasks) == without_signs_of_zeros(expected):
+            # Of the equal keys 0.0 and -0.0, a shuffle keeps the one that arrives first. Tasks by rows must then give the same sign.
+            with monkeypatch.context() as patch:
+                patch.setattr(steps, "in_threads", lambda *_: "is told to")
+                patch.setattr("bloompy_mr.flows.columnar_map.LEAST_BYTES", 1 << 30)
+                expected_of_tasks, _ = rows(made(), lambda one: one.run(small=200, workers=2, split_bytes=3000))
+        assert (found, by_tasks) == (expected, expected_of_tasks), f"seed {seed}\n{program.read_text()}"
         went += by_columns
     if seeds.are_fixed:
         assert went >= seeds.size // 5
