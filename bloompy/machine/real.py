@@ -132,8 +132,11 @@ class RealMachine(Machine):
         with suppress(TimeoutError):
             future.exception(_FUTURE_CHECK_S)
 
-    def wait_for_cleanup(self, thread: threading.Thread) -> None:
+    def wait_for_cleanup(self, thread: threading.Thread, outcome: Future[Any] | None = None) -> None:
         thread.join()
+        # Once Ctrl-C has interrupted a `join`, Python 3.11 takes the thread for ended, and later calls return at once.
+        while outcome is not None and not outcome.done():
+            self.wait_for_future(outcome)
 
     # -- event loops
 

@@ -205,7 +205,7 @@ def test_start_after_ctrl_c_has_interrupted_stop():
     finally:
         signal.signal(signal.SIGALRM, previous_handler)
         signal.setitimer(signal.ITIMER_REAL, *previous_timer)
-    may_continue.set()
+    threading.Timer(0.1, may_continue.set).start()  # `start` must wait for the end of the shutdown.
     node.start()
     assert (asyncio.run(add(node, 1)).no, node.store.is_open) == (1, True)
     node.stop()

@@ -180,7 +180,7 @@ class LoopThread(Generic[C]):
         try:
             self.entered = self._result_of(entered)
         except BaseException:
-            self._leave()
+            self._leave(entered)
             raise
 
     def do(self, operation: Callable[..., Awaitable[T]], *args: Any) -> T:
@@ -235,18 +235,18 @@ class LoopThread(Generic[C]):
         Re-raise any error of the manager. In a forked child process, do nothing.
         """
         if os.getpid() == self._process:
-            self._leave()
+            self._leave(self._ended)
             if self._ended.done():  # A simulation does not always wait.
                 self._ended.result()
 
-    def _leave(self) -> None:
-        """Ask the loop to exit the context manager, and wait for the thread to end."""
+    def _leave(self, outcome: Future[Any]) -> None:
+        """Ask the loop to exit the context manager, and wait until the thread has completed `outcome` and ended."""
         # If the loop does not exist yet, it will see this flag and not wait for `_stop`.
         self._leaving = True
         if self._loop is not None:
             with suppress(RuntimeError):  # the loop has already closed
                 self._loop.call_soon_threadsafe(self._stop.set)
-        self._machine.wait_for_cleanup(self._thread)
+        self._machine.wait_for_cleanup(self._thread, outcome)
 
     async def _run_tracked(self, operation: Callable[..., Awaitable[T]], args: tuple[Any, ...]) -> T:
         """Run an operation, and keep its task in `_in_flight` meanwhile, so that the shutdown can wait for it."""
