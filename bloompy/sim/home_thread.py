@@ -105,7 +105,7 @@ class HomeThread:
         work, outcome = self._requests[0]  # It stays in the queue meanwhile, so that it also gets an answer after Ctrl-C.
         try:
             outcome.set_result(work())
-        except Exception as error:
+        except Exception as error:  # The thread that has asked raises it.
             outcome.set_exception(error)
         self._requests.popleft()
 

@@ -11,6 +11,7 @@ from collections.abc import Callable, Coroutine, Generator
 from types import CoroutineType
 from typing import Any, NoReturn, TypeAlias, cast
 
+from bloompy.base.exception_groups import sole_error
 from bloompy.errors import SimulationError, UsageError
 from bloompy.recording.trace_events import shown
 from bloompy.sim.coroutines.asyncio_loop import SimulatedLoop
@@ -165,8 +166,7 @@ class Task(Answer):
     def _end_with(self, error: BaseException) -> None:
         """Pass the coroutine's error to those who await this task. If nobody does, fail the run."""
         # A task group wraps even a single error. Reports and `except` are about the error itself.
-        while isinstance(error, BaseExceptionGroup) and len(error.exceptions) == 1:
-            error = error.exceptions[0]
+        error = sole_error(error)
         if isinstance(error, asyncio.CancelledError):
             hint = "catch asyncio.CancelledError where it awaits a task that it has cancelled"
             cancellation = error

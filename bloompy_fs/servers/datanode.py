@@ -19,6 +19,7 @@ from typing import Any, Self
 
 import anyio
 
+from bloompy.base.exception_groups import sole_error
 from bloompy.base.limits import Limits
 from bloompy.base.traceback_logger import traceback_logger
 from bloompy.errors import UsageError
@@ -197,9 +198,7 @@ class DataNodeServer:
 
     def _note_error(self, kind: object, error: BaseException | None, trace: object) -> None:
         """Keep the error that leaves the task group for `wait`. The node only learns that it must stop."""
-        while isinstance(error, ExceptionGroup) and len(error.exceptions) == 1:
-            error = error.exceptions[0]
-        self._error = error if isinstance(error, Exception) else None
+        self._error = sole_error(error) if isinstance(error, Exception) else None
 
     async def _open(self) -> None:
         """Lock the directory and recover its chunks. Then start the ports, the rules and the background tasks."""

@@ -16,6 +16,7 @@ from typing import Any, TypeAlias
 
 from attrs import evolve
 
+from bloompy.base.exception_groups import sole_error
 from bloompy.base.limits import Limits
 from bloompy.errors import BloomError, SimulationError, StoreError, UsageError
 from bloompy.program import Bloom
@@ -75,7 +76,7 @@ class ServerHost(MachineHost):
         is_restart = self.incarnation > 0 and not self.up
         try:
             self.switch_on(self._make_server)
-        except Exception as error:
+        except Exception as error:  # A restart has no caller that could get the error, so the run gets it.
             if not is_restart:
                 raise
             self.sim.notes.node("fault", self, f"{self.address} cannot start: {type(error).__name__}")
@@ -116,10 +117,8 @@ class ServerHost(MachineHost):
             async with make_server() as self.served:
                 machine.is_starting = False
                 await self._must_stop.wait()
-        except Exception as raised:
-            error = raised
-            while isinstance(error, ExceptionGroup) and len(error.exceptions) == 1:
-                error = error.exceptions[0]
+        except Exception as raised:  # Nobody awaits this task, so its error must go to `switch_on`, or end the node.
+            error = sole_error(raised)
             if machine.is_starting and not machine.process.is_unwinding:
                 self._start_error = error
             elif machine.process.is_alive:
