@@ -56,19 +56,33 @@ def test_a_call_with_the_wrong_secret_says_so(calls, tmp_path):
     assert isinstance(caught.value.__cause__, AuthenticationError)
 
 
+def connect_only_to_leader(client, group):
+    """Leave a client with one connection, to the leader that it has chosen. Return that leader."""
+    letters(client, group.address, 1)
+    router = client._driver.outbox.routers[group.address]
+
+    def has_one_connection():
+        # Each attempt looks again: a handshake or a route may still be on its way, and the group may have elected another leader.
+        chosen = router.chosen_in(0)
+        if chosen not in client.transport.outgoing or not group.nodes[chosen]._group_start.replica.leads:
+            letters(client, group.address, 1)
+            return False
+        for member, node in group.nodes.items():
+            if member != chosen and (connection := node.transport.return_paths.clients.get(client.address)) is not None:
+                node._call_soon_threadsafe(connection.close)
+        return list(client.transport.outgoing) == [chosen]
+
+    wait_for(has_one_connection, "the end of the other connections")
+    return router.chosen_in(0)
+
+
 def test_a_client_without_a_port_gets_messages_from_the_next_leader(tmp_path):
     with Group.new(tmp_path, replicas=3) as group, Node(Messages(), limits=UNRECORDED) as client:
         results = []
         client.program.answer.on_insert(lambda row: results.append(row.result))
         group.start(Announcers)
-        letters(client, group.address, 1)
-        leader = client._driver.outbox.routers[group.address].chosen_in(0)
-        # The client may have met the others while the group started. It must not depend on that.
-        for node in (node for member, node in group.nodes.items() if member != leader):
-            if (connection := node.transport.return_paths.clients.get(client.address)) is not None:
-                node._call_soon_threadsafe(connection.close)
-        wait_for(lambda: client.transport.outgoing.keys() <= {leader}, "the end of the other connections")
-        group.stop(leader)
+        # The client may meet the others while the group starts. It must not depend on that.
+        group.stop(connect_only_to_leader(client, group))
         survivor = next(iter(group.nodes.values()))
 
         def gets_news():
