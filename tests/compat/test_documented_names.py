@@ -5,21 +5,13 @@ from __future__ import annotations
 import re
 import subprocess
 import sys
-from pkgutil import resolve_name
 
 import pytest
 
 from tests.compat.test_earlier_docs import RELEASES, git
+from tests.docs.test_pointers import can_be_imported
 
 _NAME = re.compile(r"^\.\. auto\w+:: ([\w.]+)|^ *from (bloompy[\w.]*) import ([\w, ]+)", re.MULTILINE)
-
-
-def can_be_imported(name: str) -> bool:
-    try:
-        resolve_name(name)
-    except (ImportError, AttributeError):
-        return False
-    return True
 
 
 @pytest.mark.slow
