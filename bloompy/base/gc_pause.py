@@ -6,6 +6,8 @@ import gc
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+_saw_frozen_objects = False
+
 
 @contextmanager
 def gc_disabled() -> Iterator[None]:
@@ -33,9 +35,19 @@ def gc_paused(count: int) -> Iterator[None]:
         yield
         # A freeze followed by an unfreeze moves all objects to the oldest generation without scanning them.
         # If the application has frozen objects itself, we skip this, because `unfreeze` would release them too.
-        if not gc.get_freeze_count():
+        if not _has_frozen_objects():
             gc.freeze()
             gc.unfreeze()
+
+
+def _has_frozen_objects() -> bool:
+    """Return whether the application has frozen objects, now or at an earlier call.
+
+    Python counts them one by one, which takes longer than most blocks. An application that freezes objects keeps them, so we count once.
+    """
+    global _saw_frozen_objects
+    _saw_frozen_objects = _saw_frozen_objects or gc.get_freeze_count() > 0
+    return _saw_frozen_objects
 
 
 @contextmanager

@@ -9,16 +9,17 @@ from __future__ import annotations
 import argparse
 import sys
 from contextlib import ExitStack
+from pathlib import Path
 from typing import Any
 
 import pytest
 
 from bloompy.base.plain_imports import plain_imports
 
-COLLECTED = pytest.StashKey[frozenset[tuple[str, str]]]()
+COLLECTED = pytest.StashKey[dict[Path, set[str]]]()
 """The key under which pytest's stash holds all collected tests.
 
-Each test is a pair (folder, name), with the name written as in a regression file.
+It maps each folder to the names of its tests, which are written as in a regression file.
 """
 
 _DECORATORS_MODULE = "bloompy.testing.decorators"
@@ -81,8 +82,11 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     If the command line names individual tests, pytest collects only those. Then the list would be incomplete, so it is not stored.
     """
     if not any("::" in str(argument) for argument in config.args):
-        names = ((item.path, item.nodeid.partition("::")[2]) for item in items)
-        config.stash[COLLECTED] = frozenset((str(path.parent), f"{path.name}::{name}") for path, name in names)
+        names_by_folder: dict[Path, set[str]] = {}
+        for item in items:
+            name = item.nodeid.partition("::")[2]
+            names_by_folder.setdefault(item.path.parent, set()).add(f"{item.path.name}::{name}")
+        config.stash[COLLECTED] = names_by_folder
 
 
 def pytest_collection_finish(session: pytest.Session) -> None:

@@ -122,7 +122,7 @@ class PytestPlugin:
         if path not in self._checked_files:
             self._checked_files.add(path)
             collected = self._config.stash.get(COLLECTED, None)
-            names = None if collected is None else {name for folder, name in collected if folder == str(path.parent)}
+            names = None if collected is None else collected.get(path.parent, set())
             for message in stale_run_warnings(path, names):
                 warnings.warn(message, stacklevel=1)
 
