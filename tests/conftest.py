@@ -11,7 +11,7 @@ import signal
 import tempfile
 from collections import Counter
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from itertools import chain
 from pathlib import Path
 from typing import Any
@@ -19,6 +19,7 @@ from typing import Any
 import pytest
 from hypothesis import HealthCheck, Phase, settings
 
+from bloompy.base.gc_pause import gc_slowed
 from bloompy.base.os_compat import cores
 from bloompy_mr.data import class_registry
 from tests.random.compare import lowered
@@ -73,16 +74,15 @@ def pytest_xdist_make_scheduler(config: pytest.Config, log: Any) -> Any:
     """
     from xdist.scheduler import LoadFileScheduling
 
-    longest = [line.split()[1] for line in TIMES.read_text(encoding="utf-8").splitlines()]
+    ranks = {line.split()[1]: rank for rank, line in enumerate(TIMES.read_text(encoding="utf-8").splitlines())}
 
     class LongestFirst(LoadFileScheduling):  # type: ignore[misc]
         def _split_scope(self, nodeid: str) -> str:
             return nodeid if nodeid.startswith(PAGES) else str(super()._split_scope(nodeid))
 
         def _assign_work_unit(self, node: Any) -> None:
-            first = next((scope for file in longest for scope in self.workqueue if scope.startswith(file)), None)
-            if first is not None:
-                self.workqueue.move_to_end(first, last=False)
+            longest = min(self.workqueue, key=lambda scope: ranks.get(scope.partition("::")[0], len(ranks)))
+            self.workqueue.move_to_end(longest, last=False)
             super()._assign_work_unit(node)
 
     return LongestFirst(config, log)
@@ -146,9 +146,14 @@ def way(request: pytest.FixtureRequest) -> Iterator[str]:
 
 
 @pytest.fixture(autouse=True, scope="module")
-def what_stays_is_looked_through_once() -> Iterator[None]:
-    """What is left after the tests of a file stays, mostly: the collector would look through hundreds of megabytes again and again."""
-    yield
+def rare_garbage_collections(request: pytest.FixtureRequest) -> Iterator[None]:
+    """Keep the garbage collector from scanning the same compiled programs again and again, which would take a sixth of the time.
+
+    A file that imports `gc` may test what happens during a collection, so it keeps Python's own pace.
+    Most objects that survive the tests of a file stay until the end, so later collections skip them.
+    """
+    with nullcontext() if hasattr(request.module, "gc") else gc_slowed():
+        yield
     gc.collect()
     gc.freeze()
 

@@ -1,7 +1,6 @@
 """`start` and `stop` at awkward moments: while the node opens, from its own callbacks, under cancellation, and after Ctrl-C."""
 
 import asyncio
-import gc
 import signal
 import threading
 
@@ -137,10 +136,7 @@ def test_stop_ends_run():
     node = Node(program, LOCAL, store=MemoryStore())
     program.note.on_insert(lambda new: node.stop())
     program.note.insert(1)
-    try:
-        node.run()
-    finally:
-        gc.unfreeze()
+    node.run()
     assert node.state == "stopped"
 
 
