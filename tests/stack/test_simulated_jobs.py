@@ -118,6 +118,19 @@ def test_a_tasktracker_that_misses_the_end_of_a_job_removes_its_files(sim):
         assert not list(cluster.trackers[0].pool.directory.glob("job-*"))
 
 
+def test_the_next_job_removes_the_workplace_that_a_crashed_tasktracker_has_left(sim):
+    with LocalCluster(sim=sim) as cluster:
+        job = cluster.client.submit(WordCount, "in", "out")
+        sim.run(for_s=0.5)
+        sim["tasktracker1"].crash(down_s=1)
+        cluster.client.kill(job)
+        sim.run(for_s=2)
+        [workplace] = Path().glob(".out.job-*")
+        cluster.client.run(WordCount, "in", "out")
+        assert not workplace.exists()
+    assert counts_of(Path("out")) == COUNTS
+
+
 # -- tools
 
 
