@@ -5,5 +5,6 @@ The storage code knows chunks by number only. It knows nothing about the file sy
 - `file_format.py` defines the layout of a chunk file, and reads one.
 - `store.py` manages the chunk files of one directory.
 - `disk_file_writer.py` appends to one chunk file.
+- `append_verification.py` decides when an append must verify the bytes before it.
 - `open_replicas.py` adds what HDFS clients need while they write a chunk: visible lengths and lease recovery.
 """

@@ -140,7 +140,9 @@ class PipelineReplicas:
                     writer.flush()
             with store.open(generation) as reader:
                 acknowledged = store.acknowledged.get(chunk)
-                return ReplicaState(reader.length, acknowledged is not None and acknowledged <= reader.length)
+                # One intact answer lets the NameNode outdate the replicas of silent DataNodes, so a rotten replica must not give it.
+                is_intact = acknowledged is not None and acknowledged <= reader.whole(0)
+                return ReplicaState(reader.length, is_intact)
 
     def _set_fence(self, chunk: int) -> None:
         """Durably forbid new pipelines for a chunk.

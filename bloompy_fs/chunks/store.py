@@ -431,11 +431,11 @@ class ChunkStore:
             pass  # A damaged file must be deleted too.
         return []
 
-    def verify(self, chunk: int) -> int:
-        """Verify all data of a chunk, and return its length in bytes. Raise ChunkDamaged or FileNotFoundError if that fails."""
+    def verify(self, chunk: int, end: int | None = None) -> int:
+        """Verify a chunk, or its bytes before `end`, and return its length. Raise ChunkDamaged or FileNotFoundError if that fails."""
         with self.open(chunk) as reader:
-            for block in range(reader.blocks):
-                reader.block(block)
+            for start, stop in reader.stretches(0, reader.length if end is None else end):
+                reader.checked(start, stop)
             return reader.length
 
 

@@ -15,6 +15,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
 from bloompy_fs.chunks.disk_file_writer import ChunkWriter
+from bloompy_fs.chunks.file_format import ChunkDamaged
 from bloompy_fs.dataport.client import ChainHop, ChainSender, StoredReplicas
 from bloompy_fs.dataport.connection import LOST, WireFault
 from bloompy_fs.dataport.datanode_context import DataNodeContext
@@ -30,12 +31,18 @@ class ChainReceiver(BlockReceiver):
         self._next: ChainSender | None = None  # None at the end of the chain, or after the next DataNode has failed
         self._next_node = ""  # the name of the next DataNode
         self._failures: list[tuple[str, str]] = []  # (name, error message) for each DataNode that this one has dropped
+        self._base = -1  # the chunk that an append continues
+        self._acknowledged_length = writer.length  # the writer may have committed so many bytes, and then cannot resend them
+        self._must_verify = False  # whether this DataNode has dropped another one since its last acknowledgement
 
-    def begin(self, chain: Sequence[ChainHop], base: int) -> None:
+    def begin(self, chain: Sequence[ChainHop], base: int, pipeline_size: int) -> None:
         """Connect to the first DataNode in `chain` that accepts the chunk.
 
         For an append, `base` is the old chunk that is being continued. Otherwise `base` is negative.
+        `pipeline_size` is the number of DataNodes in the client's whole chain.
         """
+        self._base = base
+        forwarded_size = pipeline_size if base >= 0 else None  # Only an append needs it.
         for place, hop in enumerate(chain):
             remaining_hops = len(chain) - place
             # Timeouts get shorter along the chain. Suppose that C stalls in the chain A, B, C. Then B times out first, and drops C.
@@ -46,7 +53,9 @@ class ChainReceiver(BlockReceiver):
             self._next.stream.waits_for_slow_peer = False  # The writer cannot see that progress, and would give up this DataNode.
             self._stream.leads_to(self._next.stream)
             with self._dropping_next_on_error():
-                self._next.begin(self._writer.chunk, chain[place:], self._served.secret, base, self._writer.length)
+                self._next.begin(
+                    self._writer.chunk, chain[place:], self._served.secret, base, self._writer.length, pipeline_size=forwarded_size
+                )
                 return
 
     @contextmanager
@@ -56,6 +65,7 @@ class ChainReceiver(BlockReceiver):
             yield
         except LOST as error:
             self._failures.append((self._next_node, f"{type(error).__name__}: {error}"))
+            self._must_verify = True
             self._let_go()
 
     def _store_and_pass_on(self, parts: Sequence[Buffer], packets: list[Packet]) -> None:
@@ -82,10 +92,27 @@ class ChainReceiver(BlockReceiver):
             if self._next is not None:
                 with self._dropping_next_on_error():
                     downstream = self._next.stored(packet.number)
+            if self._must_verify:
+                self._verify_acknowledged_bytes()
+            self._acknowledged_length = self._writer.length
             failures = [{"node": node, "message": message} for node, message in (*self._failures, *downstream.failures)]
             self._stream.send(
                 "Ack", number=packet.number, replies=[SUCCESS], nodes=(self._served.node, *downstream.nodes), failures=failures
             )
+
+    def _verify_acknowledged_bytes(self) -> None:
+        """Raise WireFault if the earlier bytes of this replica are damaged, and report the damage.
+
+        The writer's next commit would outdate the replicas that this DataNode has dropped, and they may be the only good ones.
+        """
+        try:
+            self._served.store.verify(self._writer.chunk, self._acknowledged_length)
+        except (ChunkDamaged, FileNotFoundError) as error:
+            self._served.failed(self._writer.chunk, error)
+            if self._base >= 0:  # The base has the same bytes, and belongs to the file until the first commit.
+                self._served.failed(self._base, error)
+            raise WireFault(f"chunk {self._writer.chunk} failed verification: {error}") from None
+        self._must_verify = False
 
     def _let_go(self) -> None:
         """Close the connection to the next DataNode."""

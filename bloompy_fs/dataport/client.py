@@ -82,17 +82,29 @@ class ChainSender:
         self._has_reply = False  # whether the DataNode's reply to the write request has been read
         self._has_ended = False  # whether the last packet was sent
 
-    def begin(self, chunk: int, chain: Sequence[ChainHop], secret: Secret, base: int = -1, length: int = 0, ticket: bytes = b"") -> None:
+    def begin(
+        self,
+        chunk: int,
+        chain: Sequence[ChainHop],
+        secret: Secret,
+        base: int = -1,
+        length: int = 0,
+        ticket: bytes = b"",
+        pipeline_size: int | None = None,
+    ) -> None:
         """Connect to the first DataNode of `chain`, and ask it to write `chunk`.
 
         If `base` is not negative, the new chunk starts with the first `length` bytes of the chunk `base`.
         A user with a certificate must pass the `ticket` from the NameNode.
+        A DataNode that forwards an append passes `pipeline_size`, the number of DataNodes in the client's whole chain.
         """
         self.stream.connect(chain[0].address, secret)
         header = {"header": _block_header(chunk, chunk if base < 0 else base, ticket=ticket)}
         targets = [_target(hop) for hop in chain[1:]]
         stage = NEW if base < 0 else APPEND
-        self.stream.ask(WRITE, "WriteBlock", header=header, targets=targets, stage=stage, least=length, checksum=CRC32C)
+        self.stream.ask(
+            WRITE, "WriteBlock", header=header, targets=targets, stage=stage, pipeline_size=pipeline_size, least=length, checksum=CRC32C
+        )
         self.length = self._next_offset = length
         # Only an append or a request with a ticket can be rejected. For other writes, we save a round trip by reading the reply later.
         if base >= 0 or ticket:

@@ -244,6 +244,7 @@ class DataTransferHandler:
         # If an append has not written anything yet, this DataNode still has the block under its old chunk number.
         bases = [candidate for candidate in self._tickets.bases(token) if self._tickets.may_write(token, chunk, candidate)]
         source = chunk if self._served.store.has(chunk) or not bases else bases[0]
+        self._served.append_verifier.forget(source)
         with self._reporting_bad_chunk(source), self._served.store.open(source) as reader:
             write = {**request, "stage": NEW, "pipeline_size": len(request["targets"]), "checksum": CRC32C}
             below = self._connect_downstream(write)
@@ -268,11 +269,14 @@ class DataTransferHandler:
             # The error is logged here, because the Java client does not show the reply's message.
             log.warning("DataNode %s refuses a block: %s", self._served.node, error)
             raise TransferRefused(str(error)) from None
+        # Only the first DataNode sees the whole pipeline, and not every client states its size. So that DataNode tells the others.
+        request["pipeline_size"] = max(request["pipeline_size"], 1 + len(request["targets"]))
         writer, base = self._writer(request)
         if self.stream.is_ours:
             self._incoming = chained = ChainReceiver(self.stream, writer, self._served)
             addresses = [target["address"] for target in request["targets"]]
-            chained.begin([ChainHop(address["node"], join_address(address["ip"], address["data_port"])) for address in addresses], base)
+            hops = [ChainHop(address["node"], join_address(address["ip"], address["data_port"])) for address in addresses]
+            chained.begin(hops, base, request["pipeline_size"])
         else:
             self._incoming = self._start_pipeline(writer, request, base)
         # In this stage the client recovers a block that it had sent completely, so no packets follow.
@@ -324,12 +328,14 @@ class DataTransferHandler:
         bases = [candidate for candidate in named if tickets.may_write(token, chunk, candidate)]
         self._check(tickets.may_write(token, chunk, *named[:1]), chunk)
         if is_new:
+            self._served.append_verifier.forget(chunk)  # This may be a copy of a chunk that was here before.
             return store.write(chunk), -1
         base = next((candidate for candidate in bases if store.has(candidate)), bases[-1] if bases else chunk)
         try:
             # Pipeline recovery keeps all stored bytes, because readers may have seen them. The client resends the same bytes anyway.
             keeps = request["stage"] in (BROKEN, CLOSED) and base == block["stamp"]
             with self._reporting_bad_chunk(base):
+                self._served.append_verifier.check(chunk, base, request["least"], request["pipeline_size"])
                 writer = store.resume(chunk, base, request["least"], keeps=keeps)
         except ChunkTaken as error:
             raise TransferRefused(str(error)) from None

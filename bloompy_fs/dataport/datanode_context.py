@@ -8,6 +8,7 @@ from collections.abc import Callable
 from attrs import Factory, field, frozen
 
 from bloompy.transports.credentials import Secret
+from bloompy_fs.chunks.append_verification import AppendVerifier
 from bloompy_fs.chunks.open_replicas import PipelineReplicas
 from bloompy_fs.chunks.store import ChunkStore
 
@@ -27,6 +28,7 @@ class DataNodeContext:
         failed: called with the number of a chunk that cannot be read, and the error.
         key: with TLS, the key that this DataNode uses to verify tickets (access tokens).
         replicas: the chunks that HDFS clients are currently writing.
+        append_verifier: keeps a damaged replica from outdating good ones.
     """
 
     node: str
@@ -39,3 +41,4 @@ class DataNodeContext:
     failed: Callable[[int, Exception], None]
     key: bytes = field(factory=secrets.token_bytes, repr=False)
     replicas: PipelineReplicas = Factory(lambda self: PipelineReplicas(self.store), takes_self=True)
+    append_verifier: AppendVerifier = Factory(lambda self: AppendVerifier(self.store), takes_self=True)

@@ -266,6 +266,7 @@ class DataPortServer:
 
     def _copy(self, sender: ChainSender, chunk: int, target: str) -> None:
         """Send a whole chunk to `target`, and wait until it is durable there. This runs in a worker thread."""
+        self._served.append_verifier.forget(chunk)
         with self.store.open(chunk) as reader:
             sender.begin(chunk, [ChainHop("", target)], self._secret)
             for start, stop in reader.stretches(0, reader.length):

@@ -244,11 +244,11 @@ def large_files(sim: Simulation) -> None:
         users.finish()
 
 
-def flip_a_bit(sim: Simulation, file: Path) -> None:
+def flip_a_bit(file: Path, position: int) -> None:
     """Change a byte of the data, and not the file's time. Only reading can show that."""
     before = file.stat()
     content = bytearray(file.read_bytes())
-    content[sim.integer(data_offset(0), len(content) - 1)] ^= 1
+    content[data_offset(position)] ^= 1
     file.write_bytes(content)
     os.utime(file, ns=(before.st_atime_ns, before.st_mtime_ns))
 
@@ -264,7 +264,7 @@ def damaged_disks(sim: Simulation) -> None:
         damage = sim.choose(("rot", "rot", "cut off", "deleted", "lost disk"))
         for file in sorted((cluster.directory / victim).glob("[0-9]*")):
             if damage == "rot":
-                flip_a_bit(sim, file)
+                flip_a_bit(file, sim.integer(0, file.stat().st_size - data_offset(0) - 1))
             elif damage == "cut off":
                 os.truncate(file, sim.integer(0, file.stat().st_size - 1))
             elif damage == "deleted":
@@ -276,8 +276,28 @@ def damaged_disks(sim: Simulation) -> None:
             # The repair now meets the damage before any reader does.
             cluster.kill_datanode(other)
             sim.run(for_s=2.5)
-        # An append does not verify the bytes before it. If faults left only a rotten replica in its chain, it would lose the chunk.
-        users.run(users.read(2), users.write(users.replaced if damage == "rot" else users.log))
+        users.run(users.read(2), users.write(users.log), users.write(users.replaced))
+        users.finish()
+
+
+def appends_to_rotten_replicas(sim: Simulation) -> None:
+    """One replica of a log rots, and the others crash before or during the next appends. No operation may fail."""
+
+    def crash_the_others() -> None:
+        for name, datanode in cluster.datanodes.items():
+            if name != victim and datanode.up:
+                datanode.crash(down_s=1.0)
+
+    replication = sim.integer(2, 3)
+    with LocalCluster(replication, sim=sim, datanode_parameters={"scrub_s": 4.0}, **QUICK_REPAIR) as cluster:
+        users = Users(sim, cluster, replication, chunk_size=BLOCK_BYTES)
+        with sim.without_new_faults():
+            users.run(users.write(users.log, 2))
+            users.wait_for_order()
+        victim = sim.choose(sorted(cluster.datanodes))
+        for file in sorted((cluster.directory / victim).glob("[0-9]*")):
+            flip_a_bit(file, 0)
+        users.run(users.write(users.log, 2), soon(sim, crash_the_others, within_ms=60))
         users.finish()
 
 
@@ -326,6 +346,7 @@ SEARCHES = [
     Search(power_cuts, SHORT_FAULTS, runs=20),
     Search(torn_appends, SHORT_FAULTS, runs=60),
     Search(damaged_disks, SHORT_FAULTS, runs=20),
+    Search(appends_to_rotten_replicas, SHORT_FAULTS, runs=20),
     Search(large_files, SHORT_FAULTS, runs=20),
     Search(long_outages, Faults.mix(crashes=2, power_loss=0.6), runs=20),
     Search(replicated_namenodes, SHORT_FAULTS, runs=5),

@@ -112,6 +112,13 @@ def test_a_damaged_replica_is_not_taken_for_an_empty_one(node: Node, tmp_path: P
         node.killed(tmp_path / "after").replicas.recover(7, 9)
 
 
+def test_recovery_does_not_call_a_rotten_replica_intact(node: Node) -> None:
+    with node.begin(7) as writer:
+        node.flush(writer, DATA[:700])
+        os.pwrite(writer.file, b"rot", data_offset(0))
+        assert node.replicas.recover(7, 9) == (700, False)
+
+
 def test_a_reader_with_an_old_number_gets_its_own_bytes_and_no_others(node: Node) -> None:
     node.put(1, DATA[:1_000])
     for base, length, more in ((1, 1_000, DATA[1_000:2_000]), (2, 2_000, DATA[2_000:3_000]), (3, 1_500, b"after a truncation")):

@@ -19,12 +19,13 @@ from anyio import from_thread, to_thread
 from google_crc32c import value as crc32c
 
 from bloompy_fs.chunks.checksums import sums_of
+from bloompy_fs.chunks.file_format import data_offset
 from bloompy_fs.chunks.store import ChunkStore
 from bloompy_fs.dataport.block_tokens import BlockTickets
 from bloompy_fs.dataport.connection import LOST
 from bloompy_fs.dataport.data_transfer import DataTransferHandler
 from bloompy_fs.dataport.datanode_context import DataNodeContext
-from bloompy_fs.dataport.packets import VERSION, PacketStream, packet_head
+from bloompy_fs.dataport.packets import DAMAGED, VERSION, PacketStream, packet_head
 from tests.campaigns.seeds import Seeds
 from tests.fs.dataport.test_server import DATA, SECRET, Port, serving
 from tests.fs.hdfs.datanode_client import APPEND, CLOSE_RECOVERY, CREATE, STREAMING_RECOVERY, Client, block, written
@@ -91,6 +92,26 @@ async def test_java_appends_within_a_piece_and_repeats_bytes_after_hflush(ports:
         assert await port.read(7, 0, 700) == DATA[:700]
         assert await port.read(13, 0, 200_000) == DATA[:200_000]
         assert port.told[-1] == ("stored", 13, 200_000)
+
+
+@pytest.mark.parametrize("stage", [APPEND, STREAMING_RECOVERY])
+async def test_a_rotten_replica_does_not_go_on_in_a_shorter_pipeline(ports: list[Port], stage: int) -> None:
+    first, second, _ = addresses(ports)
+
+    def write() -> None:
+        with Client(first) as client:
+            client.begin(block(7), [second])
+            client.write(DATA[:1_024])
+            client.begin(block(7), [second], APPEND, 8, 1_024)
+            client.write(DATA[:2_000], 1_024)
+        with (ports[1].plane.store.directory / "8").open("r+b") as file:
+            file.seek(data_offset(0))
+            file.write(b"rot")
+        with Client(second) as client:
+            assert client.begin(block(8, 7), [], stage, 9, 2_000)["status"] == DAMAGED
+
+    await to_thread.run_sync(write)
+    assert ("damaged", 8, 2_000) in ports[1].told
 
 
 async def test_go_sends_crc32_which_is_checked_and_crc32c_is_stored(ports: list[Port]) -> None:
