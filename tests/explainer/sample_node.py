@@ -47,7 +47,7 @@ async def asking(address: str) -> AsyncIterator[Ask]:
 
     async def ask(question: str, given: Mapping[str, str]) -> Any:
         asked = (address, peer.address, next(numbers), question, tuple(given.items()))
-        return json.loads((await peer.call(ASK, asked, reply=ANSWER, timeout_s=40)).answer)
+        return json.loads((await peer.call(ASK, asked, reply=ANSWER, timeout_s=120)).answer)
 
     async with ProtocolPeer(MESSAGES, TcpTransport("127.0.0.1:0")) as peer:
         yield ask

@@ -78,6 +78,8 @@ def test_a_new_replica_takes_the_place_of_a_lost_one(replicas: Group, monkeypatc
     assert first not in done("group", "remove", first, *at)
     for _ in range(3):  # The log drops its first entries.
         replicas.fill()
+    logs = [node._group_start.replica.port for node in replicas.nodes.values()]
+    wait_for(lambda: all(any(slot for (slot,) in list(log.read("truncated").values())) for log in logs), "the timer that truncates the logs")
     replicas.start(programs.Replicated, new, joins=1)
     assert new in done("group", "add", new, *at)
     replicas.wait_until_copied()
@@ -309,7 +311,9 @@ def test_over_tls_a_user_reaches_the_program_but_not_the_log(tmp_path: Path, cap
             client.fill()
             # On a busy machine, the command may give up before it has even reached a member.
             seal = ("group", "seal", "--group", group.address, "--tls", ann, "--timeout-s", 0.5)
-            wait_for(lambda: "did not carry out" in refused(*seal), "the command to report that no member obeys")
+            with pytest.MonkeyPatch.context() as patch:
+                patch.setattr("bloompy_paxos.replication.operator_client._ANSWER_S", 1.0)  # No answer to this order will come.
+                wait_for(lambda: "did not carry out" in refused(*seal), "the command to report that no member obeys")
             wait_for(lambda: "sent what only servers may send" in caplog.text, "a member to reject the order")
             assert client.items() == ITEMS
         assert {route.version for route in asyncio.run(routes_for_ann()).values()} == {()}

@@ -15,12 +15,6 @@ from tests.groups.served_groups import ITEMS, Group, refused, status_of
 from tests.paxos.backups.disasters import done
 
 
-@pytest.fixture(autouse=True)
-def patient_starts(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Let a starting member wait for the answers of the others, however busy the machine is."""
-    monkeypatch.setattr("bloompy.runtime.node._ASKING_S", 60.0)
-
-
 def take_disk(group: Group, member: str, into: Path) -> Path:
     """Stop a member, and move its store into a new directory. Return the path of the old store."""
     group.stop(member)

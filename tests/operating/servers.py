@@ -19,6 +19,7 @@ import yaml
 from attrs import define, field
 
 from bloompy.tools.serving.launchers import free_addresses
+from tests.monitoring.scraping import scraped
 
 FILES = Path(__file__).parents[2] / "docs" / "operating"
 SECRET = "a secret of the tests"
@@ -43,6 +44,9 @@ class Server:
             return error.code, error.read().decode()
         except OSError:
             return 0, ""
+
+    def metrics(self) -> str:
+        return scraped(f"http://{self.web}")
 
     def until(self, healthy: bool, because: str = "", timeout_s: float = 120.0) -> None:
         """Wait until it is healthy, or not, with a reason that has the words `because`.

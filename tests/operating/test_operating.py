@@ -13,6 +13,7 @@ import pytest
 import yaml
 from prometheus_client.parser import text_string_to_metric_families
 
+from bloompy.tools.serving.launchers import wait_for
 from bloompy_fs.blocking import Client
 from tests.operating.servers import FILES, SECRET, Servers, composed, service_manager, unit
 
@@ -78,7 +79,7 @@ def served(servers: Servers) -> dict[str, tuple[str, str]]:
     """Of every metric of all servers the labels, "" as long as it has no value, and what it says."""
     found = {}
     for server in servers.running.values():
-        for one in text_string_to_metric_families(server.asked("metrics")[1]):
+        for one in text_string_to_metric_families(server.metrics()):
             name = f"{one.name}_total" if one.type == "counter" else one.name
             labels = ", ".join(f"`{label}`" for label in (one.samples[0].labels if one.samples else ()))
             found[name] = (labels or found.get(name, ("",))[0], one.documentation)
@@ -123,8 +124,8 @@ def test_a_file_is_counted(servers: Servers) -> None:
         fs.put(b"some words", "/notes.txt", replication=2)  # there is one DataNode
     namenode = ["fs_inodes 1", "fs_chunks 1", "fs_chunks_short 1", "fs_chunks_lost 0"]
     for name, lines in {"namenode1": namenode, "datanode1": ["fs_datanode_chunks 1"]}.items():
-        text = servers.running[name].asked("metrics")[1]
-        assert [line for line in lines if f"\nbloompy_{line}\n" not in text] == []
+        wanted = {f"bloompy_{line}" for line in lines}
+        wait_for(lambda name=name, wanted=wanted: wanted <= set(servers.running[name].metrics().splitlines()), f"{lines} at {name}")
 
 
 @pytest.mark.slow

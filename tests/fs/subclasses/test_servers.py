@@ -19,6 +19,7 @@ from bloompy_fs.servers.saved_addresses import read_layout
 from tests.fs.hdfs.rpc_client import ByHand
 from tests.fs.subclasses.extensions import Both, Cemetery, Graveyard, LabelledDataNode
 from tests.fs.subclasses.helpers import bury, epitaph_of
+from tests.monitoring.scraping import scraped
 
 pytestmark = pytest.mark.slow
 
@@ -118,8 +119,7 @@ def test_hadoops_clients_see_two_extensions_in_processes(hdfs_cluster):
         file.write(b"data")
     with hdfs_cluster.client() as fs:
         assert [holder.host for chunk in fs.chunks("/hot/data") for holder in chunk.holders] == ["fast"]
-    with urlopen(f"{hdfs_cluster.http_url}/metrics") as response:
-        assert b"bloompy_fs_chunks 1" in response.read()
+    assert "bloompy_fs_chunks 1" in scraped(hdfs_cluster.http_url)
 
     # A writer whose pipeline fails gets no replacement from outside the zone.
     rpc = ByHand(hdfs_cluster.hdfs[0])
