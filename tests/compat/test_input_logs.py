@@ -93,7 +93,7 @@ def killed(earlier, tmp_path_factory):
         group.fill(dict.fromkeys(ITEMS, 99))
         processes[2].kill()
         group.fill()
-        assert sum(status["leads"] for status in status_of(group.address).values()) == 1
+        wait_for(lambda: sum(status["leads"] for status in status_of(group.address).values()) == 1, "one leader")
         done("group", "backup", version(path), path / "backup", "--group", group.address)
     return path
 
@@ -118,7 +118,12 @@ def test_an_unsealed_group_is_converted_once_and_serves_old_clients(earlier, gro
     assert "has computed rows again" in caplog.text
     assert subprocess.run([sys.executable, "-c", OLD_CLIENT, group.address], check=True, **running(earlier)).stdout == "5\n"
     status = [sys.executable, "-m", "bloompy", "group", "status", "--group", group.address]
-    assert "leader" in subprocess.run(status, check=True, **running(earlier)).stdout
+
+    def shows_leader():
+        result = subprocess.run(status, check=False, **running(earlier))
+        return result.returncode == 0 and "leader" in result.stdout
+
+    wait_for(shows_leader, "all members to answer the earlier command in time")
     group.stop()
     assert "later version of bloompy" in earlier_member(earlier, group, group.members[0]).communicate(timeout=60)[0]
     caplog.clear()

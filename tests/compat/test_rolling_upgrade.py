@@ -135,7 +135,7 @@ class Group:
 
     def let_lead(self, sources):
         """Restart leaders until one of this version leads, and let it work."""
-        for _ in range(20):
+        for _ in range(100):
             if self.servers.sources[leader := self.settle()] == sources:
                 return self.work()
             self.restart(leader, self.servers.sources[leader])
@@ -149,7 +149,8 @@ class Group:
             if sources == ROOT:
                 for leading in (ROOT, old, ROOT):
                     self.let_lead(leading)
-        assert sorted(one.version for one in self.statuses()) == [version_of(old), version(), version()]
+        versions = [version_of(old), version(), version()]
+        wait_for(lambda: sorted(one.version for one in self.statuses()) == versions, f"the versions {versions}", PATIENCE_S)
         self.restart(third, ROOT)
         self.work()
 

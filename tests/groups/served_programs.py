@@ -128,6 +128,6 @@ SplitDividing = partitioned(Dividing, by="put.key")
 ReplicatedAuditing = replicated(Auditing, **LOG)
 SplitAuditing = partitioned(Auditing, by="put.key")
 BothAuditing = partitioned(ReplicatedAuditing, by="put.key")
-ReplicatedSlow = replicated(Slow, allow="napping")
+ReplicatedSlow = replicated(Slow, allow="napping", election_s=1.5)  # A busy machine alone must cause no election.
 ReplicatedUnrelated = replicated(Unrelated, **LOG)
 SplitForgetful = partitioned(Forgetful, by="get.key")

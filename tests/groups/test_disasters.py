@@ -82,6 +82,7 @@ def test_stop_waits_for_inserted_rows_or_says_how_many_are_left(tmp_path: Path, 
     with Group.new(tmp_path, replicas=3) as group:
         first, second, third = group.members
         group.start(programs.Replicated)
+        monkeypatch.setattr(driver, "STOP_S", 60.0)
         group.nodes[third].program.item.insert(*ITEMS.items())
         group.stop(third)
         assert group.items() == ITEMS
@@ -120,9 +121,10 @@ def test_a_tick_that_outlasts_the_election_timeout_is_committed_once(tmp_path: P
     ):
         address = local.group.address
         options = ("--tls", tls) if has_tls else ()
+        tick_s = 4  # A follower waits for up to twice `election_s`.
         leaders = []
         for number, put_key in enumerate(["quick", key, "quick"], 1):
-            assert client.call_sync("put", (address, client.address, number, put_key, 2), reply="answer", timeout_s=60).result == number
+            assert client.call_sync("put", (address, client.address, number, put_key, tick_s), reply="answer", timeout_s=60).result == number
             leaders.append(leaders_of(address, *options))
         # A tick that blocks all threads from its start costs one election. The next leader announces it beforehand.
         assert key == "block" or leaders[0] == leaders[1]

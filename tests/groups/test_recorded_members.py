@@ -32,13 +32,14 @@ from bloompy.ui.incident.view import IncidentPresenter
 from bloompy_paxos import replicated
 from tests.groups.served_groups import refused
 from tests.groups.shop import Buyer, Shop, Shops, key_of_partition
+from tests.paxos.patience import steady_leaders
 
 SECOND = key_of_partition(1)
 ForgetfulShop = replicated(Shop, keep=2, keep_s=0.001, election_s=0.5)
 
 
 def wait_for(condition):
-    deadline = time.monotonic() + 30
+    deadline = time.monotonic() + 60
     while not (answer := condition()):
         assert time.monotonic() < deadline
         time.sleep(0.02)
@@ -87,7 +88,7 @@ def test_the_leader_explains_a_row_and_a_follower_names_the_leader(tmp_path):
         replicas = [node._group_start.replica for node in others]
         applied = min(member.port.applied_slot for member in replicas)
         wait_for(lambda: all(any(slot >= applied - 2 for (slot,) in list(member.port.read("truncated").values())) for member in replicas))
-        with replica("c") as lagging:
+        with replica("c") as lagging, steady_leaders():
             wait_for(lambda: len(lagging.program.stock) == 19)
             order(buyer, group, 20, "early")  # A replay begins after this tick.
             # A majority answers the buyer. The third replica must keep up too, or it would get "last" with a snapshot, or not at all.

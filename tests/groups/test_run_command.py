@@ -62,6 +62,15 @@ def printed(directory: Path, process: subprocess.Popen[bytes], pattern: str, tim
     return matches()
 
 
+def is_healthy(web: str) -> bool:
+    try:
+        with urlopen(f"http://{web}/health", timeout=60) as response:
+            return response.status == 200
+    except HTTPError as error:
+        error.close()
+        return False
+
+
 # --- a single node ----------------------------------------------------------------------------------------------
 
 
@@ -79,8 +88,7 @@ def test_a_server_with_a_configuration_from_its_start_to_sigterm(tmp_path: Path)
         with client_of(listen, secret="a secret") as client:
             client.put("key", 1)
             assert client.get("key") == 101
-        with urlopen(f"http://{web}/health", timeout=60) as response:
-            assert response.status == 200
+        wait_for(lambda: is_healthy(web), "the server to be healthy")
         process.terminate()
         assert process.wait(60) == 0
     assert re.search(r"item +1 row", done("store", "check", tmp_path / "state.db"))
@@ -150,20 +158,12 @@ def test_a_replica_with_another_address_than_it_listens_on_and_its_health(tmp_pa
     member = listen.replace("127.0.0.1", "localhost")
     group = f"{member},{other}"
 
-    def is_healthy() -> bool:
-        try:
-            urlopen(f"http://{web}/health", timeout=60).close()
-        except HTTPError as error:
-            error.close()
-            return False
-        return True
-
     def serve(node: Node[Any], started: Any) -> None:
         with node:
-            assert not is_healthy()  # It has no majority.
+            assert not is_healthy(web)  # It has no majority.
             with Node(programs.Replicated(me=group), other, store=tmp_path / "other.db", limits=UNRECORDED), client_of(group) as client:
                 client.put("key", 1)
-                wait_for(is_healthy, "the replica to know its leader")
+                wait_for(lambda: is_healthy(web), "the replica to know its leader")
                 assert set(status_of(group)) == {member, other}
 
     monkeypatch.setattr(Node, "run", serve)

@@ -8,7 +8,7 @@ import subprocess
 import sys
 import threading
 from collections.abc import Iterator
-from contextlib import ExitStack, closing, suppress
+from contextlib import ExitStack, closing
 from pathlib import Path
 from typing import Any
 
@@ -193,9 +193,12 @@ def test_a_server_at_its_limit_of_open_files_says_so(tmp_path: Path) -> None:
         stack.callback(server.kill)
         stack.enter_context(Client([address], timeout_s=90)).put("x", 1)
         with ExitStack() as clients:
-            with suppress(BloomError):
-                for _ in range(100):
+            for _ in range(100):
+                try:
                     clients.enter_context(Client([address], timeout_s=2)).get("x")
+                except BloomError as error:
+                    if "too many connections" in str(error):  # Otherwise the server was only slow.
+                        break
             says(f"http://{web}/", "it turns new clients away, since it may open only 100 files", 200)
         until_sync(lambda: "turns" not in asked(f"http://{web}/", "health")[1])
 
@@ -263,7 +266,7 @@ def test_a_node_that_hangs_says_where(where: str, words: str, tmp_path: Path, mo
         try:
             store.hangs = where == "disk"
             (shop.wish if where == "rule" else shop.order).insert((1,))
-            assert "its thread is in waited()" in says(shown.url, words)
+            assert words in says(shown.url, "its thread is in waited()")
         finally:
             GOES_ON.set()
         says(shown.url, "", 200)

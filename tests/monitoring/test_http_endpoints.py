@@ -8,6 +8,7 @@ import threading
 import urllib.error
 import urllib.request
 from base64 import b64encode
+from types import SimpleNamespace
 
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
@@ -33,7 +34,7 @@ def asked(url: str, path: str, password: str = "") -> tuple[int, str]:
     if password:
         request.add_header("Authorization", "Basic " + b64encode(f"me:{password}".encode()).decode())
     try:
-        with urllib.request.urlopen(request, timeout=30) as response:
+        with urllib.request.urlopen(request, timeout=120) as response:
             return response.status, response.read().decode()
     except urllib.error.HTTPError as error:
         return error.code, error.read().decode()
@@ -127,14 +128,17 @@ def test_a_name_that_prometheus_does_not_take_is_refused() -> None:
 
 def test_a_server_is_stood_in_for_while_its_event_loop_hangs(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(http_endpoints, "PATIENCE_S", 0.1)
+    clock = SimpleNamespace(monotonic=lambda: 0.0)  # Time passes only in the planned hang, and not in a stall of the machine.
+    monkeypatch.setattr("bloompy.monitoring.hang_responder.time", clock)
     hangs, goes_on = threading.Event(), threading.Event()
 
     async def answer(request: HttpRequest) -> HttpResponse:
         return text("well")
 
     def hang() -> None:
+        clock.monotonic = lambda: 1.0
         hangs.set()
-        goes_on.wait(30)
+        goes_on.wait(120)
 
     async def serve() -> None:
         async with WebServer(answer) as server, HangResponder(server):

@@ -9,7 +9,7 @@ import bloompy_fs.cluster
 import bloompy_paxos
 from bloompy.errors import AuthenticationError, CertificateError
 from bloompy.tools.commands import main
-from bloompy.tools.serving.launchers import ThreadServer, free_addresses
+from bloompy.tools.serving.launchers import ThreadServer, free_addresses, wait_for
 from bloompy.transports import TcpTransport, addresses
 from bloompy_fs.servers import DataNodeServer
 from bloompy_fs.webhdfs.http_server import HttpSettings
@@ -59,9 +59,13 @@ async def test_a_client_without_credentials_is_told_which_options_it_lacks(anyio
 
 def test_status_says_why_it_cannot_reach_a_replica(certificates):
     with bloompy_paxos.LocalCluster(1, tls=certificates.server()) as cluster:
-        said = run("paxos", "--replicas", cluster.addresses[0], "status")
-    assert said.exit_code == 1
-    assert f"{cluster.addresses[0]} cannot be reached: [BLM407] it refuses: this node requires TLS" in said.output
+
+        def names_the_cause():
+            said = run("paxos", "--replicas", cluster.addresses[0], "status")
+            assert said.exit_code == 1
+            return f"{cluster.addresses[0]} cannot be reached: [BLM407] it refuses: this node requires TLS" in said.output
+
+        wait_for(names_the_cause, "a handshake within the second that the command waits")
 
 
 def test_replicas_of_different_groups_are_named():

@@ -35,6 +35,7 @@ from bloompy_paxos import AsyncClient
 from tests.campaigns.seeds import Seeds
 from tests.explainer.sample_node import Shop
 from tests.incidents.shops import Trader
+from tests.runtime.waiting import until
 
 SECRET = "a secret of the tests"
 OWN_NODE = """
@@ -215,10 +216,9 @@ async def test_connections_that_end_give_all_back(monkeypatch: pytest.MonkeyPatc
         silent.send(ASK, (node.address, free_addresses(1)[0], 1, "who", ()))  # its own call back stays promised
         await asyncio.gather(*(trouble_of(stack, node.address, client(None)) for _ in range(15)))
         stack.enter_context(socket.create_connection(split_address(node.address)))
-    await asyncio.sleep(0.01)
     for what in ("connections", "strangers", "promised"):
         assert any(one.get(what) for one in changes)
-        assert sum(one.get(what, 0) for one in changes) == 0, what
+        await until(lambda what=what: sum(one.get(what, 0) for one in changes) == 0)
 
 
 class Crowd(NamedTuple):

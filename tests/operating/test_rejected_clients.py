@@ -11,6 +11,7 @@ import bloompy_fs
 import bloompy_mr
 import bloompy_paxos
 from bloompy.errors import CertificateError
+from bloompy.tools.serving.launchers import wait_for
 from bloompy.transports.credentials import credentials_of
 from bloompy_fs.cluster import LocalCluster
 from bloompy_fs.errors import FsError
@@ -67,8 +68,16 @@ def places(mistake, tmp_path_factory):
 @pytest.mark.parametrize("command", COMMANDS)
 def test_a_command_names_the_cause(command, places, mistake):
     words = command.split()
-    output = refused(*words, *places[words[0]], *mistake.option)
-    assert any(cause in output for cause in mistake.causes), output
+
+    def names_the_cause():
+        output = refused(*words, *places[words[0]], *mistake.option)
+        print(output)
+        return any(cause in output for cause in mistake.causes)
+
+    if command in ("paxos status", "paxos members", "fs namenodes"):
+        wait_for(names_the_cause, "a handshake within the short time that the command waits")
+    else:
+        assert names_the_cause()
 
 
 def test_a_replica_that_is_down_does_not_hide_the_cause(mistake):

@@ -18,7 +18,7 @@ class FakeReplica:
 
     Attributes:
         mute: whether it answers nothing.
-        drop: how many requests it drops before it answers the next one.
+        dropped_number: the number of a request of which it drops all copies, or None.
         lose: how many replies are lost after the request was applied.
         refuse: an error code to answer, or "".
         asked: the request rows that came.
@@ -27,7 +27,11 @@ class FakeReplica:
     """
 
     def __init__(self, leader: FakeReplica | None = None) -> None:
-        self.leader, self.mute, self.drop, self.lose, self.refuse = leader, False, 0, 0, ""
+        self.leader = leader
+        self.mute = False
+        self.dropped_number: int | None = None
+        self.lose = 0
+        self.refuse = ""
         self.asked: list[Any] = []
         self.applied: list[Any] = []
         self.members: tuple[str, ...] | None = None
@@ -50,11 +54,9 @@ class FakeReplica:
 
     def _take(self, row: Any) -> None:
         self.asked.append(row)
-        if self.mute:
+        if self.mute or row.number == self.dropped_number:
             return
-        if self.drop:
-            self.drop -= 1
-        elif self.leader is not None:
+        if self.leader is not None:
             self.node.send("request", (self.leader.address, *row[1:]))
         else:
             result = self._result(row)

@@ -92,11 +92,12 @@ async def test_a_write_whose_reply_is_lost_is_repeated_under_its_number_and_appl
 async def test_a_request_that_is_lost_is_repeated_and_known_to_be_waited_for_though_others_are_answered() -> None:
     async with FakeReplica() as replica, AsyncClient([replica.address], SECRET, timeout_s=60) as client:
         await client.put("w", 0)
-        replica.drop = 1
+        replica.dropped_number = 2
         lost = asyncio.create_task(client.put("x", 1))
         await asyncio.sleep(0)
         await client.put("y", 2)
         assert replica.asked[-1].acked == 2
+        replica.dropped_number = None
         while not lost.done():
             await client.put("y", 3)
         assert replica.store == {"w": 0, "x": 1, "y": 3}
@@ -197,7 +198,7 @@ async def test_the_blocking_client_in_several_threads() -> None:
 
         with Client([replica.address], SECRET) as client:
             await asyncio.gather(*(asyncio.to_thread(work, number) for number in range(4)))
-            status = await asyncio.to_thread(client.status)
+            status = await asyncio.to_thread(client.status, 60)
         assert [one.role for one in status] == ["leader"]
         assert len(replica.store) == 40
         with pytest.raises(ValueError, match="the client is closed"):
@@ -235,7 +236,6 @@ async def test_members_are_asked_for_by_commands_and_then_known() -> None:
 
 
 async def test_who_cannot_be_added_or_removed_is_not_asked_for(monkeypatch: pytest.MonkeyPatch, nobody: str) -> None:
-    monkeypatch.setattr(client_module, "CANDIDATE_S", 0.5)
     async with FakeReplica() as replica, FakeReplica() as stranger, AsyncClient([replica.address], SECRET) as client:
         for change, address, said in (
             (client.add_member, "nonsense", "'nonsense' is not an address"),
@@ -244,6 +244,7 @@ async def test_who_cannot_be_added_or_removed_is_not_asked_for(monkeypatch: pyte
             (client.remove_member, nobody, f"{nobody} is not a member"),
             (client.remove_member, replica.address, "is the last member"),
         ):
+            monkeypatch.setattr(client_module, "CANDIDATE_S", 0.5 if address == nobody else 60.0)
             with pytest.raises((WrongMember, TransportError), match=said):
                 await change(address)
         assert replica.asked == stranger.asked == []

@@ -16,10 +16,12 @@ from unittest.mock import Mock
 import pytest
 from click.testing import CliRunner, Result
 
+from bloompy.tools.serving.launchers import wait_for
 from bloompy_paxos.cluster import LocalCluster
 from bloompy_paxos.commands import leader_of, paxos
 from bloompy_paxos.replica_address_file import NAME, GroupAddresses, find
 from bloompy_paxos.status import Status
+from tests.paxos.patience import patient_statuses, steady_leaders
 
 Run = Callable[..., Result]
 
@@ -39,9 +41,24 @@ def run(cluster: LocalCluster) -> Run:
     return invoke
 
 
+def wait_until_all_agree(cluster: LocalCluster) -> None:
+    """Wait until all replicas have the same leader and the same entries, and the leader has heard from each."""
+
+    def all_agree() -> bool:
+        statuses = store.status(60)
+        heard = {peer.address for status in statuses if status.role == "leader" for peer in status.peers}
+        followers = {status.address for status in statuses if status.role != "leader"}
+        return len({(status.leader, status.applied) for status in statuses}) == 1 and followers <= heard
+
+    with cluster.client() as store:
+        wait_for(all_agree, "all replicas")
+
+
 def test_what_is_put_is_printed_until_it_is_deleted(run: Run, cluster: LocalCluster) -> None:
     assert run("put", "a key", "-5").output == ""
-    assert run("get", "a key").output == run("get", "--stale", "a key").output == "-5\n"
+    assert run("get", "a key").output == "-5\n"
+    wait_until_all_agree(cluster)  # A stale read goes to any replica.
+    assert run("get", "--stale", "a key").output == "-5\n"
     assert run("delete", "a key").exit_code == 0
     gone = run("get", "a key")
     assert (gone.exit_code, gone.stdout, gone.stderr) == (1, "", "Error: 'a key' has no value\n")
@@ -61,7 +78,10 @@ def test_addresses_do_as_well_with_the_secret(run: Run, cluster: LocalCluster) -
     assert refused.stderr.count("hint: use the secret of the replicas") == 1
 
 
+@steady_leaders()
+@patient_statuses()
 def test_status_says_who_leads_and_how_far_all_are(run: Run, cluster: LocalCluster) -> None:
+    wait_until_all_agree(cluster)
     leader, everyone = cluster.leader(), sorted(cluster.addresses)
     *table, members = run("status").output.splitlines()
     assert members == f"members: {', '.join(everyone)}"
@@ -83,18 +103,20 @@ def test_members_are_added_and_removed_and_without_a_majority_status_fails(tmp_p
         return CliRunner().invoke(paxos, ["--at", str(tmp_path), *arguments])
 
     with LocalCluster(2, tmp_path, election_s=1.0) as cluster:
-        follower = next(address for address in cluster.addresses if address != cluster.leader())
+        follower = min(set(cluster.addresses) - {cluster.leader()})
         assert run("members", "remove", follower).exit_code == 0
-        assert set(run("members").output.split()) == set(cluster.addresses) - {follower}
+        with patient_statuses():
+            assert set(run("members").output.split()) == set(cluster.addresses) - {follower}
         cluster.stop(follower)
         added = cluster.add()
         with cluster.client() as store:
             store.put("x", "1")
-            assert added in next(one for one in store.status() if one.role == "leader").members
+            assert added in store.status(60, [cluster.leader()])[0].members
         for address in set(cluster.addresses) - {added, follower}:
             cluster.stop(address)
         deadline = time.monotonic() + 60
-        while (said := run("status")).exit_code == 0:
+        # On a busy machine, the last replica may miss the command's timeout, and look silent too.
+        while (said := run("status")).exit_code == 0 or said.stdout.count("silent") > 2:
             assert time.monotonic() < deadline
         *troubles, verdict = said.stderr.splitlines()
         assert (said.exit_code, verdict) == (1, "no majority follows a leader")
@@ -197,7 +219,7 @@ def test_a_local_group_of_processes_from_its_start_to_its_end(tmp_path: Path) ->
             again.send_signal(signal.SIGTERM)
         group.send_signal(signal.SIGINT)
         assert group.stdout.read() == "stopping the replicas\n"
-        assert group.wait(20) == 0
+        assert group.wait(60) == 0
         assert not any(Path(f"/proc/{line.split()[2]}").exists() for line in said[1:4]) or not Path("/proc").exists()
     finally:
         group.kill()

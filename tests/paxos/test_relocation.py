@@ -138,7 +138,7 @@ def test_replicas_move_one_by_one_by_a_common_token(three: tuple[list[str], list
     with servers[0], servers[1], servers[2], Client(new) as store:
         assert store.get("x") == "before"
         store.put("x", "after")
-        assert {member for one in store.status() for member in one.members} == set(new)
+        assert {member for one in store.status(60) for member in one.members} == set(new)
 
 
 def test_a_move_that_was_cut_off_is_ended_and_nothing_starts_before(

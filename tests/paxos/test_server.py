@@ -25,6 +25,7 @@ from bloompy_paxos.errors import NoAnswer
 from bloompy_paxos.server import LostStore, WrongIdentity, replica_server
 from bloompy_paxos.status import has_taken_part
 from tests.campaigns.seeds import Seeds
+from tests.paxos.patience import patient_statuses, steady_leaders
 
 pytestmark = pytest.mark.anyio
 CALM = {"election_s": 1.0}
@@ -142,7 +143,7 @@ def test_all_killed_go_on_with_what_they_had_and_one_that_is_lost_is_replaced(tm
     def directory_of(address: str) -> Path:
         return tmp_path / f"replica-{address.rpartition(':')[2]}"
 
-    with LocalCluster(3, tmp_path, **CALM) as cluster, cluster.client() as store:
+    with LocalCluster(3, tmp_path, **CALM) as cluster, cluster.client() as store, steady_leaders(), patient_statuses():
         store.put("x", 1)
         lost, *others = list(cluster.addresses)
         wait_for(lambda: any(has_taken_part(one, store.status()) for one in cluster.addresses), "the leader to hear of what others applied")
@@ -168,18 +169,23 @@ def test_a_leader_whose_process_ended_is_replaced_though_no_silence_is_long_enou
     addresses = free_addresses(3)
     nodes = {address: replica_server(tmp_path / address[-5:], address, addresses, "s", election_s=3_600.0) for address in addresses}
 
+    def followed() -> set[str]:
+        return {node.program.log.following[()].leader for node in nodes.values()}
+
     def leader() -> str:
-        wait_for(lambda: any(len(node.program.log.leads) for node in nodes.values()), "a leader", 60)
-        return next(address for address, node in nodes.items() if len(node.program.log.leads))
+        """Wait until all follow one leader. A replica that has not heard of it yet would not miss it."""
+        wait_for(lambda: any(len(node.program.log.leads) and followed() == {address} for address, node in nodes.items()), "a leader")
+        return followed().pop()
 
     with ExitStack() as stack, Client(addresses, "s") as store:
         running = {address: stack.enter_context(ExitStack()) for address in addresses}
         for address, node in nodes.items():
             running[address].enter_context(node)
+        wait_for(lambda: all(len(node.program.log.following) for node in nodes.values()), "the first ticks")
         for address in addresses[:2]:
             nodes[address].program.log.hung_up.insert(("",))  # it need not wait for whom it may have forgotten
-        first = leader()
         store.put("x", 1)
+        first = leader()
         del nodes[first]
         running[first].close()
         assert leader() != first

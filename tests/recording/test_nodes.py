@@ -146,16 +146,20 @@ def test_a_leader_that_is_killed_while_it_writes(tmp_path: Path) -> None:
     with LocalCluster(1, tmp_path, processes=True) as cluster, cluster.client(timeout_s=2) as client:
 
         def put() -> None:
-            with suppress(BloomError):
-                for number in range(10**6):
+            for number in range(10**6):
+                if is_killed.is_set():
+                    return
+                with suppress(BloomError):  # A put may also time out while the leader lives.
                     client.put("key", number)
 
-        thread = threading.Thread(target=put)
+        is_killed = threading.Event()
+        thread = threading.Thread(target=put, daemon=True)
         thread.start()
         wait_for(lambda: any(tmp_path.rglob("*.recording")), "the first file")
         tape = RecordingReader(next(tmp_path.rglob("*.recording")))
         wait_for(lambda: any(file.notes and file.notes[-1].step > 300 for file in tape.files()), "some ticks")
         cluster.kill(cluster.addresses[0])
+        is_killed.set()
         thread.join()
     (window,) = tape.windows()
     assert window.ended is None

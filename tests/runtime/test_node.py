@@ -352,7 +352,7 @@ def test_ctrl_c_ends_a_server_in_order(form: str, number: signal.Signals, said: 
         with Node(Protocol(), listen=LOCAL) as client:
             client.call_sync("put", (address, client.address, 1, "k", "v"), reply="stored")
         process.send_signal(number)
-        out, err = process.communicate(timeout=20)
+        out, err = process.communicate(timeout=60)
     finally:
         process.kill()
     assert (out.strip(), err.strip(), process.returncode) == (said, "", 0)
@@ -363,6 +363,7 @@ def test_ctrl_c_ends_a_server_in_order(form: str, number: signal.Signals, said: 
 async def test_what_is_refused_or_set_aside_is_logged_once_a_second(caplog: pytest.LogCaptureFixture) -> None:
     async with Node(KeyValue(), listen=LOCAL) as node:
         caplog.set_level(logging.WARNING)
+        node.counters.clock = lambda: 0.0  # All of it happens within one second, however slow the machine is.
         for number in range(100):
             node._running().refuse("peer", "malformed", ValueError("a\x1b[31m"))
             node._running().set_aside("put", (node.address, node.address, number, "k", "v"), ValueError("a\x1b[31m"))

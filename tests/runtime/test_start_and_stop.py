@@ -110,7 +110,8 @@ def test_a_callback_stops_its_own_node():
     assert node_threads() == []
 
 
-async def test_after_an_awaited_start_callbacks_run_in_the_callers_loop():
+async def test_after_an_awaited_start_callbacks_run_in_the_callers_loop(monkeypatch):
+    monkeypatch.setattr("bloompy.runtime.node_lifecycle._AWAIT_WITHIN_S", 1000)
     node = await Node(Notes(), LOCAL).start()
     plain, awaited = asyncio.Queue(), asyncio.Queue()
     node.program.note.on_insert(lambda new: plain.put_nowait(threading.current_thread()))

@@ -116,7 +116,8 @@ async def waited_for(node):
 
 
 @pytest.mark.parametrize("stop", [awaited, in_a_thread, waited_for])
-def test_a_callback_goes_on_after_it_has_stopped_its_node(stop, caplog):
+def test_a_callback_goes_on_after_it_has_stopped_its_node(stop, caplog, monkeypatch):
+    monkeypatch.setattr("bloompy.runtime.callback_runner._GRACE_S", 60)
     node = Node(Notes(), LOCAL, store=WatchedStore()).start()
     seen = []
 
@@ -150,6 +151,7 @@ def test_stop_between_two_runs_of_the_nodes_loop():
 
 
 async def test_the_first_and_last_callbacks_run_in_the_loop_that_awaits(monkeypatch):
+    monkeypatch.setattr("bloompy.runtime.callback_runner._GRACE_S", 60)
     monkeypatch.setattr("bloompy.runtime.node_lifecycle._AWAIT_WITHIN_S", 1000)
     node = Node(Notes(), LOCAL, store=MemoryStore())
     seen = []

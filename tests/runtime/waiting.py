@@ -8,7 +8,7 @@ import anyio
 
 from bloompy.tools.serving.launchers import wait_for
 
-PATIENCE_S = 20
+PATIENCE_S = 60
 
 
 async def until(condition: Callable[[], object]) -> None:

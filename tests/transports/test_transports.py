@@ -339,9 +339,9 @@ def test_who_has_to_go_when_too_many_come(monkeypatch: pytest.MonkeyPatch) -> No
 async def test_a_fast_peer_waits_and_loses_nothing() -> None:
     async with Node(KeyValue(), listen=LOCAL, limits=Limits(frames_per_s=100)) as server, raw(server) as peer:
         await peer.prove()
-        for number in range(150):
+        for number in range(250):  # After a slow handshake, the peer has earned a second burst of 100.
             peer.send(frame_of([["put", [[server.address, server.address, number, f"k{number}", number]]]]))
-        await until(lambda: len(server.program.data) == 150)
+        await until(lambda: len(server.program.data) == 250)
         assert server._transport.slowed > 0  # type: ignore[attr-defined]
         assert server.counters.refused == {}
 
@@ -380,7 +380,8 @@ async def test_a_peer_that_cannot_be_reached_is_given_up(monkeypatch: pytest.Mon
             assert not client._transport.outgoing  # type: ignore[attr-defined]
 
 
-async def test_what_was_sent_before_the_end_arrives() -> None:
+async def test_what_was_sent_before_the_end_arrives(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("bloompy.transports.tcp._FLUSH_S", 60)
     async with Node(KeyValue(), listen=LOCAL) as server:
         async with Node(Protocol(), listen=LOCAL) as client:
             client.send("put", *((server.address, client.address, number, f"k{number}", "v" * 1000) for number in range(2000)))

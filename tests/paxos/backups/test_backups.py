@@ -112,7 +112,7 @@ def test_a_restored_group_has_the_keys_takes_writes_and_can_grow(saved: Path, tm
             store.add_member(added)
             for _ in range(8):  # the change takes effect a window later, and until then the old members need their own majority
                 store.put("new", 1)
-            decided = max(one.applied for one in store.status())
+            decided = max(one.applied for one in store.status(60))
             wait_for(lambda: all(one.applied >= decided for one in store.status()), "all replicas")
     with serving([*directories[1:], tmp_path / "added"] if size > 1 else [*directories, tmp_path / "added"]), Client([added]) as store:
         assert dict(store.items()) == ITEMS | {"new": 1}

@@ -11,7 +11,7 @@ import pytest
 
 from bloompy import Bloom, param
 from bloompy.errors import ParameterError, UsageError, WireError
-from bloompy.tools.serving.launchers import free_addresses
+from bloompy.tools.serving.launchers import free_addresses, wait_for
 from bloompy_paxos import Client, LocalCluster, ReplicatedKeyValueStore, RequestRefused, replica_server
 from bloompy_paxos.backups.kvs_backup import backup_at
 from bloompy_paxos.errors import CommandNotSendable
@@ -19,6 +19,7 @@ from bloompy_paxos.program_checks import WrongProgram
 from bloompy_paxos.server import LostStore
 from tests.paxos.backups.disasters import CALM, done, run
 from tests.paxos.extending.extensions import Bank, Change, Counters, Deposit, Everything, FlexibleStore, History, Transaction
+from tests.paxos.patience import patient_statuses, steady_leaders
 
 pytestmark = pytest.mark.slow
 
@@ -101,7 +102,8 @@ def test_a_running_store_takes_a_class_and_then_needs_it(tmp_path: Path) -> None
             cluster.stop(address)
             cluster.start(address, Everything, factor=10)
             if number == 0:
-                assert f"classes at {address}: Counters, Expiring" in run("paxos", "status", "--at", tmp_path).output
+                with patient_statuses():
+                    assert f"classes at {address}: Counters, Expiring" in run("paxos", "status", "--at", tmp_path).output
         assert store.command(("add", "x", 1)) == 10
         assert store.query("names") == 3
 
@@ -115,6 +117,7 @@ def test_a_running_store_takes_a_class_and_then_needs_it(tmp_path: Path) -> None
         cluster.start(leader)
         for address in (leader, cluster.add()):
             with Client([address], cluster.secret, classes=[Change]) as single:
+                wait_for(lambda single=single: single.query(("history", "x"), stale=True), "the replica to catch up")
                 assert single.query(("history", "x"), stale=True) == (Change(None, 10),)
 
 
@@ -182,7 +185,7 @@ def test_a_restore_can_give_a_class_up(tmp_path: Path) -> None:
 
 def test_a_write_quorum_is_enough_for_a_leader_and_a_backup(tmp_path: Path) -> None:
     directory = tmp_path / "store"
-    with LocalCluster(4, directory, program=FlexibleStore, election_s=2.0, pulse_s=0.2) as cluster, cluster.client() as store:
+    with LocalCluster(4, directory, program=FlexibleStore, election_s=2.0, pulse_s=0.2) as cluster, cluster.client() as store, steady_leaders():
         store.put("x", 1)
         leader = cluster.leader()
         for address in sorted(set(cluster.addresses) - {leader})[:2]:

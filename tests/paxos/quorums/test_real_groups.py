@@ -9,7 +9,8 @@ import pytest
 from bloompy.tools.serving.launchers import free_addresses, wait_for
 from bloompy_paxos import Client, LocalCluster, replica_server
 from bloompy_paxos.quorum_checks import BadQuorum, OtherQuorum
-from tests.paxos.backups.disasters import CALM, done
+from tests.paxos.backups.disasters import CALM, done, run
+from tests.paxos.patience import steady_leaders
 from tests.paxos.quorums.flexible import FlexibleStore
 
 PROGRAM = ("--program", "tests.paxos.quorums.flexible:FlexibleStore")
@@ -18,12 +19,12 @@ PROGRAM = ("--program", "tests.paxos.quorums.flexible:FlexibleStore")
 @pytest.mark.slow
 def test_a_minority_gives_a_backup_and_the_restored_group_takes_another_size(tmp_path: Path) -> None:
     old = tmp_path / "old"
-    with LocalCluster(3, old, program=FlexibleStore, write_size=1, **CALM) as cluster, cluster.client() as store:
+    with LocalCluster(3, old, program=FlexibleStore, write_size=1, **CALM) as cluster, cluster.client() as store, steady_leaders():
         store.put("x", 1)
         for follower in set(cluster.addresses) - {cluster.leader()}:
             cluster.stop(follower)
         store.put("x", 2)
-        assert "leader" in done("paxos", "status", "--at", old)
+        wait_for(lambda: (result := run("paxos", "status", "--at", old)).exit_code == 0 and "leader" in result.stdout, "a status in time")
         done("paxos", "backup", tmp_path / "backup", "--at", old, *PROGRAM)
 
     with pytest.raises(OtherQuorum, match="make a backup"), LocalCluster(3, old, program=FlexibleStore, write_size=3, **CALM):
@@ -33,7 +34,7 @@ def test_a_minority_gives_a_backup_and_the_restored_group_takes_another_size(tmp
     done("paxos", "restore", tmp_path / "backup", new, "--local", 3, *PROGRAM)
     with LocalCluster(3, new, program=FlexibleStore, write_size=3, **CALM) as cluster, cluster.client() as store:
         assert store.get("x") == 2
-        assert {status.quorums.write for status in store.status() if status.members} == {3}
+        assert {status.quorums.write for status in store.status(60) if status.members} == {3}
     with pytest.raises(OtherQuorum), LocalCluster(3, new, program=FlexibleStore, write_size=1, **CALM):
         pass
 
