@@ -12,7 +12,7 @@ from bloompy.program import machine_of
 def test_only_the_functions_of_std_are_watched(program_class):
     program = program_class()
     program.tick()
-    watch = machine_of(program).evaluator._watch
+    watch = machine_of(program).evaluator._state.backlog.watch
     assert watch._functions
     assert {function.__module__ for function in watch._functions if not function.__module__.startswith("bloompy.std.")} == set()
     assert not any(snapshot.container is sys.modules for snapshot in watch._contents)

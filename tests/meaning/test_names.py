@@ -171,7 +171,7 @@ def test_rules_that_name_nothing_have_nothing_looked_at():
     names = exec_source(PROGRAM.format(around="", test="a.x < 5"))
     p = names["P"]()
     p.tick()
-    assert machine_of(p).evaluator._watch is None
+    assert machine_of(p).evaluator._state.backlog.watch is None
 
 
 def test_of_very_large_containers_only_the_size_is_looked_at(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -230,5 +230,5 @@ def test_why_warns_where_names_have_changed_since():
 
 def test_modules_of_python_are_not_followed():
     p = program_with(lambda x: len(types.SimpleNamespace(x=x).__dict__) > 0 and x < 5)
-    watch = machine_of(p).evaluator._watch
+    watch = machine_of(p).evaluator._state.backlog.watch
     assert all(function.__module__ == __name__ for function in watch._functions)

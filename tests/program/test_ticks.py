@@ -7,7 +7,8 @@ import random
 import pytest
 
 from bloompy import Bloom, agg, interface, rule, scratch, table
-from bloompy.program import machine_of
+from bloompy.engine.incremental.transaction import Transaction
+from bloompy.engine.rows.tick_agenda import TickAgenda
 from tests.campaigns.seeds import Seeds
 
 
@@ -54,8 +55,8 @@ def test_ticks_say_later_what_they_said_at_once(evaluator: str, seeds: Seeds) ->
         assert [(dict(tick.inserted), dict(tick.deleted)) for tick in ticks] == said
 
 
-@pytest.mark.parametrize("method", ["_resolve_pending", "_forget"])
-def test_an_interrupt_undoes_the_tick_before_the_commit_and_leaves_it_after(monkeypatch, method):
+@pytest.mark.parametrize(("owner", "method"), [(TickAgenda, "run"), (Transaction, "_forget")])
+def test_an_interrupt_undoes_the_tick_before_the_commit_and_leaves_it_after(monkeypatch, owner, method):
     class P(Bloom):
         t = table("k: int -> v: int")
         i = interface.input("k: int")
@@ -70,14 +71,13 @@ def test_an_interrupt_undoes_the_tick_before_the_commit_and_leaves_it_after(monk
     program = P()
     program.t.insert((1, 10))
     program.tick()
-    evaluator = machine_of(program).evaluator
-    original = getattr(evaluator, method)
+    original = getattr(owner, method)
 
     calls = []
 
     def interrupted(*arguments):
         calls.append(method)
-        if method == "_resolve_pending" or len(calls) > 1:  # who notices the interrupt does what it left undone
+        if method == "run" or len(calls) > 1:  # who notices the interrupt does what it left undone
             original(*arguments)
         if len(calls) == 1:
             raise KeyboardInterrupt
@@ -85,11 +85,11 @@ def test_an_interrupt_undoes_the_tick_before_the_commit_and_leaves_it_after(monk
     program.t.upsert((1, 20))
     program.i.insert(1)
     with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
-        patch.setattr(evaluator, method, interrupted)
+        patch.setattr(owner, method, interrupted)
         program.tick()
-    assert program.double.rows() == {(1, 20 if method == "_resolve_pending" else 40)}
+    assert program.double.rows() == {(1, 20 if method == "run" else 40)}
     program.t.insert((2, 5))
     tick = program.tick()
     assert set(tick.inserted["double"]) == {(2, 10)}
     assert program.asked.rows() == set()
-    assert (1, 20 if method == "_resolve_pending" else 40) in program.double.rows()
+    assert (1, 20 if method == "run" else 40) in program.double.rows()

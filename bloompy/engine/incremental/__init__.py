@@ -1,6 +1,15 @@
 """The evaluator that programs use. It runs rules as generated functions, and updates views by their changes.
 
-Begin with `evaluator.py`, which runs a tick as a transaction. It uses the other modules:
+Begin with `evaluator.py`. It sends each tick along `general_path.py` or `fast_path.py`, and decides what follows a failure.
+Each part of the state has one owner, and `instance_state.py` holds the owners together:
+
+- `dataflow.py`: the relations and the components.
+- `transaction.py`: what the running tick has changed, and the transient rows of the last one.
+- `carried_changes.py`: what `<+`, `<-` and `<+-` have requested for the next tick.
+- `backlog.py`: what the next tick must compute from scratch.
+- `fast_path.py`: the tick function and its warm-up.
+
+They use the other modules:
 
 - `relation_setup.py` creates the relations of an instance.
 - `rule_binding.py` and `tick_binding.py` bind generated code to these relations: single rules, and the function for a whole tick.

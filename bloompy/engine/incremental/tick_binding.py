@@ -1,4 +1,4 @@
-"""Binds the generated tick function to one instance of a program. This is the fast path of `bloompy.engine.incremental.evaluator`.
+"""Binds the generated tick function to one instance of a program. `fast_path.py` runs ticks with it.
 
 `engine/rule_codegen/tick_function.py` generates one function that runs a whole tick. Its code is shared by all instances of a program.
 `TickRunner` executes that code in a namespace that has the relations of one instance, and the helper functions of this module.
@@ -12,10 +12,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from typing import Any, TypeAlias
+from typing import Any
 
+from bloompy.engine.incremental.carried_changes import CarriedChanges
 from bloompy.engine.incremental.tick_delta import Rows
-from bloompy.engine.rows.pending_changes import PendingChanges, RightSide
 from bloompy.engine.rows.relation import UNCOUNTED, Relation, RelationKind
 from bloompy.engine.rows.rule_tally import RuleCounts, count_new, discount_old
 from bloompy.engine.rows.tick_agenda import TickAgenda
@@ -28,20 +28,6 @@ from bloompy.engine.rule_codegen.single_rule_runner import RuleRunner, depends_o
 from bloompy.engine.views import counting
 from bloompy.engine.views.component_update import ComponentFixpoint, drivers
 from bloompy.engine.views.counting import Touch, replace_rows
-from bloompy.ir.nodes import Rule
-
-RawPending: TypeAlias = "tuple[Any, ...]"
-"""The changes that `<+`, `<-` and `<+-` request for one table, as the tick function reports them.
-
-The first item maps each changed key to its new row, or to None if the row is deleted. Each further item holds the rows from the right side
-of one statement.
-"""
-
-Gather: TypeAlias = Callable[[int, str, "Sequence[Rows]", object], None]
-"""The type of `IncrementalEvaluator._gather_pending`."""
-
-Replace: TypeAlias = Callable[[int, str], None]
-"""The type of `IncrementalEvaluator._drop_pending`."""
 
 NO_ROWS: Rows = {}
 """The value of every variable that has no rows. It is shared, so it must never be changed."""
@@ -58,8 +44,7 @@ class TickRunner:
         prepared: the compiled program, which has the code of the tick function.
         workspace: the relations and the agenda of the instance.
         components: all components of the program, in the order of evaluation.
-        gather: collects the pending changes of a collection, in the cases that the tick function leaves to the evaluator.
-        replace: drops the old pending changes of a table, when the tick function computes the new ones itself.
+        carried: collects the pending changes that the tick function does not compute itself.
         counts: the list to which each rule adds the number of its new rows, or None to turn counting off.
 
     Attributes:
@@ -82,8 +67,7 @@ class TickRunner:
         prepared: PreparedProgram,
         workspace: Workspace,
         components: Sequence[ComponentFixpoint],
-        gather: Gather,
-        replace: Replace,
+        carried: CarriedChanges,
         counts: RuleCounts | None,
     ) -> None:
         self._prepared = prepared
@@ -102,12 +86,13 @@ class TickRunner:
         relations = workspace.relations
         # The globals of the tick function. Generated code refers to these names.
         self._globals: dict[str, Any] = {
+            "__name__": __name__,  # The tick function has no expression of a rule, so `is_engine_bug` must count it as our code.
             "_updates": agenda.updates,
             "_components": components,
             "_woken": agenda.woken,
             "_share": partial(share, agenda, relations),
-            "_gather": gather,
-            "_replace": replace,
+            "_gather": carried.gather,
+            "_replace": carried.skip,
             "_renew": partial(replace_rows, agenda.touch),
             "_put": partial(put_rows, agenda.touch),
             "_tables": relations,
@@ -170,18 +155,6 @@ class TickRunner:
             self._sized_rules.append(number)
         self._globals[f"_rule{number}"] = function
         function(*arguments)
-
-    def pending(self, name: str, raw: RawPending) -> PendingChanges:
-        """Convert the raw pending changes of a table into the `PendingChanges` that the general path uses."""
-        moved, *side_rows = raw
-        pending = PendingChanges(name, self._workspace.schemas[name], right_sides(self.variables.targets[name], side_rows))
-        pending.moved = moved
-        return pending
-
-
-def right_sides(rules: Sequence[Rule], rows: Sequence[Rows]) -> list[RightSide]:
-    """Pair each rule with the rows of its right side, leaving out the rules that have no rows."""
-    return [(rule, side.values()) for rule, side in zip(rules, rows, strict=True) if side]
 
 
 def share(agenda: TickAgenda, relations: Mapping[str, Relation], name: str, rows: Rows) -> None:

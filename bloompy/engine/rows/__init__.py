@@ -16,4 +16,5 @@ The other modules have special purposes:
 - `packed_pages.py` stores rows compactly.
 - `rule_tally.py` counts rows, and `selectivity_estimate.py` samples them.
 - `endless_recursion_check.py` detects endless recursion.
+- `stale_views.py` has the error that makes the evaluator recompute all views.
 """

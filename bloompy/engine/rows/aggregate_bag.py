@@ -19,6 +19,7 @@ from typing import Any, TypeAlias
 
 from sortedcontainers import SortedList  # type: ignore[import-untyped]  # it has no annotations
 
+from bloompy.engine.rows.stale_views import StaleViews
 from bloompy.values.aggregates import AGGREGATES
 from bloompy.values.deterministic_sorting import is_negative_zero
 
@@ -96,12 +97,15 @@ class AggregateBag:
         self._length += 1
 
     def remove(self, value: Any) -> None:
-        """Remove one occurrence of a value. The value must be in the bag."""
+        """Remove one occurrence of a value. Raise StaleViews if the bag does not have it."""
         self._length -= 1
         if self._values is not None:
             take_out(self._values, value)
             return
-        count = self._counts[value]
+        try:
+            count = self._counts[value]
+        except KeyError:
+            raise StaleViews("a group lacks a value that its rule has lost") from None
         if self._sum is not None:
             self._sum -= _exact(value)
         if count > 1:
@@ -209,13 +213,22 @@ def _insert_sorted(order: Sorted, sort_key: Any) -> Sorted:
 
 
 def take_out(values: list[Any], value: Any) -> None:
-    """Remove one occurrence of a value from a list, in O(n). Among equal items, such as 1 and 1.0, prefer an exact match."""
+    """Remove one occurrence of a value from a list, in O(n). Among equal items, such as 1 and 1.0, prefer an exact match.
+
+    Raises:
+        StaleViews: the list does not have the value.
+    """
     try:
         position = values.index(value)
     except ValueError:  # The value contains a recomputed NaN. That is a new object, so no item equals the value.
         position = -1
     if position < 0 or not _is_exact_match(values[position], value):
-        position = _best_position(values, value)
+        try:
+            position = _best_position(values, value)
+        except ValueError:  # The values cannot be compared, like the arrays of numpy. Only the very same object matches.
+            position = _identical_position(values, value)
+        if position < 0:
+            raise StaleViews("a group lacks a value that its rule has lost")
     del values[position]
 
 
@@ -225,6 +238,11 @@ def _is_exact_match(value: Any, other: Any) -> bool:
     if value is other or kind is not type(other):
         return value is other
     return kind in _EXACT_TYPES or (kind is tuple and all(map(_is_exact_match, value, other)))
+
+
+def _identical_position(values: list[Any], value: Any) -> int:
+    """Return the position of the item that is the same object as the value, or -1 if there is none."""
+    return next((i for i, item in enumerate(values) if item is value), -1)
 
 
 def _best_position(values: list[Any], value: Any) -> int:

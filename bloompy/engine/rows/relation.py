@@ -24,8 +24,8 @@ from bloompy.engine.rows import packed_pages
 from bloompy.engine.rows.deadlines import DueRowsIndex
 from bloompy.engine.rows.packed_pages import PackedPages, PagedIndex
 from bloompy.engine.rows.selectivity_estimate import picked
+from bloompy.engine.rows.stale_views import StaleViews
 from bloompy.engine.rows.tick_types import PlainRow
-from bloompy.errors import UnorderableValues
 from bloompy.schema import Key, Schema
 
 Bucket: TypeAlias = "tuple[PlainRow] | dict[PlainRow, None]"
@@ -204,17 +204,24 @@ class Relation:
         return new_rows
 
     def delete(self, row: PlainRow) -> None:
-        """Delete one row. The row must exist."""
+        """Delete one row. Raise StaleViews if it does not exist."""
         self.delete_all([row])
 
     def delete_all(self, rows: list[PlainRow]) -> None:
-        """Delete these rows. They must all exist."""
+        """Delete these rows. Raise StaleViews if one of them does not exist."""
         rows_by_key = self.rows
-        key_of = self.key
-        for row in rows:
-            del rows_by_key[key_of(row)]
-        if self.indexes:
-            self._unindex(rows)
+        row = None
+        try:
+            # The indexes come first. They may show that a key has a different row, and a rollback could not restore that row.
+            if self.indexes:
+                self._unindex(rows)
+            for row in rows:
+                del rows_by_key[self.key(row)]
+        except KeyError as error:
+            self.indexes = {}  # They are half changed. `index` rebuilds each one when it is next needed.
+            if row is not None:
+                self.deleted += rows[: rows.index(row)]  # The rollback must restore the rows that are already gone.
+            raise StaleViews(f"{self.name} lacks a row that its rules have lost") from error
         self.deleted += rows
         if self.ranks is not None:
             self.needs_end = True
@@ -237,7 +244,11 @@ class Relation:
         if old_lengths is not None:
             # The indexes only need the rows that this call has appended to the two lists.
             if lost := deleted[old_lengths[0] :]:
-                self._unindex(lost)
+                try:
+                    self._unindex(lost)
+                except KeyError:
+                    # The user has changed a value in place, and with it its hash. `index` rebuilds each index when it is next needed.
+                    self.indexes = {}
             if gained := inserted[old_lengths[1] :]:
                 self._index(gained)
 
@@ -326,7 +337,8 @@ class Relation:
         assert self.lattice_schema is not None
         try:
             return self.lattice_schema.merged(self.name, new, old) == new
-        except UnorderableValues:  # An upsert has replaced the value with a value of another type.
+        except Exception:
+            # An upsert has replaced the value with one that does not merge with it. The `merge` of a user's lattice can raise anything.
             return False
 
     def mark_for_deletion(self, row: PlainRow) -> None:
@@ -408,7 +420,7 @@ class Relation:
     @property
     def is_all_transient(self) -> bool:
         """Whether all rows are transient, so that a tick can begin with `empty` instead of the slower `begin`."""
-        return self.kind is RelationKind.TRANSIENT or not (self.ranks or self.base is None or self.base.rows)
+        return not (self.ranks or self.base is None or self.base.rows)
 
     def refill(self, rows: dict[Key, PlainRow]) -> None:
         """Undo `empty`: restore the dictionary of rows that the relation had before."""
@@ -577,6 +589,8 @@ class TransientRelation(Relation):
     """
 
     __slots__ = ()
+
+    is_all_transient = True
 
     def __init__(self, name: str, key: Callable[[PlainRow], Key]) -> None:
         super().__init__(name, RelationKind.TRANSIENT, key)

@@ -12,6 +12,7 @@ from operator import itemgetter
 from typing import Any, TypeAlias
 
 from bloompy.engine.rows.aggregate_bag import take_out
+from bloompy.engine.rows.stale_views import StaleViews
 from bloompy.engine.rows.tick_types import PlainRow
 
 Binding: TypeAlias = tuple[PlainRow, Any]
@@ -116,10 +117,13 @@ class Ranking:
         self._chunks[i : i + 1] = [chunk] if chunk else []
 
     def _find(self, binding: Binding) -> tuple[int, int]:
-        """Return the number of the chunk that holds a binding, and the position in that chunk. The binding must exist."""
+        """Return the number of the chunk that holds a binding, and the position in that chunk. Raise StaleViews if none does."""
         _, sort_key = binding
         first = self._chunk_of(sort_key)
-        start = bisect_left(self._chunks[first], sort_key, key=_sort_key_of)
+        try:
+            start = bisect_left(self._chunks[first], sort_key, key=_sort_key_of)
+        except IndexError:  # All stored sort keys are lower, so the next loop has no chunk to search.
+            start = 0
         # Bindings with equal sort keys may span several chunks.
         for i in range(first, len(self._chunks)):
             chunk = self._chunks[i]
@@ -129,10 +133,14 @@ class Ranking:
                 return i, chunk.index(binding, start)
             except ValueError:
                 start = 0
-        # No stored binding is equal to this one. So it must contain a recomputed NaN, which does not equal the stored NaN.
+        # No stored binding is equal to this one. It may contain a recomputed NaN, which does not equal the stored NaN.
         # Compare the printed forms instead.
         text = repr(binding)
-        return next((i, position) for i, chunk in enumerate(self._chunks) for position, other in enumerate(chunk) if repr(other) == text)
+        for i, chunk in enumerate(self._chunks):
+            for position, other in enumerate(chunk):
+                if repr(other) == text:
+                    return i, position
+        raise StaleViews("a ranking lacks an entry that its rule has lost")
 
     def _chunk_of(self, sort_key: Any) -> int:
         """Return the number of the first chunk whose last sort key is at least `sort_key`.

@@ -22,9 +22,11 @@ from attrs import evolve
 from bloompy.engine.names.references import classes_in_columns, named_by_query
 from bloompy.engine.planning.query_planner import Layouts, Sizes
 from bloompy.engine.planning.recomputed_views import with_recomputed_views
-from bloompy.engine.planning.rule_lowering import Component, LoweredProgram, LoweredRule, lower
+from bloompy.engine.planning.rule_lowering import TICK, Component, LoweredProgram, LoweredRule, lower
 from bloompy.engine.planning.top_n import with_top_n_relations
 from bloompy.engine.planning.type_inference import TypeScope, column_types
+from bloompy.engine.rows.pending_changes import PendingChanges
+from bloompy.engine.rows.relation import RelationKind
 from bloompy.engine.rule_codegen.disk_cache import program_cache_entry
 from bloompy.engine.rule_codegen.function_variants import FunctionVariant
 from bloompy.engine.rule_codegen.rule_function import FunctionGenerator
@@ -67,6 +69,14 @@ class PreparedProgram:
         packed: the relations that store their rows in packed pages once they are large.
         names: maps the number of each component (a group of rules that are evaluated together) to the Python names that its rules use.
             Each entry pairs a `Rule.scope` with the names that a rule uses from that scope. `NameWatch` checks them for changes.
+        tables: the names of the tables.
+        has_durable_tables: whether any table is durable.
+        standing_views: the names of the relations that follow from tables alone.
+        no_pending_changes: for each table, a `PendingChanges` without changes. Nobody may change these.
+        component_numbers: for each relation that rules fill, the number of its component.
+        table_components: the numbers of the components that fill nothing but tables.
+        tables_among_views: the tables that are in a recursion with a view.
+        needs_tick_row: whether some rule must run in every tick. Such rules read the relation TICK, which gets one row in each tick.
     """
 
     def __init__(self, program: Program, staged: frozenset[str], debug: bool, parameters: Mapping[str, Any]) -> None:
@@ -79,6 +89,19 @@ class PreparedProgram:
         relations = enumerate(self.lowered.relations.values())
         self.collection_positions = {relation.name: position for position, relation in relations if relation.collection is not None}
         self.packed = _packed_relations(self.lowered, [collection.name for collection in program.collections if collection.packed])
+
+        kinds = {name: relation.kind for name, relation in self.lowered.relations.items()}
+        self.tables = frozenset(name for name, kind in kinds.items() if kind is RelationKind.TABLE)
+        self.has_durable_tables = any(collection.durable for collection in program.collections)
+        self.standing_views = frozenset(name for name, kind in kinds.items() if kind is RelationKind.STANDING)
+        self.no_pending_changes = {name: PendingChanges(name, self.schemas[name], ()) for name in self.tables}
+        components = self.lowered.components
+        numbers = self.component_numbers = {name: i for i, component in enumerate(components) for name in component.relations}
+        self.table_components = frozenset(i for i, component in enumerate(components) if self.tables.issuperset(component.relations))
+        self.tables_among_views = [name for name, i in numbers.items() if name in self.tables and i not in self.table_components]
+        references = (reference for component in components for rule in component.derivations for reference in rule.references)
+        self.needs_tick_row = any(reference.collection == TICK for reference in references)
+
         # Maps (id of a rule, variant, closure) to a list of compiled functions, one for each combination of table sizes seen so far.
         self._templates: dict[Any, list[tuple[_SizesUsed, FunctionTemplate]]] = {}
         for derivation, variant, closure, template in templates:

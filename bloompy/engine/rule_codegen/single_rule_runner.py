@@ -27,6 +27,7 @@ from bloompy.engine.planning.rule_lowering import LoweredRule, taken
 from bloompy.engine.planning.subquery_delta_joins import SubquerySite, sites, with_head
 from bloompy.engine.rows.relation import Relation, RelationKind
 from bloompy.engine.rows.rule_tally import RuleCounts
+from bloompy.engine.rows.stale_views import is_engine_bug
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.engine.rule_codegen.function_variants import FunctionForm, FunctionVariant
 from bloompy.engine.rule_codegen.shared_closure_factories import Derive, Workspace, generated
@@ -369,6 +370,11 @@ def _at_fault(error: Exception, rule: Rule) -> Rule:
 def has_rule_note(error: Exception) -> bool:
     """Return whether an error already has a note with the name of the failing rule."""
     return any(note.startswith("in rule ") for note in getattr(error, "__notes__", ()))
+
+
+def is_failure_of_rule(error: Exception) -> bool:
+    """Return whether a rule explains an error: it has raised the error while it ran, or bloompy has rejected the rule or its rows."""
+    return isinstance(error, BloomError) or (has_rule_note(error) and not is_engine_bug(error))
 
 
 def _variables_of_rule(error: Exception) -> Mapping[str, Any] | None:

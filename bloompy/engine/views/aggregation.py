@@ -16,6 +16,7 @@ from bloompy.analysis.dependencies import ranks_rows
 from bloompy.engine.rows import packed_pages
 from bloompy.engine.rows.aggregate_bag import SMALL, AggregateBag, take_out
 from bloompy.engine.rows.packed_pages import PackedPages
+from bloompy.engine.rows.stale_views import StaleViews
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.engine.rule_codegen.single_rule_runner import Groups, RuleRunner
 
@@ -73,11 +74,12 @@ class AggregateGroups:
             removed = lost.get(group)
             added = gained.get(group)
             cached = self._cached_rows.get(group)
-            self._undo.append((self._move_back, group, removed, added, cached))
             lists = self._groups.get(group)
             if lists is not None:
                 old += cached or self._compute_rows(group, lists)
             lists = self._move(group, lists, removed, added)
+            # Only a complete move can be undone. If the move raises StaleViews, `fill` replaces all groups before their next use.
+            self._undo.append((self._move_back, group, removed, added, cached))
             if lists is None:
                 self._cached_rows.pop(group, None)
             else:
@@ -139,7 +141,9 @@ class AggregateGroups:
         `lists` holds its current arguments. Return the updated arguments, or None if none are left.
         """
         if lists is None:
-            lists = tuple([] for _ in added or ())
+            if added is None:
+                raise StaleViews("a rule has lost a value of a group that does not exist")
+            lists = tuple([[] for _ in added])  # A list is faster than a generator.
         elif type(lists[0]) is list and len(lists[0]) > SMALL and not self._is_ranking:
             # A large group switches to bags, which update common aggregates without reading all values again.
             lists = tuple(map(AggregateBag, lists))

@@ -9,12 +9,15 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable
+from traceback import walk_tb
 
 from bloompy.engine.rows.relation import Conflict, Relation
+from bloompy.engine.rows.stale_views import StaleViews
 from bloompy.engine.rows.tick_types import PlainRow
-from bloompy.engine.rule_codegen.single_rule_runner import RuleRunner
+from bloompy.engine.rule_codegen.single_rule_runner import RuleRunner, has_rule_note
 from bloompy.engine.views.counting import CountedView, Touch
-from bloompy.schema import Key
+from bloompy.errors import BloomError
+from bloompy.schema import Key, Schema
 
 
 class LatticeView(CountedView):
@@ -36,7 +39,13 @@ class LatticeView(CountedView):
 
     def update(self, first: bool) -> None:
         """Bring the view up to date. If `first` is True, compute it from scratch."""
-        super().update(first)
+        try:
+            super().update(first)
+        except Exception as error:
+            if first or has_rule_note(error) or not _comes_from_merge(error):
+                raise
+            # An incremental update merges the rows of all rules at once. A recomputation goes rule by rule, so its error names the rule.
+            raise StaleViews("the values of a lattice do not merge") from error
         # Several rules may have merged values into the same row. Readers must see only one change, from the row's old value to its final
         # value.
         self.head.net()
@@ -111,3 +120,9 @@ class LatticeView(CountedView):
             del rows[row]
             if not rows:
                 del self.contributions[key]
+
+
+def _comes_from_merge(error: Exception) -> bool:
+    """Return whether the `merge` of a lattice has raised an error that does not name the collection, as a `BloomError` would."""
+    is_below_merge = any(frame.f_code is Schema.merged_all.__code__ for frame, _ in walk_tb(error.__traceback__))
+    return is_below_merge and not isinstance(error, BloomError)

@@ -23,8 +23,9 @@ from itertools import count
 from bloompy.engine.columnar.lazy_relation import LazyRelation
 from bloompy.engine.rows import endless_recursion_check
 from bloompy.engine.rows.relation import Conflict, Relation, RelationKind
+from bloompy.engine.rows.stale_views import StaleViews
 from bloompy.engine.rows.tick_types import PlainRow
-from bloompy.engine.rule_codegen.single_rule_runner import RuleRunner
+from bloompy.engine.rule_codegen.single_rule_runner import RuleRunner, is_failure_of_rule
 from bloompy.engine.views.counting import Touch, count_filled
 from bloompy.engine.views.numpy_threshold import BackendChoice, worth_numpy
 from bloompy.engine.views.rule_delta import RuleInputChanges, changes_of, follow
@@ -310,7 +311,9 @@ class RecursiveViews:
         try:
             self._delete(changed)
             self._rederive(fresh)
-        except Exception:
+        except Exception as error:
+            if not (isinstance(error, StaleViews) or is_failure_of_rule(error)):
+                raise
             fresh.clear()
             return False
         return True

@@ -15,19 +15,13 @@ If the parameter `before` is True, a function reads the old state: the rows as t
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, NoReturn
 
 from attrs import define
 
 from bloompy.engine.rows.relation import Relation
-from bloompy.engine.rule_codegen.single_rule_runner import Binding, RuleRunner
-
-
-class OldStateError(ValueError):
-    """A rule has failed on the old state, which had passed its own tick. The evaluator then recomputes the views from the new state.
-
-    `any(…)` stops at its first hit, and the old state can give its rows in another order. So it can reach a row that it never tested.
-    """
+from bloompy.engine.rows.stale_views import StaleViews
+from bloompy.engine.rule_codegen.single_rule_runner import Binding, RuleRunner, is_failure_of_rule
 
 
 @define
@@ -77,7 +71,7 @@ def difference(runner: RuleRunner, changes: RuleInputChanges, lost: Any, gained:
         try:
             runner.listed(None, (), lost, True)
         except Exception as error:  # The rule can call any function.
-            raise OldStateError from error
+            _raise_for_old_state(error)
         runner.listed(None, (), gained, False)
         return
     # The same bindings must be evaluated in both states. If the rule has a flat map, one binding can yield some items in the old state, and
@@ -88,7 +82,7 @@ def difference(runner: RuleRunner, changes: RuleInputChanges, lost: Any, gained:
         try:
             runner.contribute(_without(runner, affected, changes, inserted=True), lost, True)
         except Exception as error:  # The rule can call any function.
-            raise OldStateError from error
+            _raise_for_old_state(error)
         runner.contribute(_without(runner, affected, changes, inserted=False), gained, False)
 
 
@@ -108,8 +102,18 @@ def follow(runner: RuleRunner, changes: RuleInputChanges, out: Any, before: bool
             runner.contribute(affected, out, before)
     except Exception as error:  # The rule can call any function.
         if before:
-            raise OldStateError from error
+            _raise_for_old_state(error)
         raise
+
+
+def _raise_for_old_state(error: Exception) -> NoReturn:
+    """Raise StaleViews for a rule that has failed on the old state, which had passed its own tick. The new state alone then decides.
+
+    `any(…)` stops at its first hit, and the old state can give its rows in another order. So it can reach a row that it never tested.
+    """
+    if not is_failure_of_rule(error):
+        raise error
+    raise StaleViews("a rule has failed on the rows of the last tick") from error
 
 
 def _list_scanned(runner: RuleRunner, scans: list[tuple[int, Relation]], out: Any, before: bool) -> None:

@@ -1,0 +1,145 @@
+"""Builds the relations of one instance, and connects them with the updates that read them.
+
+An *update* is one step of a tick, such as evaluating a component. When a relation changes, it *wakes* (schedules) the updates that read it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING
+
+from bloompy.engine.columnar.lazy_relation import LazyRelation
+from bloompy.engine.incremental.key_conflicts import KeyConflicts
+from bloompy.engine.incremental.relation_setup import create_relations
+from bloompy.engine.incremental.rule_binding import RuleFunctions
+from bloompy.engine.planning.query_planner import MeasuredSizes
+from bloompy.engine.rows.relation import Relation, RelationKind
+from bloompy.engine.rows.tick_agenda import TickAgenda, Update
+from bloompy.engine.rows.tick_types import Environment
+from bloompy.engine.rule_codegen.prepared_program import prepared as prepared_for
+from bloompy.engine.rule_codegen.runtime_support import TickConstants
+from bloompy.engine.rule_codegen.shared_closure_factories import Workspace
+from bloompy.engine.rule_codegen.single_rule_runner import RuleRunner, forget_sized_plans
+from bloompy.engine.views.component_update import ComponentFixpoint
+from bloompy.engine.views.numpy_threshold import ColumnarBackend
+from bloompy.ir.nodes import Program, Rule
+
+if TYPE_CHECKING:
+    from bloompy.engine.explain.explanation_builder import EvaluatorInternals
+    from bloompy.engine.explain.profile import Profile
+
+
+class Dataflow:
+    """The relations and components of one compiled program. Ticks change the rows, but never assign an attribute of this object.
+
+    Args:
+        program: the collections and rules.
+        environment: the address, params and options of the instance.
+        staged_views: the scratches that get rows both from rules and from callers.
+        constants: the values of `self.now`, `self.step` and `self.rand` in rules.
+        profile: measures each call of a rule. None turns that off.
+        pack: whether relations may store their rows in compact form.
+
+    Attributes:
+        agenda: all updates. The components come first, so the number of a component is also the number of its update.
+        fixpoints: the components, in the order of evaluation.
+        views: the relations that follow from tables alone.
+        first_updates: the updates that the first tick must run even if nothing wakes them. Each other update has nothing to do unless
+            some transient relation has rows. Such rows wake the update, in the first tick as in any other.
+        conflict: builds the error for two different rows with the same key.
+    """
+
+    def __init__(
+        self,
+        program: Program,
+        environment: Environment,
+        staged_views: frozenset[str],
+        constants: TickConstants,
+        profile: Profile | None,
+        pack: bool,
+    ) -> None:
+        self.program = program
+        self.environment = environment
+        self.staged_views = staged_views
+        self._profile = profile
+        prepared = self.prepared = prepared_for(program, staged_views, environment.debug, environment.parameters)
+        self.views = prepared.standing_views
+        relations = self.relations = create_relations(prepared, pack)
+        agenda = self.agenda = TickAgenda()
+        self._sizes = MeasuredSizes(relations)
+        layouts = prepared.layouts(environment.parameters, self._sizes)
+        self.workspace = Workspace(relations, prepared.schemas, layouts, environment, constants, agenda)
+
+        self.fixpoints: list[ComponentFixpoint] = []
+        conflicts = KeyConflicts(prepared, self.fixpoints)
+        self.conflict = conflicts.error
+        self._functions = RuleFunctions(prepared, self.workspace, conflicts, profile)
+        self.first_updates: set[int] = set()
+        backend = ColumnarBackend(relations, layouts, environment)
+        component_numbers = prepared.component_numbers
+        touch = agenda.touch
+        for component in prepared.lowered.components:
+            fixpoint = ComponentFixpoint(component, self.workspace, self._functions.function, touch, self.conflict, backend)
+            number = agenda.add(fixpoint.update)
+            self.fixpoints.append(fixpoint)
+            if not fixpoint.needs_transient_input:
+                self.first_updates.add(number)
+            _wake_on_change(number, [relations[name] for name in fixpoint.woken_by(component_numbers)])
+        self._stateful_fixpoints = [fixpoint for fixpoint in self.fixpoints if fixpoint.has_state]
+
+    def add_final_update(self, update: Update, inputs: list[Relation]) -> None:
+        """Append an update that runs after all components, in each tick in which one of the relations `inputs` changes."""
+        number = self.agenda.add(update)
+        _wake_on_change(number, inputs)
+        if any(relation.kind is not RelationKind.TRANSIENT for relation in inputs):
+            self.first_updates.add(number)
+
+    def can_reset(self) -> bool:
+        """Return whether `reset` would make this dataflow equal to that of a new evaluator."""
+        return not (self.staged_views or self._profile or LazyRelation in map(type, self.relations.values()))
+
+    def reset(self) -> None:
+        """Drop all rows, and the plans that depend on the sizes of tables. The results of earlier reads stay valid."""
+        for relation in self.relations.values():
+            if relation.rows or relation.indexes:
+                relation.reset()
+        for fixpoint in self._stateful_fixpoints:
+            fixpoint.reset()
+        forget_sized_plans(self.workspace)
+        self._sizes.forget()
+
+    def rule_runners(self) -> list[RuleRunner]:
+        """Return the runners of all rules."""
+        return [runner for fixpoint in self.fixpoints for runner in fixpoint.runners]
+
+    def compile_ahead(self, wanted: Callable[[Rule], bool]) -> None:
+        """Compile the wanted rules into the cache of the prepared program."""
+        # The sizes of this instance remember their first measurement, which must not be one of empty tables.
+        layouts = self.prepared.layouts(self.environment.parameters, self._sizes.copy())
+        self._functions.compile_ahead([runner for runner in self.rule_runners() if wanted(runner.derivation.rule)], layouts)
+
+    def internals(self) -> EvaluatorInternals:
+        """Return the internal state that `explain` describes."""
+        from bloompy.engine.explain.explanation_builder import EvaluatorInternals  # imported late, because few programs need it
+
+        fixpoints = {id(component): fixpoint for component, fixpoint in zip(self.prepared.lowered.components, self.fixpoints, strict=True)}
+        # After a deletion, the evaluator runs these rules backwards: it starts from a head row, and checks whether the rule still derives
+        # it.
+        run_backwards = {id(runner.derivation) for fixpoint in self.fixpoints for runner in fixpoint.runners if fixpoint.rederives(runner)}
+        return EvaluatorInternals(
+            self.program,
+            self.prepared.lowered,
+            self.workspace.layouts.for_inspection(),
+            self.relations,
+            upkeep=lambda component: fixpoints[id(component)].upkeep,
+            rederives=lambda derivation: id(derivation) in run_backwards,
+            bulk=lambda component: fixpoints[id(component)].bulk,
+            profile=self._profile,
+        )
+
+
+def _wake_on_change(number: int, relations: Iterable[Relation]) -> None:
+    """Make every change of these relations wake the update with this number."""
+    for relation in relations:
+        if number not in relation.wakes:
+            relation.wakes = (*relation.wakes, number)

@@ -1,0 +1,81 @@
+"""Holds all state of an instance that depends on how its program was compiled, and carries it over to a new compilation.
+
+A scratch that is derived only from tables is compiled as a standing view. When a caller first inserts a row into it, the scratch gets
+transient rows too. That changes how the scratch, and everything that reads it, must be evaluated. So the evaluator compiles the program
+again, and gets a second `InstanceState`. If that tick fails, the evaluator goes on with the first one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from bloompy.engine.incremental.backlog import Backlog
+from bloompy.engine.incremental.dataflow import Dataflow
+from bloompy.engine.incremental.fast_path import FastPath
+from bloompy.engine.incremental.relation_setup import copy_standing_rows, copy_transient_rows
+from bloompy.engine.incremental.transaction import Transaction
+from bloompy.engine.rows.rule_tally import RuleTally
+from bloompy.errors import InvariantViolation
+
+
+class InstanceState:
+    """A dataflow with the objects that run its ticks. They are created together, and none of them is ever replaced.
+
+    Args:
+        dataflow: new, empty relations with their components.
+        report_violation: gets each violation of an invariant.
+        warm_up_ticks: how many ticks after the first must run on the general path.
+    """
+
+    def __init__(self, dataflow: Dataflow, report_violation: Callable[[InvariantViolation], None], warm_up_ticks: float) -> None:
+        self.dataflow = dataflow
+        self.transaction = Transaction(dataflow, report_violation)
+        self.carried = self.transaction.carried
+        self.backlog = Backlog(dataflow)
+        self.fast_path = FastPath(dataflow, self.transaction, warm_up_ticks)
+
+    def reset(self, warm_up_ticks: float) -> None:
+        """Go back to the state before the first tick."""
+        self.dataflow.reset()
+        self.transaction.reset()
+        self.backlog.reset()
+        self.fast_path.reset(warm_up_ticks)
+
+    def count_in(self, tally: RuleTally) -> None:
+        """Make all rules count their new rows in a tally, on both paths."""
+        self.fast_path.count_in(tally.running_counts)
+        self.transaction.tally = tally
+        for runner in self.dataflow.rule_runners():
+            runner.running_counts = tally.running_counts
+
+    def check_names(self) -> None:
+        """Discard all results that depend on a Python function or constant that has changed."""
+        watch = self.backlog.watch
+        if watch is not None and not watch.is_unchanged():
+            self.backlog.distrust(watch.take_affected_components())
+            self.fast_path.forget_selections()
+
+    def inherit(self, old: InstanceState) -> None:
+        """Fill this new state from the state of an earlier compilation, whose fast path must have caught up.
+
+        `old` stays usable until a tick commits here. Of all rows, the two share only those of the tables, and a rollback restores these.
+        """
+        relations = self.dataflow.relations
+        old_relations = old.dataflow.relations
+        self.backlog.inherit(old.backlog)
+        self.backlog.watch_names()
+        self.carried.replace(old.carried.by_target, old.carried.moves)
+        for collection in self.dataflow.program.collections:
+            if collection.kind == "table":
+                relations[collection.name].rows = old_relations[collection.name].rows
+        if self.backlog.stale_components:
+            copy_standing_rows(old_relations, relations)
+        elif not self.backlog.is_first_tick:
+            # Recompute the standing views from the tables, as a first tick would. Run only the components, and report nothing.
+            agenda = self.dataflow.agenda
+            agenda.run(range(len(agenda.updates)), len(self.dataflow.fixpoints))
+            self.transaction.finish_silently()
+        self.transaction.with_transient_rows += copy_transient_rows(old_relations, relations)
+        # The recomputed rows are not new, so counting begins only now.
+        if old.transaction.tally is not None:
+            self.count_in(old.transaction.tally)
