@@ -21,7 +21,8 @@ def sources_of(release: str, directory: Path) -> Path:
     if archive.returncode:
         pytest.skip(f"this copy of the project does not have the commit {release}")
     with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as files:
-        files.extractall(directory, filter="data")
+        files.extraction_filter = getattr(tarfile, "data_filter", None)  # Debian 12's Python has no filters, and later ones want one.
+        files.extractall(directory)
     found = subprocess.run([sys.executable, "-c", "import bloompy; print(bloompy.__file__)"], check=True, **running(directory))
     assert Path(found.stdout.strip()).is_relative_to(directory)
     return directory
