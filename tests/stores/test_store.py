@@ -249,7 +249,7 @@ def test_what_may_not_be_written_is_named(protected: str) -> None:
                 opened(path)
         finally:
             os.seteuid(user)
-            os.chmod(made, 0o777)
+            os.chmod(Path(made) / protected, 0o777)
         assert rows_in(path) == []
 
 

@@ -6,6 +6,7 @@ import asyncio
 import getpass
 import http.client
 import json
+import shutil
 import socket
 import subprocess
 from base64 import b64encode
@@ -150,6 +151,7 @@ def test_a_path_is_decoded_once(fs: Served) -> None:
     assert asked(fs.web, "GET", f"{V1}/odd/%FF?op=GETFILESTATUS").status == 400
 
 
+@pytest.mark.skipif(not shutil.which("curl"), reason="curl is not installed")
 def test_curl_streams_both_ways(fs: Served, tmp_path: Path) -> None:
     (tmp_path / "big").write_bytes(BIG)
     url = f"http://{fs.web}{V1}/curled?user.name=root&op="
