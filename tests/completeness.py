@@ -2,6 +2,7 @@
 
 `.ci/run` runs pytest twice. The first run saves the names of the tests that have passed. The second runs all other tests, and none may skip.
 So no marker and no missing program can keep a test from running without anybody noticing.
+Without root, the second run lists the tests that the machine cannot run. Every run ends with a short summary of its skips.
 """
 
 from __future__ import annotations
@@ -11,6 +12,8 @@ from collections.abc import Generator
 from pathlib import Path
 
 import pytest
+
+from tests.skips import Skip, listing, skip_of, summary
 
 CLIENTS = {"dask", "duckdb", "pandas", "playwright", "pyarrow", "pyright"}
 """Programs that read what bloompy serves, or show it. They are in the extra `clients`, which the README's command does not install."""
@@ -22,6 +25,7 @@ SAVE_PASSED = "BLOOMPY_SAVE_PASSED"
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--except", metavar="FILE", type=Path, help="leave out the tests that this file names, one in each line")
     parser.addoption("--no-skips", action="store_true", help="fail each test that skips, for example because a program is not installed")
+    parser.addoption("--list-skips", metavar="FILE", type=Path, help="append the skips to this file, and fail each test that lacks an extra")
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
@@ -69,17 +73,36 @@ def pytest_make_collect_report(collector: pytest.Collector) -> Generator[None, p
 
 
 def fail_if_skipped(report: pytest.TestReport | pytest.CollectReport, config: pytest.Config) -> None:
-    """Turn a skip into a failure, if `--no-skips` is given."""
-    if report.skipped and config.getoption("--no-skips") and isinstance(report.longrepr, tuple):
-        _, _, reason = report.longrepr
+    """Turn a skip into a failure, if the options forbid it. Everybody can install an extra, so `--list-skips` does not excuse its lack."""
+    skip = skip_of(report)
+    if skip is None:
+        return
+    if config.getoption("--no-skips") or (config.getoption("--list-skips") and skip.missing_extra):
         report.outcome = "failed"
-        report.longrepr = f"{reason}\nThis run must not skip a test. Install what the test needs, or mark the test as `foreign`."
+        report.longrepr = f"{skip.reason}\nThis run must not skip this test. Install what the test needs, or mark the test as `foreign`."
+
+
+def skips_of_run(reporter: pytest.TerminalReporter) -> list[Skip]:
+    """Return the skips of all processes."""
+    return [skip for report in reporter.stats.get("skipped", ()) if (skip := skip_of(report))]
+
+
+@pytest.hookimpl(wrapper=True, tryfirst=True)
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> Generator[None, None, None]:
+    """Sum up the skips. As the outermost wrapper, this hook writes below pytest's list of failures."""
+    yield
+    for line in summary(skips_of_run(terminalreporter)):
+        terminalreporter.write_line(line, yellow=True)
 
 
 def pytest_sessionfinish(session: pytest.Session) -> None:
-    """Save the names of the tests that have passed, in the process that has the reports of all."""
+    """Save which tests have passed and which have skipped, in the process that has the reports of all."""
     reporter = session.config.pluginmanager.get_plugin("terminalreporter")
-    path = os.environ.get(SAVE_PASSED)
-    if path and reporter is not None and not hasattr(session.config, "workerinput"):
+    if reporter is None or hasattr(session.config, "workerinput"):
+        return
+    if passed_path := os.environ.get(SAVE_PASSED):
         passed = sorted(report.nodeid for report in reporter.stats.get("passed", ()))
-        Path(path).write_text("".join(f"{name}\n" for name in passed), encoding="utf-8")
+        Path(passed_path).write_text("".join(f"{name}\n" for name in passed), encoding="utf-8")
+    if skips_path := session.config.getoption("--list-skips"):
+        with skips_path.open("a", encoding="utf-8") as file:
+            file.writelines(f"{line}\n" for line in listing(skips_of_run(reporter)))

@@ -28,3 +28,41 @@ def test_marked(): pass
     assert "skipped" not in output.splitlines()[-1]
     for reason in ("pandas is not installed", "no browser", "no_such_module"):
         assert reason in output
+
+
+SKIPS_OF_EACH_KIND = """
+import sys
+def test_client(): raise ImportError(name="pandas.core")
+def test_loop(monkeypatch):
+    monkeypatch.setattr(sys, "path", [])
+    pytest.importorskip("uvloop")
+@pytest.mark.parametrize("disk", [1, 2])
+def test_disk(disk): pytest.skip("only root can mount")
+def test_program(): pytest.skip("chromium is not installed")
+"""
+
+
+@pytest.mark.slow
+def test_a_run_ends_with_its_failures_and_one_line_about_missing_extras(tmp_path, monkeypatch):
+    monkeypatch.delenv("BLOOMPY_SAVE_PASSED", raising=False)
+    folder = project(tmp_path, SKIPS_OF_EACH_KIND + "def test_wrong(): assert False")
+    _, output = run(folder, "python -m pytest -p tests.completeness")
+    assert output.splitlines()[-4:-1] == [
+        "FAILED test_it.py::test_wrong - assert False",
+        "3 skipped on this machine: chromium is not installed; only root can mount",
+        "2 skipped for missing extras: pip install -e '.[clients,fast]' (-rs lists all skips)",
+    ]
+
+
+@pytest.mark.slow
+def test_without_root_the_second_run_lists_what_the_machine_lacks_but_fails_for_a_missing_extra(tmp_path, monkeypatch):
+    monkeypatch.delenv("BLOOMPY_SAVE_PASSED", raising=False)
+    folder = project(tmp_path, SKIPS_OF_EACH_KIND)
+    _, output = run(folder, "python -m pytest -p tests.completeness --list-skips=left-out")
+    assert "2 failed, 3 skipped" in output
+    assert (folder / "left-out").read_text().splitlines() == [
+        "chromium is not installed",
+        "    1 in test_it.py",
+        "only root can mount",
+        "    2 in test_it.py",
+    ]

@@ -22,10 +22,13 @@ from bloompy_mr import LocalCluster
 from tests.mr.common import SECRET
 
 FOUND = importlib.util.find_spec("mrjob")
-pytestmark = pytest.mark.skipif(
-    FOUND is None or importlib.util.find_spec("distutils") is None or importlib.util.find_spec("pipes") is None,
-    reason="needs mrjob, and a Python that still has the modules distutils and pipes",
-)
+pytestmark = [
+    pytest.mark.skipif(FOUND is None, reason="mrjob is not installed"),
+    pytest.mark.skipif(
+        importlib.util.find_spec("distutils") is None or importlib.util.find_spec("pipes") is None,
+        reason="mrjob needs a Python that still has the modules distutils and pipes",
+    ),
+]
 
 ARGUMENTS = {
     "most_used_word": ["a.txt", "b.txt.gz"],
