@@ -5,8 +5,6 @@ from collections.abc import Iterator
 
 import pytest
 
-pytest.register_assert_rewrite("tests.user_code.promises")
-
 
 @pytest.fixture(autouse=True)
 def without_users_modules() -> Iterator[None]:
