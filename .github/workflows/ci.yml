@@ -1,0 +1,42 @@
+# This workflow has never run, because the project has no public repository yet. Only actionlint has checked it.
+# Nobody has tried bloompy on macOS either, so expect failures there at first.
+# All logic is in the scripts of .ci, so that you can repeat each failure on your own machine.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  run:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [ubuntu-latest, macos-latest]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # tests/compat takes earlier releases from the history
+          persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          # The last version becomes python3, and runs all tests. .ci/pythons finds the other one.
+          python-version: |
+            3.14
+            3.11
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 22
+      # The runner's user is not root, so the end of the log lists the tests that were left out.
+      - run: .ci/run
