@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import getpass
 import os
 import time
 from collections.abc import Callable, Iterator
@@ -75,7 +76,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Restarting]:
 
 READS: dict[str, Callable[[Restarting], object]] = {
     "fsspec": lambda cluster: fsspec.filesystem("bloompy", namenode=cluster.address, skip_instance_cache=True).cat("/file"),
-    "webhdfs": lambda cluster: followed(cluster.web, "GET", "/webhdfs/v1/file?op=OPEN&user.name=root").body,
+    "webhdfs": lambda cluster: followed(cluster.web, "GET", f"/webhdfs/v1/file?op=OPEN&user.name={getpass.getuser()}").body,
     "checksum": lambda cluster: cluster.fs.checksum("/file"),
 }
 
@@ -85,7 +86,7 @@ def test_a_read_waits_for_the_only_datanode(cluster: Restarting, by: str) -> Non
     assert cluster.meanwhile(lambda: READS[by](cluster)) == (cluster.fs.checksum("/file") if by == "checksum" else DATA)
 
 
-NEW = "/webhdfs/v1/new?op=CREATE&overwrite=true&replication=1&user.name=root"
+NEW = f"/webhdfs/v1/new?op=CREATE&overwrite=true&replication=1&user.name={getpass.getuser()}"
 WRITES: dict[str, Callable[[Restarting], object]] = {
     "append": lambda cluster: cluster.fs.append(DATA, "/new"),
     "webhdfs": lambda cluster: followed(cluster.web, "PUT", NEW, DATA),

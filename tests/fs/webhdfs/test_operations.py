@@ -40,6 +40,8 @@ from tests.fs.http import HERE, Served, Told, asked, followed, served
 V1 = "/webhdfs/v1"
 ANSWERS = Path(__file__).with_name("hdfs-2.7.3.txt")
 SECRET = "sesame"
+SUPERUSER = getpass.getuser()
+"""The user who starts a file system may do everything in it."""
 BIG = bytes(range(250)) * 12_500
 """More than buffers hold, and four times as much is more than sockets do."""
 
@@ -145,7 +147,7 @@ def test_where_data_is(fs: Served) -> None:
 
 def test_a_path_is_decoded_once(fs: Served) -> None:
     name = "100%25 a+b é"
-    assert followed(fs.web, "PUT", f"{V1}/odd/100%2525%20a+b%20%C3%A9?op=CREATE&replication=1&user.name=root", b"x").status == 201
+    assert followed(fs.web, "PUT", f"{V1}/odd/100%2525%20a+b%20%C3%A9?op=CREATE&replication=1&user.name={SUPERUSER}", b"x").status == 201
     with Client(fs.address) as client:
         assert [one.name for one in client.ls("/odd")] == [name]
     assert asked(fs.web, "GET", f"{V1}/odd/%FF?op=GETFILESTATUS").status == 400
@@ -154,7 +156,7 @@ def test_a_path_is_decoded_once(fs: Served) -> None:
 @pytest.mark.skipif(not shutil.which("curl"), reason="curl is not installed")
 def test_curl_streams_both_ways(fs: Served, tmp_path: Path) -> None:
     (tmp_path / "big").write_bytes(BIG)
-    url = f"http://{fs.web}{V1}/curled?user.name=root&op="
+    url = f"http://{fs.web}{V1}/curled?user.name={SUPERUSER}&op="
 
     def curl(*arguments: str) -> bytes:
         return subprocess.run(["curl", "-sSfL", "--max-time", "60", *arguments], check=True, capture_output=True).stdout
@@ -167,7 +169,7 @@ def test_curl_streams_both_ways(fs: Served, tmp_path: Path) -> None:
 
 
 def test_a_file_whose_client_goes_away_does_not_appear(fs: Served) -> None:
-    place = asked(fs.web, "PUT", f"{V1}/half?op=CREATE&replication=1&user.name=root").headers["location"]
+    place = asked(fs.web, "PUT", f"{V1}/half?op=CREATE&replication=1&user.name={SUPERUSER}").headers["location"]
     host, _, target = place.removeprefix("http://").partition("/")
     with socket.create_connection(split_address(host), timeout=30) as connection:
         connection.sendall(f"PUT /{target} HTTP/1.1\r\nHost: {host}\r\nContent-Length: 100\r\n\r\nhalf of it".encode())
@@ -210,7 +212,7 @@ def test_a_client_is_kept_until_all_is_sent(fs: Served, monkeypatch: pytest.Monk
 def test_who_asks_counts(fs: Served) -> None:
     assert asked(fs.web, "GET", f"{V1}/?op=GETHOMEDIRECTORY").json == {"Path": "/user/dr.who"}
     assert asked(fs.web, "GET", f"{V1}/?op=GETHOMEDIRECTORY&user.name=ann&doas=bob").json == {"Path": "/user/bob"}
-    assert asked(fs.web, "PUT", f"{V1}/ours?op=MKDIRS&permission=777&user.name=root").status == 200
+    assert asked(fs.web, "PUT", f"{V1}/ours?op=MKDIRS&permission=777&user.name={SUPERUSER}").status == 200
     assert followed(fs.web, "PUT", f"{V1}/ours/f?op=CREATE&replication=1&permission=600&user.name=ann", b"x").status == 201
     assert asked(fs.web, "GET", f"{V1}/ours/f?op=GETFILESTATUS").json["FileStatus"]["owner"] == "ann"
     assert followed(fs.web, "GET", f"{V1}/ours/f?op=OPEN&user.name=bob").exception == "AccessControlException"
@@ -260,9 +262,9 @@ def test_clients_need_the_secret_unless_they_need_none(tmp_path: Path, monkeypat
         if authentication:
             for op, operation in OPERATIONS.items():
                 for web in (fs.web, *fs.datanodes) if operation.of_data else (fs.web,):
-                    assert asked(web, operation.verb, f"{V1}/f?op={op}&user.name=root").status == 401, op
+                    assert asked(web, operation.verb, f"{V1}/f?op={op}&user.name={SUPERUSER}").status == 401, op
         assert asked(fs.web, "GET", f"{V1}/?op=GETHOMEDIRECTORY", **mine).json == {"Path": "/user/ann"}
-        assert asked(fs.web, "PUT", f"{V1}/ours?op=MKDIRS&permission=777&user.name={getpass.getuser()}", **mine).status == 200
+        assert asked(fs.web, "PUT", f"{V1}/ours?op=MKDIRS&permission=777&user.name={SUPERUSER}", **mine).status == 200
         sent_on = asked(fs.web, "PUT", f"{V1}/ours/f?op=CREATE&replication=1", **mine).headers["location"]
         place, _, target = sent_on.removeprefix("http://").partition("/")
         assert asked(place, "PUT", f"/{target}", b"x").status == 201  # as the user who was sent there, without his password
@@ -276,7 +278,7 @@ def test_clients_need_the_secret_unless_they_need_none(tmp_path: Path, monkeypat
 
 
 def test_hdfscli(fs: Served, tmp_path: Path) -> None:
-    client = hdfs.InsecureClient(f"http://{fs.web}", user="root", root="/cli")
+    client = hdfs.InsecureClient(f"http://{fs.web}", user=SUPERUSER, root="/cli")
     client.makedirs("a dir/100%", permission=750)
     name = "a dir/über+1"
     pieces = (BIG[at : at + 70_001] for at in range(0, len(BIG), 70_001))
@@ -306,14 +308,14 @@ def test_hdfscli(fs: Served, tmp_path: Path) -> None:
     assert list(client.walk("tree")) == [("/cli/tree", ["below"], []), ("/cli/tree/below", [], ["f"])]
     assert client.resolve("tree/#LATEST") == "/cli/tree/below"
     assert client.delete("tree/below/f", skip_trash=False)
-    assert client.list("/user/root/.Trash/Current")
+    assert client.list(f"/user/{SUPERUSER}/.Trash/Current")
 
 
 def test_fsspec_and_pandas(fs: Served) -> None:
     import pandas
 
     host, _, port = fs.web.partition(":")
-    files = fsspec.filesystem("webhdfs", host=host, port=int(port), user="root", skip_instance_cache=True)
+    files = fsspec.filesystem("webhdfs", host=host, port=int(port), user=SUPERUSER, skip_instance_cache=True)
     files.makedirs("/spec/a dir")
     with files.open("/spec/a dir/f", "wb", block_size=1_000_000, replication=1) as file:  # in several requests to one address
         file.write(BIG)
@@ -327,7 +329,7 @@ def test_fsspec_and_pandas(fs: Served) -> None:
     assert files.info("/spec/h")["size"] == len(BIG)
     with pytest.raises(ValueError, match="does not support GETDELEGATIONTOKEN"):
         files.get_delegation_token()
-    url = f"webhdfs://root@{fs.web}/spec/t.csv"
+    url = f"webhdfs://{SUPERUSER}@{fs.web}/spec/t.csv"
     pandas.DataFrame({"n": range(3)}).to_csv(url, index=False)
     assert pandas.read_csv(url)["n"].sum() == 3
 
@@ -344,8 +346,8 @@ def test_clients_find_whoever_leads(tmp_path: Path, monkeypatch: pytest.MonkeyPa
         told = asked(others[0], "GET", "/webhdfs/v1/?op=LISTSTATUS")
         assert (told.status, told.exception) == (403, "StandbyException")
 
-        cli = hdfs.InsecureClient(";".join(f"http://{web}" for web in (*others, first)), user="root")
-        py = pyhdfs.HdfsClient([*others, first], user_name="root", randomize_hosts=False, retry_delay=0.1)
+        cli = hdfs.InsecureClient(";".join(f"http://{web}" for web in (*others, first)), user=SUPERUSER)
+        py = pyhdfs.HdfsClient([*others, first], user_name=SUPERUSER, randomize_hosts=False, retry_delay=0.1)
         cli.write("/before", data=b"kept", replication=1)
         py.mkdirs("/py")
         native = [ByHand(fs.namenodes[web].served.hdfs, client=b"native") for web in (first, *others)]
@@ -363,7 +365,7 @@ def test_clients_find_whoever_leads(tmp_path: Path, monkeypatch: pytest.MonkeyPa
         again.call(2, "mkdirs", src="/a/b", permission={"bits": 0o755}, parents=True)
         assert again.call(3, "delete", src="/a", recursive=True) == {"result": True}
         assert again.call(4, "delete", src="/a", recursive=True) == {"result": False}
-        web = PyWebHdfsClient(path_to_hosts=[(".*", others)], base_uri_pattern="http://{host}/webhdfs/v1/", user_name="root")
+        web = PyWebHdfsClient(path_to_hosts=[(".*", others)], base_uri_pattern="http://{host}/webhdfs/v1/", user_name=SUPERUSER)
         assert web.exists_file_dir("/py")
 
         monkeypatch.setattr(leader_check, "ELECTION_S", 0.1)
@@ -402,7 +404,7 @@ def test_whose_messages_are_signs_of_a_leader(
 def test_partitions_are_one_to_clients(tmp_path: Path) -> None:
     with served(tmp_path, namenodes=2, datanodes=2, apart=True) as fs:
         for number, web in enumerate(fs.namenodes):
-            client = hdfs.InsecureClient(f"http://{web}", user="root")
+            client = hdfs.InsecureClient(f"http://{web}", user=SUPERUSER)
             for name in "abcd":  # their directories are at home here or there
                 client.write(f"/{number}/{name}/f", data=name, replication=1)
             client.rename(f"/{number}/a/f", f"/{number}/b/g")
