@@ -13,6 +13,8 @@ from typing import Any
 
 SECRET = b"secret of the tests"
 TEXT = "a rose is a rose\nis a rose\n\nüber alles 12 12\n" * 200
+PATIENT = {"expiry_s": 120.0, "speculative_lag_s": 120.0}
+"""With these params, a stall of the machine makes a JobTracker neither lose a TaskTracker nor run a task twice."""
 MR = [sys.executable, "-c", "from bloompy_mr.commands import mr; mr()"]
 
 

@@ -11,7 +11,7 @@ from anyio.from_thread import start_blocking_portal
 
 from bloompy_fs.servers import DataNodeServer, namenode_server
 from bloompy_mr import LocalCluster
-from tests.mr.common import SECRET, TEXT
+from tests.mr.common import PATIENT, SECRET, TEXT
 
 HERE = Path(__file__).parent
 RUNNING = ExitStack()
@@ -30,7 +30,7 @@ def pytest_runtest_teardown(nextitem: pytest.Item | None) -> None:
 def cluster() -> LocalCluster:
     """Two TaskTrackers, each with two slots for maps and one for reduces."""
     if "cluster" not in MADE:
-        MADE["cluster"] = RUNNING.enter_context(LocalCluster(2, map_slots=2, reduce_slots=1, heartbeat_s=0.2, secret=SECRET))
+        MADE["cluster"] = RUNNING.enter_context(LocalCluster(2, map_slots=2, reduce_slots=1, heartbeat_s=0.2, secret=SECRET, **PATIENT))
     return MADE["cluster"]
 
 

@@ -10,6 +10,7 @@ import subprocess
 import time
 from collections import Counter
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -26,7 +27,8 @@ from bloompy_mr.examples import wordcount
 from bloompy_mr.io.temp_directories import own
 from bloompy_mr.jobs.rpc_client import AsyncJobTrackerRpc
 from bloompy_mr.jobs.status import JobStatus, ListedTracker
-from tests.mr.common import MR, SECRET, TEXT, counts_of, lines_of, until
+from tests.mr.common import MR, PATIENT, SECRET, TEXT, counts_of, lines_of, until
+from tests.never_waits import mute_server
 
 
 @pytest.fixture
@@ -98,6 +100,15 @@ def test_a_job_answers_early(cluster: LocalCluster, tmp_path: Path) -> None:
 # -- what dies or is killed
 
 
+def await_loss(cluster: LocalCluster, tracker: TaskTracker) -> None:
+    """Let the patient JobTracker miss a TaskTracker that has stopped, by making its last heartbeat look old."""
+    # A last heartbeat may still wait in a socket, and its row would conflict with ours. Each answer takes the JobTracker at least one tick.
+    for _ in range(3):
+        cluster.client.trackers()
+    cluster.jobtracker.last_seen.upsert((tracker.address, time.time() - PATIENT["expiry_s"]))
+    until(lambda: tracker.address not in {listed.name for listed in cluster.client.trackers()})
+
+
 def test_nothing_is_left_of_a_job_that_was_killed(cluster: LocalCluster, text: Path, tmp_path: Path) -> None:
     """Of five reduces one takes its time; the parts of the others are written when the job ends."""
     output, mark, client = tmp_path / "results" / "out", str(tmp_path / "mark"), cluster.client
@@ -132,12 +143,16 @@ def test_what_a_cluster_that_was_killed_left_goes_and_what_others_have_stays(
     assert f"{unknown} belongs to a job that was interrupted" in caplog.text
 
 
-def test_a_tracker_clears_up_after_those_that_died_and_after_its_jobs_before_it_ends(cluster: LocalCluster, tmp_path: Path) -> None:
+def test_a_tracker_clears_up_after_those_that_died_and_after_its_jobs_before_it_ends(tmp_path: Path) -> None:
     """Else `bloompy mr run` into a file system ends in between, and warns of what it has left."""
     dead, alive = (tmp_path / f"bloompy-tracker-{name}" for name in ("dead", "alive"))
     own(dead).close()
     discarded = []
-    with own(alive), TaskTracker(cluster.address, secret=SECRET, directory=tmp_path, map_slots=0, reduce_slots=0) as tracker:
+    with (
+        own(alive),
+        mute_server() as jobtracker,  # The shared JobTracker would still list this tracker in later tests.
+        TaskTracker(jobtracker.address, secret=SECRET, directory=tmp_path, map_slots=0, reduce_slots=0) as tracker,
+    ):
         assert not dead.exists()
         assert len(list(tmp_path.iterdir())) == 2
         tracker._outputs[7] = SimpleNamespace(discard=lambda: (time.sleep(0.3), discarded.append(7)))  # type: ignore[assignment]
@@ -174,12 +189,32 @@ def test_a_tracker_that_dies_and_output_that_rots_cost_nothing_but_time(cluster:
         rotten = next(one for one in maps if one.tracker in others)
         path = map_output_files.map_output_path(others[rotten.tracker].pool.directory, jobid, rotten.taskid, rotten.n)
         path.write_bytes(path.read_bytes()[:-8])
-    until(lambda: victim.address not in {one.name for one in client.trackers()})
+    await_loss(cluster, victim)
     gate.touch()
     client.wait(jobid, timeout_s=180)
     assert counts_of(tmp_path / "out") == Counter((TEXT * 6).split())
     still = {(one.taskid, one.n) for one in client.attempts(jobid) if one.state == "SUCCEEDED"}
     assert {one.taskid for one in maps if (one.taskid, one.n) not in still} == {*lost, rotten.taskid} > lost != set()
+
+
+@pytest.mark.slow
+def test_a_speculative_attempt_overtakes_one_that_hangs(tmp_path: Path) -> None:
+    """The shared cluster is too patient to speculate."""
+    (tmp_path / "in").write_text("a\nb\nc\nd\n")
+    mark = tmp_path / "mark"
+
+    def map(key: int, line: str) -> Iterator[tuple[str, int]]:
+        if line == "a":
+            with suppress(FileExistsError):
+                mark.mkdir()  # Only one attempt gets past this.
+                time.sleep(1000)
+        yield line, 1
+
+    with LocalCluster(2, map_slots=1, reduce_slots=1, heartbeat_s=0.2) as cluster:
+        jobid = cluster.client.submit(Job(map=map), str(tmp_path / "in"), str(tmp_path / "out"), split_bytes=2)
+        cluster.client.wait(jobid, timeout_s=180)
+    assert mark.exists()
+    assert lines_of(tmp_path / "out") == [f"{letter}\t1" for letter in "abcd"]
 
 
 # -- what waits or errs

@@ -35,7 +35,7 @@ from bloompy_mr.mrjob.job import MRJob
 from bloompy_mr.node import jobtracker_node
 from bloompy_mr.policies import make_jobtracker
 from tests.certificates.issuing import Certificates
-from tests.mr.common import MR, TEXT, counts_of, until
+from tests.mr.common import MR, PATIENT, TEXT, counts_of, until
 from tests.mr.hosted.test_ray_and_dask import Here
 
 WORD = "confidential"
@@ -49,14 +49,15 @@ def certificates(tmp_path_factory: pytest.TempPathFactory) -> Certificates:
 @pytest.fixture(scope="module")
 def secured(certificates: Certificates, homes: FsCluster) -> Iterator[LocalCluster]:
     """Ann and the analysts may submit jobs. It ends before the file system, in which it tidies up."""
-    with LocalCluster(2, map_slots=1, reduce_slots=1, heartbeat_s=0.2, tls=certificates.server(), submitters=["ann", "@analysts"]) as cluster:
+    security = {"tls": certificates.server(), "submitters": ["ann", "@analysts"]}
+    with LocalCluster(2, map_slots=1, reduce_slots=1, heartbeat_s=0.2, **security, **PATIENT) as cluster:
         yield cluster
 
 
 @pytest.fixture
 def unsecured() -> Iterator[LocalCluster]:
     """A cluster without TLS for the tap. The shared one would not do: another file of tests may have started it on uvloop."""
-    with LocalCluster(2, map_slots=1, reduce_slots=1, heartbeat_s=0.2) as cluster:
+    with LocalCluster(2, map_slots=1, reduce_slots=1, heartbeat_s=0.2, **PATIENT) as cluster:
         yield cluster
 
 

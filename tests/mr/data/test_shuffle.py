@@ -8,7 +8,6 @@ import math
 import random
 import socket
 import threading
-import time as clock
 from collections import Counter, OrderedDict, UserDict, defaultdict, deque, namedtuple
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
@@ -532,10 +531,18 @@ def test_damage_is_a_failure_to_fetch(output: Path, tmp_path: Path, port: Any, m
 
 
 def test_runs_are_fetched_only_with_the_secret(output: Path, port: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("bloompy_mr.data.shuffle_transfer.IDLE_TIMEOUT_S", 0.1)
     server, fetcher = port
-    first = fetcher.fetch(server.address, 1, 0, 0, 0)
-    clock.sleep(0.4)
+    answer = server._answer
+
+    def answer_and_lose_patience(*request: Any) -> None:
+        """The limit also applies to the first request of a connection, so it must not be short before that has arrived."""
+        patch.setattr("bloompy_mr.data.shuffle_transfer.IDLE_TIMEOUT_S", 0.01)
+        answer(*request)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(server, "_answer", answer_and_lose_patience)
+        first = fetcher.fetch(server.address, 1, 0, 0, 0)
+        assert fetcher._open[server.address].connection.recv(1) == b""
     assert fetcher.fetch(server.address, 1, 0, 0, 0) == first != b""  # by another connection: the tracker has closed the first one
     for missing in ((1, 0), (0, 7)):
         with pytest.raises(FetchFailed, match="has no output"):

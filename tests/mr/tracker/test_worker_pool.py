@@ -146,7 +146,8 @@ def test_more_attempts_than_slots_wait_for_one(bench: Bench, tmp_path: Path) -> 
     """One that is killed while it waits never runs."""
     job = bench.job()
     attempts = [bench.start(waiting(tmp_path / "go"), n=n, jobid=job) for n in range(5)]
-    bench.running(attempts[1])
+    for attempt in attempts[:2]:
+        bench.running(attempt)
     assert set(bench.pool.processes) == set(attempts[:2])
     bench.pool.kill(attempts[3])
     (tmp_path / "go").touch()
