@@ -107,7 +107,8 @@ def run_blocks(found: list[Block], folder: Path) -> Generator[Ran, None, None]:
     port = free_addresses(1)[0].partition(":")[2]
 
     def as_on_the_page(printed: str) -> str:
-        return printed.replace(f"{folder}/", "").replace(port, _PORT)
+        # A count or a hash may have the same digits as the port. The port itself follows a host, or the name of a server.
+        return re.sub(rf"(?<=\w[:-]){port}\b", _PORT, printed.replace(f"{folder}/", ""))
 
     with Terminal(folder, _environment(folder)) as terminal:
         for block, below in zip_longest(found, found[1:]):

@@ -27,6 +27,14 @@ def test_a_server_that_says_nothing_is_given_up(tmp_path: Path) -> None:
     assert server.process.returncode is not None
 
 
+def has_ended(process: psutil.Process) -> bool:
+    """Return whether a process is a zombie or gone. It may turn from one into the other between two questions."""
+    try:
+        return not process.is_running() or process.status() == psutil.STATUS_ZOMBIE
+    except psutil.NoSuchProcess:
+        return True
+
+
 PARENT = """
 import subprocess, sys, time
 child = subprocess.Popen([sys.executable, "-c", "import time; time.sleep(1000)"])
@@ -45,7 +53,7 @@ def test_what_a_server_started_ends_with_it(tmp_path: Path, monkeypatch: pytest.
     wait_for(lambda: len(server.log.read_text().splitlines()) == 2, "the child's number")
     child = psutil.Process(int(server.log.read_text().split()[-1]))
     getattr(server, end)()
-    wait_for(lambda: not child.is_running() or child.status() == psutil.STATUS_ZOMBIE, "the end of the child")
+    wait_for(lambda: has_ended(child), "the end of the child")
 
 
 STARTER = """
@@ -67,4 +75,4 @@ def test_a_server_ends_with_whoever_started_it_also_after_kill_9(tmp_path: Path)
         wait_for(lambda: len(server.children()) == 1, "what it starts")
         family = [server, *server.children()]
         starter.send_signal(signal.SIGKILL)
-    wait_for(lambda: not any(one.is_running() and one.status() != psutil.STATUS_ZOMBIE for one in family), "the end of the server")
+    wait_for(lambda: all(map(has_ended, family)), "the end of the server")
