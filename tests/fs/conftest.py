@@ -14,13 +14,14 @@ from bloompy.sim import Simulation
 from bloompy_fs import Client
 from bloompy_fs.cluster import LocalCluster
 from bloompy_fs.commands import fs as commands
+from tests.fs.patience import PATIENT
 from tests.fs.rules.ticks import POOL
 
 
 @pytest.fixture(scope="module")
 def cluster(request: pytest.FixtureRequest) -> Iterator[LocalCluster]:
     """Servers in threads. A test file says what they are like by `CLUSTER`, options of `LocalCluster`; there is one DataNode by default."""
-    with LocalCluster(**{"datanodes": 1, **getattr(request.module, "CLUSTER", {})}) as cluster:
+    with LocalCluster(**{"datanodes": 1, **PATIENT, **getattr(request.module, "CLUSTER", {})}) as cluster:
         yield cluster
 
 
@@ -35,7 +36,9 @@ def fs(cluster: LocalCluster, request: pytest.FixtureRequest) -> Iterator[Client
                 cluster.start_datanode(name)
         for status in fs.ls("/"):
             fs.rm(status.path, recursive=True)
-        cluster.wait_for(lambda: len(fs.datanodes()) == len(datanodes), "all DataNodes to be there")
+        # A DataNode that was killed may still be listed, but with the port that it had before.
+        ports = {server.served.data for server in cluster.datanodes.values()}
+        cluster.wait_for(lambda: {member.address for member in fs.datanodes()} == ports, "all DataNodes to be there")
 
 
 @pytest.fixture

@@ -16,6 +16,7 @@ from bloompy_fs.blocking import Client
 from bloompy_fs.cluster import QUICK
 from bloompy_fs.servers import DataNodeServer, NameNodeServer
 from bloompy_fs.webhdfs.http_server import HttpSettings
+from tests.fs.patience import PATIENT
 
 HERE = "127.0.0.1:0"
 
@@ -61,7 +62,7 @@ def served(
         together = (";" if apart else ",").join(members)
         first = [
             started(ThreadServer(lambda address=address, number=number: NameNodeServer(
-                address, directory / f"names{number}.db", secret, members=together, web=web, **QUICK, **parameters)))
+                address, directory / f"names{number}.db", secret, members=together, web=web, **(QUICK | PATIENT | parameters))))
             for number, address in enumerate(members or [HERE])
         ]  # fmt: skip
         address = together or first[0].wait_until_listening()

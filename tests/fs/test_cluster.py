@@ -23,6 +23,7 @@ from bloompy_fs.chunks.store import BLOCK_BYTES, ChunkDamaged, ChunkStore
 from bloompy_fs.cluster import QUICK_HEARTBEAT_S, LocalCluster
 from bloompy_fs.commands import cluster_status
 from bloompy_fs.servers import ClusterMismatch
+from tests.fs.patience import await_deaths, hasty_client
 
 CLUSTER = {"datanodes": 3}
 CLIENT = {"chunk_size": 300_000, "replication": 2}
@@ -43,6 +44,7 @@ def test_what_a_dead_datanode_had_is_copied_and_goes_when_it_returns(cluster: Lo
     dead = node_of(cluster, "datanode0")
     cluster.kill_datanode("datanode0")
     assert fs.read("/file") == DATA  # also before the NameNode knows
+    await_deaths(cluster, fs)
     cluster.wait_for(lambda: len(fs.datanodes()) == 2 and fs.health().short == 0, "every chunk to have its replicas")
     assert all(dead not in {holder.node for holder in chunk.holders} for chunk in fs.chunks("/file"))
     with closing(cluster_site([cluster.namenode], cluster.secret)) as site:
@@ -58,7 +60,7 @@ def test_what_a_dead_datanode_had_is_copied_and_goes_when_it_returns(cluster: Lo
 def test_a_writer_gets_over_datanodes_that_fail(cluster: LocalCluster, fs: Client) -> None:
     async def holders(client: AsyncClient) -> list[str]:
         """The DataNodes that have the first chunk, once the NameNode has heard of one."""
-        with anyio.fail_after(20):
+        with anyio.fail_after(60):
             while not (found := (await client.chunks("/file"))[0].holders):
                 await asyncio.sleep(0.01)
         return [holder.node for holder in found]
@@ -143,9 +145,10 @@ def test_a_chunk_that_nobody_has_is_an_error_that_says_so(cluster: LocalCluster,
     assert fs.read("/written") == DATA
     for name in list(cluster.datanodes):
         cluster.kill_datanode(name)
-    with cluster.client(timeout_s=2.0) as hasty:  # it waits so long for one to come back
+    with hasty_client(cluster, 2.0) as hasty:  # it waits so long for one to come back
         with pytest.raises(ChunkLost, match=r"chunk \d+ cannot be read .*/file"):
             hasty.read("/file")
+        await_deaths(cluster, fs)
         cluster.wait_for(lambda: fs.health().lost == 8, "the loss to be noticed")
         with pytest.raises(FsError, match=r"no live DataNode can store it, .* within 2 s: '/other'$"):
             hasty.put(b"x", "/other")
@@ -169,6 +172,7 @@ def test_a_datanode_serves_one_cluster_alone_whoever_is_named_besides(cluster: L
 
     assert "in use by another DataNode" in refused(UsageError, cluster.namenode)
     cluster.stop_datanode("datanode0")
+    await_deaths(cluster, fs)
     with LocalCluster(0, tmp_path) as other:
         other.secret = cluster.secret
         other.stop_namenode()

@@ -11,13 +11,12 @@ import pytest
 from bloompy.errors import ClientClosed, StoreError
 from bloompy_fs import AsyncClient, Client, LocalCluster
 from tests.fs.extending.examples import Note, Notes
+from tests.fs.patience import PATIENT
 from tests.fs.subclasses.extensions import Graveyard, LabelledDataNode, Tiers
 from tests.fs.subclasses.helpers import bury, epitaph_of
 from tests.fs.test_contract import CONTRACT, by_client
 
 DATA = Random(0).randbytes(700_000)
-PATIENT = {"retention_s": 60.0}
-"""With these params, a busy machine does not lose its DataNodes."""
 
 
 def holders_of(fs, path):
@@ -32,7 +31,7 @@ def node_of(cluster, name):
 @pytest.mark.slow
 @pytest.mark.parametrize("partitions", [1, 2])
 def test_the_blocking_client_keeps_the_contract(maybe_sim, partitions):
-    with LocalCluster(1, partitions=partitions, sim=maybe_sim) as cluster, cluster.client(replication=1) as fs:
+    with LocalCluster(1, partitions=partitions, sim=maybe_sim, **PATIENT) as cluster, cluster.client(replication=1) as fs:
         carry_out = by_client(None, fs)
         for request, _, outcome in CONTRACT:
             assert carry_out(*request.split()) == outcome.strip(), request

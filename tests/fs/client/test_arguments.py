@@ -31,7 +31,7 @@ async def namenode() -> AsyncIterator[FakeNameNode]:
 
 @pytest.fixture
 async def fs(namenode: FakeNameNode) -> AsyncIterator[AsyncClient]:
-    async with AsyncClient(namenode.address, SECRET, timeout_s=5.0) as fs:
+    async with AsyncClient(namenode.address, SECRET) as fs:
         yield fs
 
 

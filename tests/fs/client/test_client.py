@@ -24,6 +24,8 @@ from bloompy_fs.client import reads
 from bloompy_fs.cluster import LocalCluster
 from bloompy_fs.errors import FsError, FsExists, FsNotFound, FsTimeout
 from tests.fs.fakes import SECRET, FakeNameNode
+from tests.fs.patience import hasty_client
+from tests.steady_loop import without_stalls
 
 CLUSTER = {"heartbeat_s": 1.0}
 CLIENT = {"chunk_size": 2_000_000}
@@ -124,7 +126,7 @@ def test_what_is_flushed_is_read_while_the_file_grows(fs: Client) -> None:
 
 
 def test_who_appends_waits_for_another_writer(cluster: LocalCluster, fs: Client) -> None:
-    with cluster.client(timeout_s=1.0) as hasty, fs.open("/file", "ab") as file:
+    with hasty_client(cluster, 1.0) as hasty, fs.open("/file", "ab") as file:
         with pytest.raises(FsError, match="another client is writing to it") as busy:
             hasty.append(b"x", "/file")
         assert busy.value.errno == errno.ETXTBSY
@@ -229,6 +231,7 @@ def test_a_put_that_fails_names_the_path_of_the_user(fs: Client) -> None:
 
 
 @pytest.mark.anyio
+@without_stalls
 async def test_what_a_put_may_leave_behind_is_said() -> None:
     class Broken(io.RawIOBase):
         def read(self, size: int = -1) -> bytes:

@@ -8,23 +8,34 @@ import signal
 import subprocess
 import sys
 import time
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from pathlib import Path
 from threading import Barrier
 
 import pytest
 
+from bloompy.sim import Simulation
 from bloompy_fs import Client
 from bloompy_fs.client.atomic_local_files import atomic_write
-from bloompy_fs.cluster import LocalCluster
+from bloompy_fs.cluster import QUICK, LocalCluster
 from bloompy_fs.errors import FsExists, FsNotFound
 
-CLUSTER = {"unfinished_s": 1.5, "tend_s": 0.5}
+SHORT_LEASES = {"unfinished_s": 1.5, "tend_s": 0.5}
+"""On a real clock, a stall of the machine would end these leases, too."""
 
 
-@pytest.fixture(autouse=True)
-def _quick(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("bloompy_fs.client.file_writer._TEND_S", 0.2)
+@contextmanager
+def short_leases(cluster: LocalCluster) -> Iterator[None]:
+    """Restart the NameNode with short leases, and after the block with its usual ones."""
+    cluster.stop_namenode()
+    cluster.start_namenode(**SHORT_LEASES)
+    try:
+        yield
+    finally:
+        cluster.stop_namenode()
+        cluster.start_namenode(**{name: QUICK[name] for name in SHORT_LEASES})
 
 
 def copying(cluster: LocalCluster, *arguments: str) -> subprocess.Popen[bytes]:
@@ -41,27 +52,34 @@ def test_a_put_by_a_process_that_is_killed_leaves_nothing(cluster: LocalCluster,
         cluster.wait_for(lambda: fs.health().chunks == 2, "two chunks to be there")
         assert (fs.ls("/"), fs.summary("/").unfinished) == ([], 1)
         put.send_signal(signal.SIGKILL)
-    cluster.wait_for(lambda: not fs.summary("/").unfinished and fs.health().chunks == 0, "the parts to be gone")
-    cluster.wait_for(lambda: not list(cluster.directory.glob("datanode0/[0-9]*")), "the chunks to be deleted")
+    with short_leases(cluster):
+        cluster.wait_for(lambda: not fs.summary("/").unfinished and fs.health().chunks == 0, "the parts to be gone")
+        cluster.wait_for(lambda: not list(cluster.directory.glob("datanode0/[0-9]*")), "the chunks to be deleted")
 
 
 @pytest.mark.slow
-def test_a_put_whose_source_is_slow_is_not_given_up(fs: Client) -> None:
+def test_a_put_whose_source_is_slow_is_not_given_up(plain_sim: Simulation, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("bloompy_fs.client.file_writer._TEND_S", 0.2)
+    cluster = LocalCluster(1, sim=plain_sim, **SHORT_LEASES).start()
+    fs = cluster.client(replication=1)
+
     class Slow:
         left = [b"words"]
 
         def read(self, size: int) -> bytes:
             if not self.left:
                 return b""
-            time.sleep(4)  # more than twice as long as a silent one is kept
+            cluster.machine.sleep(4)  # more than twice as long as a silent one is kept
             return self.left.pop()
 
     fs.put(Slow(), "/slow")  # type: ignore[arg-type]
     assert fs.read("/slow") == b"words"
 
 
-def test_a_put_that_was_given_up_says_so(cluster: LocalCluster, fs: Client, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_put_that_was_given_up_says_so(plain_sim: Simulation, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("bloompy_fs.client.file_writer._TEND_S", 1e6)  # as if the process had been stopped for a day
+    cluster = LocalCluster(1, sim=plain_sim, **SHORT_LEASES).start()
+    fs = cluster.client(replication=1)
 
     class Stopped:
         def read(self, size: int) -> bytes:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import errno
 import getpass
 import os
-import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -28,7 +27,8 @@ from bloompy_fs.errors import ChunkLost, FsError, FsTimeout, error_of
 from bloompy_fs.files import Member
 from bloompy_fs.servers import DataNodeServer
 from bloompy_fs.webhdfs.http_server import HttpSettings
-from tests.fs.http import HERE, followed, served
+from tests.fs.http import HERE, Served, followed, served
+from tests.fs.patience import await_deaths_at
 
 DATA = os.urandom(3_000_000)
 
@@ -36,9 +36,11 @@ DATA = os.urandom(3_000_000)
 class Restarting:
     """A file system whose only DataNode comes and goes, and a client with a file."""
 
-    def __init__(self, directory: Path, address: str, web: str, datanode: ThreadServer) -> None:
-        self.directory, self.address, self.web, self.datanode = directory, address, web, datanode
-        self.fs = Client(address, replication=1, chunk_size=2_000_000)
+    def __init__(self, directory: Path, running: Served) -> None:
+        self.directory, self.address, self.web = directory, running.address, running.web
+        self.namenode = running.namenodes[running.web].served.node.program
+        [self.datanode] = running.datanodes.values()
+        self.fs = Client(self.address, replication=1, chunk_size=2_000_000)
         self.fs.put(DATA, "/file")
 
     def start(self) -> None:
@@ -68,7 +70,7 @@ class Restarting:
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Restarting]:
     directory = tmp_path_factory.mktemp("fs")
     with served(directory) as running:
-        restarting = Restarting(directory, running.address, running.web, next(iter(running.datanodes.values())))
+        restarting = Restarting(directory, running)
         yield restarting
         restarting.fs.close()
         restarting.datanode.stop()
@@ -105,8 +107,7 @@ def test_what_nobody_has_is_waited_for_once(cluster: Restarting, monkeypatch: py
     cluster.datanode.kill()
     try:
         with Client(cluster.address) as client:
-            while client.datanodes():  # the NameNode still counts on it
-                time.sleep(0.05)
+            await_deaths_at(cluster.namenode, client)
             for said in ("no DataNode that has it came back within 30 s", "no live DataNode has it.*, and no DataNode is expected back"):
                 with pytest.raises(ChunkLost, match=said):
                     client.read("/file")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import errno
-import time
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
 from typing import Any
@@ -21,8 +20,9 @@ from bloompy_fs.client.partition_router import PartitionRouter
 from bloompy_fs.errors import FsError, FsTimeout
 from bloompy_fs.protocol import REMOTE
 from tests.fs.fakes import SECRET, Answer, FakeNameNode, done, silent
+from tests.steady_loop import without_stalls
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, without_stalls]
 
 
 @asynccontextmanager
@@ -89,15 +89,15 @@ async def test_who_was_added_is_asked_too_and_who_was_named_stays() -> None:
 
 
 async def test_what_a_namenode_that_answers_others_is_slow_with_is_not_asked_of_the_next_one(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(namenode_session, "PATIENCE", evolve(namenode_session.PATIENCE, silent_s=1.0))  # so that a busy machine does not look like silence
+    monkeypatch.setattr(namenode_session, "PATIENCE", evolve(namenode_session.PATIENCE, silent_s=1.0))
 
     def others_only(row: Any) -> tuple[str, tuple[Any, ...]] | None:
         return None if row.path == "/slow" else done(row)
 
     async with asked(others_only, done) as (asking, one, two), anyio.create_task_group() as group:
         group.start_soon(asking.ask, "ls", "/slow")
-        end = time.monotonic() + 2.2
-        while time.monotonic() < end:
+        end = anyio.current_time() + 2.2
+        while anyio.current_time() < end:
             await asking.ask("ls", "/")
             await asyncio.sleep(0.05)
         slow = [row for row in one.asked if row.path == "/slow"]

@@ -23,6 +23,7 @@ from bloompy_fs.cluster import LocalCluster
 from bloompy_fs.commands import fs as commands
 from bloompy_fs.common.argument_checks import WrongArgument
 from bloompy_fs.common.chmod_modes import mode_of
+from tests.fs.patience import await_deaths
 from tests.fs.transcripts import differing, stories
 
 CLUSTER = {"datanodes": 2}
@@ -123,7 +124,7 @@ def test_datanodes_leave_and_are_missed(run: Callable[..., Result], cluster: Loc
     assert run("datanodes").output.count("  live  ") == 2
     assert run("health").output.splitlines()[1].split()[1:3] == ["alone", "-"]
     cluster.kill_datanode("datanode0")
-    cluster.wait_for(lambda: len(fs.datanodes()) == 1, "the DataNode to be missed")
+    await_deaths(cluster, fs)
     [silent] = json.loads(run("health", "--json").output)["dead_datanodes"]
     assert re.search(rf"^{silent['node']}  .*  DEAD since \d", run("health").output, re.MULTILINE)
 

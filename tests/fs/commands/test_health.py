@@ -14,6 +14,7 @@ from bloompy_fs.cluster import LocalCluster
 from bloompy_fs.commands import fs
 from bloompy_fs.servers import namenode_server
 from bloompy_paxos.status import Status
+from tests.fs.patience import between_elections
 
 
 def health(namenode: str, secret: str, timeout_s: float = 30.0) -> Result:
@@ -31,8 +32,8 @@ def test_three_replicas_and_two_of_them(tmp_path: Path) -> None:
     # Threads keep each other waiting: elections would be called for no reason.
     with LocalCluster(0, tmp_path, namenodes=3, pulse_s=0.2, election_s=1.0) as cluster, cluster.client() as client:
         client.mkdir("/d")
-        leader = cluster.leader()
-        told = health(cluster.namenode, cluster.secret)
+        cluster.wait_for(lambda: all(status.applied for status in client.namenodes()[0]), "all replicas to apply an entry")
+        leader, told = between_elections(cluster, lambda: health(cluster.namenode, cluster.secret))
         assert told.exit_code == 0, told.output
         said = rows(told)
         assert [list(said), said[leader][:2]] == [cluster.namenode.split(","), ["leader", leader]]
@@ -43,7 +44,7 @@ def test_three_replicas_and_two_of_them(tmp_path: Path) -> None:
 
         follower = next(address for address in said if address != leader)
         cluster.kill_namenode(follower)
-        told = health(cluster.namenode, cluster.secret)
+        _, told = between_elections(cluster, lambda: health(cluster.namenode, cluster.secret))
         assert (told.exit_code, rows(told)[follower]) == (1, ["silent", "-", "-", "-", "-"])
         assert "0 chunks" in told.stdout
 

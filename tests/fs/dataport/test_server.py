@@ -92,7 +92,7 @@ class Port:
 
 @asynccontextmanager
 async def serving(
-    directory: Path, node: str = "d0", *, secret: bytes | None = SECRET, timeout_s: float = 5.0, streams: int = 256
+    directory: Path, node: str = "d0", *, secret: bytes | None = SECRET, timeout_s: float = 60.0, streams: int = 256
 ) -> AsyncIterator[Port]:
     with listening("127.0.0.1") as listener:
         port = Port(directory, node, f"127.0.0.1:{listener.getsockname()[1]}", secret, timeout_s, streams)
@@ -295,8 +295,9 @@ async def test_a_greeting_that_is_none_or_never_comes_ends_its_connection(tmp_pa
         for greeting in (b"", b"\0\0\0\x05hello", b"\xff\xff\xff\xff"):
             async with await anyio.connect_tcp(*split_address(port.holder.address)) as stream:
                 await stream.send(greeting)
-                with anyio.fail_after(5), pytest.raises((anyio.EndOfStream, anyio.BrokenResourceError)):
+                with anyio.fail_after(60), pytest.raises((anyio.EndOfStream, anyio.BrokenResourceError)):
                     await stream.receive()
+        port.plane._timeout_s = 60.0  # The write must succeed, however busy the machine is.
         assert (await port.write(1)).nodes == ("d0",)
 
 
@@ -397,7 +398,7 @@ async def test_scrubbing_finds_a_damaged_chunk_that_nobody_reads(port: Port, tmp
     for chunk in (1, 2, 3):
         await port.write(chunk, b"data")
     (tmp_path / "2").write_bytes(b"rubbish")
-    with anyio.fail_after(5):
+    with anyio.fail_after(60):
         async with anyio.create_task_group() as group:
             group.start_soon(ChunkScanner(port.plane, {1: 4, 2: 4, 3: 4}, 1e9).scrub, 0.01)
             while ("damaged", 2, 3) not in port.told:

@@ -7,6 +7,7 @@ import pytest
 from bloompy import rule
 from bloompy_fs import ZonedNameNode
 from bloompy_fs.cluster import LocalCluster
+from tests.fs.patience import PATIENT
 from tests.fs.rules.simulated_cluster import CHUNK, SECONDS, InspectedCluster, User
 
 pytestmark = pytest.mark.slow
@@ -137,7 +138,7 @@ def test_a_writer_whose_zone_is_empty_learns_that_datanodes_are_live(monkeypatch
         return False
 
     monkeypatch.setattr("bloompy_fs.client.backoff.DataNodeBackoff.pause", give_up)
-    with LocalCluster(1, program=Regions) as servers, servers.client() as fs:
+    with LocalCluster(1, program=Regions, **PATIENT) as servers, servers.client() as fs:
         fs.mkdir("/moon")
         with pytest.raises(TimeoutError, match="DataNodes are live, .* zones"):
             fs.put(b"data", "/moon/a")

@@ -22,6 +22,7 @@ from bloompy_fs.servers.backups import backup_at
 from bloompy_fs.servers.errors import WrongStore
 from bloompy_fs.servers.restored_state import successor_tables
 from bloompy_paxos.backups.snapshot_data_types import Backup, BackupOrigin
+from tests.fs.patience import PATIENT
 from tests.paxos.backups.disasters import done, run, token_in
 
 CALM = {"pulse_s": 0.1, "election_s": 0.5}
@@ -62,7 +63,7 @@ def restored(directory: Path, source: Path, name: str, members: list[str]) -> It
     done("fs", "attach", directory / "datanode0", "--cluster-id", re.findall(r"--cluster-id (\S+)", said)[0])
     with ExitStack() as stack:
         for number, address in enumerate(addresses):
-            parameters = QUICK | {"safe_timeout_s": 1.0} | (CALM if members else {})
+            parameters = QUICK | PATIENT | {"safe_timeout_s": 1.0} | (CALM if members else {})
             stack.enter_context(namenode_server(address, directory / f"{name}{number}.db", members=members, **parameters))
         datanode = ThreadServer(lambda: DataNodeServer(",".join(addresses), directory / "datanode0", heartbeat_s=0.1))
         stack.callback(datanode.stop)

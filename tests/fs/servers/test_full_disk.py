@@ -18,6 +18,7 @@ from bloompy_fs.common.java_exceptions import error_response
 from bloompy_fs.errors import error_of
 from bloompy_fs.filesystem import BloompyFileSystem
 from bloompy_fs.servers import datanode
+from tests.fs.patience import PATIENT
 from tests.small_disk import on_small_disk
 
 MIB = 2**20
@@ -48,7 +49,7 @@ def fills_up_and_recovers(directory: Path) -> None:
     """Fill the disk, remove files, start again, make room."""
     ballast = directory / "ballast"
     datanode._USAGE_S = 0.2
-    with LocalCluster(1, directory / "fs", reserve_bytes=RESERVE_BYTES) as cluster, cluster.client(replication=1) as client:
+    with LocalCluster(1, directory / "fs", reserve_bytes=RESERVE_BYTES, **PATIENT) as cluster, cluster.client(replication=1) as client:
 
         def goes_on(free_bytes: int) -> bool:
             return client.capacity().free > free_bytes and not client.health().full

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from pathlib import Path
+from tempfile import mkdtemp
 
 import pytest
-from click.testing import CliRunner
+from click.testing import CliRunner, Result
 
 from bloompy_fs import Client
 from bloompy_fs.chunks.store import ChunkStore, DataNodeIdentity
@@ -18,6 +19,8 @@ from bloompy_fs.servers.relocation import move_all
 from bloompy_fs.servers.saved_addresses import NameNodeLayout, read_layout
 from bloompy_fs.servers.store_owner import NameNodeStoreOwner, save_owner
 from bloompy_paxos.status import has_taken_part
+from tests.fs.patience import between_elections
+from tests.mr.common import until
 
 A, B, C = (f"127.0.0.1:{port}" for port in (20001, 20002, 20003))
 
@@ -124,19 +127,27 @@ def remembered(fs: Client) -> list[str]:
 
 
 @pytest.mark.slow
-def test_a_file_system_goes_on_with_as_many_namenodes_when_a_store_is_lost(tmp_path: Path) -> None:
-    with LocalCluster(1, tmp_path, namenodes=3) as cluster, cluster.client(replication=1) as fs:
+def test_a_file_system_goes_on_with_as_many_namenodes_when_a_store_is_lost(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("bloompy_fs.commands.servers._PEER_TIMEOUT_S", 60.0)
+    timers = {"pulse_s": 0.2, "election_s": 1.0}  # On a busy machine, shorter ones cause one election after the other.
+    with LocalCluster(1, tmp_path, namenodes=3, **timers) as cluster, cluster.client(replication=1) as fs:
         fs.put(b"some words", "/words.txt")
-        cluster.wait_for(lambda: remembered(fs), "the leader to hear of what others applied")
-        again = ["namenode", "--listen", remembered(fs)[0], "--members", cluster.namenode, "--store", str(tmp_path / "unmounted.db")]
-        said = CliRunner().invoke(commands, again, env={"BLOOMPY_SECRET": cluster.secret})
+
+        def start_without_the_store() -> Result:
+            member, *_ = until(lambda: remembered(fs))
+            again = ["namenode", "--listen", member, "--members", cluster.namenode, "--store", f"{mkdtemp(dir=tmp_path)}/unmounted.db"]
+            return CliRunner().invoke(commands, again, env={"BLOOMPY_SECRET": cluster.secret})
+
+        _, said = between_elections(cluster, start_without_the_store)
         assert "unmounted.db is missing, but the NameNode at" in said.output
         lost, *others = cluster.namenodes
     for file in tmp_path.glob(f"namenode-{lost[-5:]}.db*"):
         file.unlink()  # with the file that says whose it was
-    with LocalCluster(1, tmp_path) as cluster, cluster.client() as fs:
+    with LocalCluster(1, tmp_path, **timers) as cluster, cluster.client() as fs:
         assert fs.read("/words.txt") == b"some words"
-        found = [one for one in fs.namenodes()[0] if one.role in ("leader", "follower")]
+        cluster.wait_for(lambda: len({one.members for one in fs.namenodes()[0]}) == 1, "all replicas to learn of the change")
+        _, [statuses] = between_elections(cluster, fs.namenodes)
+        found = [one for one in statuses if one.role in ("leader", "follower")]
         assert len(found) == len(cluster.namenodes) == 3
         assert lost not in cluster.namenodes
         assert set(others) < set(cluster.namenodes) == set(found[0].members)

@@ -17,6 +17,7 @@ from bloompy_fs.replicated import ReplicatedNameNode
 from bloompy_fs.servers.relocation import move_all
 from bloompy_fs.servers.saved_addresses import read_layout
 from tests.fs.hdfs.rpc_client import ByHand
+from tests.fs.patience import PATIENT
 from tests.fs.subclasses.extensions import Both, Cemetery, Graveyard, LabelledDataNode
 from tests.fs.subclasses.helpers import bury, epitaph_of
 from tests.monitoring.scraping import scraped
@@ -102,7 +103,7 @@ def test_a_datanode_keeps_the_tables_of_its_class_until_that_retires():
         assert check(store).rows["had_medium"] == 0
 
 
-@pytest.mark.hdfs_cluster(datanodes=2, processes=True, program=Both, epitaph="007", datanode_program=LabelledDataNode)
+@pytest.mark.hdfs_cluster(datanodes=2, processes=True, program=Both, epitaph="007", datanode_program=LabelledDataNode, **PATIENT)
 def test_hadoops_clients_see_two_extensions_in_processes(hdfs_cluster):
     hdfs = pytest.importorskip("hdfs_native").Client(hdfs_cluster.hdfs_url)
     hdfs_cluster.restart_datanode("datanode1", medium="ssd", host="fast")

@@ -29,6 +29,7 @@ from bloompy_fs.cluster import LocalCluster
 from bloompy_fs.hdfs.rpc_port_settings import HdfsSettings
 from bloompy_fs.testing import HdfsCluster
 from tests.docs.pages import ROOT
+from tests.fs.patience import PATIENT
 from tests.layers.test_layers import loaded_after
 
 ENTRY = "bloompy_fs.testing.entry"
@@ -65,7 +66,7 @@ def test_by_default_a_local_cluster_has_a_secret_and_no_further_ports() -> None:
 @pytest.mark.parametrize(("form", "processes"), [(bool, False), (str, False), (HdfsSettings, False), (lambda one: HdfsSettings(one, False), True)])
 def test_a_local_cluster_serves_hdfs_without_its_secret(native: Any, form: Any, processes: bool) -> None:
     [address] = free_addresses(1)
-    with LocalCluster(1, hdfs=form(address), processes=processes) as cluster, cluster.client() as fs:
+    with LocalCluster(1, hdfs=form(address), processes=processes, **PATIENT) as cluster, cluster.client() as fs:
         assert form is bool or cluster.hdfs == (address,)
         assert cluster.urls == [f"fs://{cluster.namenode}", f"hdfs://{cluster.hdfs[0]}"]
         write(native.Client(cluster.urls[-1]), "/a", b"words")
@@ -125,7 +126,7 @@ def test_ports_do_not_depend_on_the_seed_of_a_test() -> None:
 
 @in_threads_and_processes
 def test_three_clients_need_no_settings_and_keep_working_after_restarts(native: Any, processes: bool) -> None:
-    with HdfsCluster(1, processes=processes) as cluster, Client(cluster.fs_url) as fs:
+    with HdfsCluster(1, processes=processes, **PATIENT) as cluster, Client(cluster.fs_url) as fs:
         urls = [cluster.fs_url, cluster.http_url, cluster.hdfs_url]
         assert cluster.urls == urls
         hdfs, web = native.Client(cluster.hdfs_url), InsecureClient(cluster.http_url, user="somebody")
@@ -145,7 +146,7 @@ def test_three_clients_need_no_settings_and_keep_working_after_restarts(native: 
 @pytest.mark.slow
 def test_a_restart_returns_when_the_namenode_knows_all_chunks(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("bloompy_fs.servers.datanode.DataNode", lambda **given: DataNode(**given, report_rows=1))  # reports take many ticks
-    with HdfsCluster(1) as cluster, cluster.client(chunk_size=2**16) as fs:
+    with HdfsCluster(1, **PATIENT) as cluster, cluster.client(chunk_size=2**16) as fs:
         fs.put(bytes(60 * 2**16), "/a")
         for restart in (cluster.restart_datanode, cluster.restart_namenode):
             restart()
@@ -170,7 +171,7 @@ def test_files_outlive_a_datanode_and_servers_restart_in_any_order(native: Any) 
 
 
 def test_a_client_with_the_configuration_follows_the_leader(native: Any) -> None:
-    with HdfsCluster(1, namenodes=3) as cluster:
+    with HdfsCluster(1, namenodes=3, **PATIENT) as cluster:
         urls, config = cluster.urls, cluster.hadoop_config
         client = native.Client(config["fs.defaultFS"], config)
         write(client, "/a", b"words")
@@ -221,7 +222,7 @@ def without_collector() -> Iterator[None]:
 @pytest.mark.usefixtures("without_collector")
 def test_a_killed_thread_drops_its_connections_and_frees_its_ports(caplog: pytest.LogCaptureFixture) -> None:
     size = 64 * 2**20  # more than the buffers of a connection hold
-    with HdfsCluster(1) as cluster, cluster.client() as fs, ExitStack() as stack:
+    with HdfsCluster(1, **PATIENT) as cluster, cluster.client() as fs, ExitStack() as stack:
         fs.put(bytes(size), "/a")
         [member] = fs.datanodes()
         of_datanode = [cluster.datanodes["datanode0"].wait_until_listening(), member.address, member.web]

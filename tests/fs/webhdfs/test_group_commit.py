@@ -8,8 +8,9 @@ from collections.abc import Awaitable, Callable
 import pytest
 
 from bloompy_fs.webhdfs.group_commit import WebGroupCommit
+from tests.steady_loop import without_stalls
 
-pytestmark = pytest.mark.anyio
+pytestmark = [pytest.mark.anyio, without_stalls]
 
 
 async def at_once() -> None:
