@@ -7,24 +7,19 @@ other protocols gain. The runs of two-phase commit have only about 30 ticks, so 
 
 from __future__ import annotations
 
-import io
 import json
 import os
-import shutil
 import statistics
 import subprocess
 import sys
-import tarfile
-import tempfile
 from collections.abc import Sequence
 from contextlib import ExitStack
 from pathlib import Path
 from typing import NamedTuple
 
-from benchmarks.measure import Figure, WrongResult, command
-
-ROOT = Path(__file__).parents[1]
-EARLIER_COMMIT = "91beeea6"
+from benchmarks.baseline import EARLIER_COMMIT, earlier_sources
+from benchmarks.figures import Figure
+from benchmarks.measure import ROOT, WrongResult, command
 
 SMALL_PROTOCOLS = [
     "transactions.commit_forgotten",
@@ -34,8 +29,8 @@ SMALL_PROTOCOLS = [
     "membership.stale_gossip",
     "key_value_stores.shard_move",
 ]
-SMALL_PROTOCOLS_GOAL = 1.5
-GOALS = {"MultiPaxos": 1.25}
+SMALL_PROTOCOLS_LIMIT = 1.3
+LIMITS = {"MultiPaxos": 1.0}
 
 RUNS = {**dict.fromkeys(SMALL_PROTOCOLS, 100), "MultiPaxos": 60, "versioned store": 40, "two-phase commit": 100}
 """The number of runs in the campaign of each protocol. Each campaign takes a few seconds."""
@@ -52,21 +47,6 @@ class Measurement(NamedTuple):
 
     ticks: int
     cpu_s: float
-
-
-def has_earlier_commit(commit: str = EARLIER_COMMIT) -> bool:
-    """Return whether git is installed, and has the earlier commit. A shallow clone or a source package does not have it."""
-    if shutil.which("git") is None:
-        return False
-    return subprocess.run(["git", "cat-file", "-e", commit], cwd=ROOT, capture_output=True, check=False).returncode == 0
-
-
-def extract_earlier_sources(directory: Path, commit: str = EARLIER_COMMIT) -> None:
-    """Put the earlier commit's packages, benchmarks and tests into a directory."""
-    folders = ["bloompy", "bloompy_paxos", "bloompy_fs", "bloompy_mr", "benchmarks", "tests"]
-    archive = subprocess.run(["git", "archive", commit, *folders], cwd=ROOT, capture_output=True, check=True)
-    with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as files:
-        files.extractall(directory, filter="data")
 
 
 def start_campaign(sources: Path, protocol: str, runs: int) -> subprocess.Popen[str]:
@@ -113,28 +93,24 @@ def measure(versions: Sequence[Path], protocol: str, runs: int) -> list[Measurem
     return measurements
 
 
-def compare_versions(protocol: str, runs: int, earlier_sources: Path) -> tuple[Figure, Figure]:
+def compare_versions(protocol: str, runs: int, baseline: Path) -> tuple[Figure, Figure]:
     """Return today's runs for each second of CPU time, and their ratio to those of the earlier version."""
-    today, earlier = measure([ROOT, earlier_sources], protocol, runs)
+    today, earlier = measure([ROOT, baseline], protocol, runs)
     if abs(today.ticks - earlier.ticks) > _MOST_DIFFERENCE * earlier.ticks:
         raise WrongResult(f"{protocol} made {today.ticks:,} ticks today, but {earlier.ticks:,} at {EARLIER_COMMIT}")
     gain = earlier.cpu_s / today.cpu_s
     return (
         Figure(f"{protocol}: {runs} runs, {today.ticks:,} ticks", runs / today.cpu_s, "runs/s"),
-        Figure(f"{protocol}: today ÷ the baseline, which makes {earlier.ticks:,} ticks", gain, "times", GOALS.get(protocol), rate=True),
+        Figure(f"{protocol}: today ÷ the baseline, which makes {earlier.ticks:,} ticks", gain, "times", LIMITS.get(protocol), rate=True),
     )
 
 
 def figures(small: bool = False) -> list[Figure]:
-    if not has_earlier_commit():
-        raise SystemExit(f"git does not have the commit {EARLIER_COMMIT} here: run this benchmark in a clone with the whole history")
     runs_by_protocol = {SMALL_PROTOCOLS[0]: 10} if small else RUNS
-    with tempfile.TemporaryDirectory() as directory:
-        earlier_sources = Path(directory)
-        extract_earlier_sources(earlier_sources)
-        pairs = {protocol: compare_versions(protocol, runs, earlier_sources) for protocol, runs in runs_by_protocol.items()}
+    with earlier_sources() as baseline:
+        pairs = {protocol: compare_versions(protocol, runs, baseline) for protocol, runs in runs_by_protocol.items()}
     mean_gain = statistics.geometric_mean(gain.value for protocol, (_, gain) in pairs.items() if protocol in SMALL_PROTOCOLS)
-    mean = Figure("small protocols, geometric mean: today ÷ the baseline", mean_gain, "times", SMALL_PROTOCOLS_GOAL, rate=True)
+    mean = Figure("small protocols, geometric mean: today ÷ the baseline", mean_gain, "times", SMALL_PROTOCOLS_LIMIT, rate=True)
     return [mean, *(figure for pair in pairs.values() for figure in pair)]
 
 

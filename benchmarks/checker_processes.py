@@ -3,32 +3,25 @@
 from __future__ import annotations
 
 import compileall
-import io
 import json
 import os
 import re
 import shutil
 import subprocess
 import sys
-import tarfile
 import tempfile
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
 from attrs import evolve, frozen
 
-from benchmarks.measure import WrongResult
+from benchmarks.measure import ROOT, Unavailable, WrongResult
 
-ROOT = Path(__file__).resolve().parents[1]
 PEER_MODELS = ROOT / "benchmarks" / "checker_models"
 
 SPIN_BUILDS = {"usual": ["-O2"], "uncompressed": ["-O1", "-DNOCOMP"]}
 """Options for compiling Spin's verifier. The usual build needs less memory. The other compiles sooner, and copies states as they are."""
-
-
-class Unavailable(Exception):
-    """This machine lacks a contestant. The message says how to get it."""
 
 
 @frozen
@@ -55,7 +48,7 @@ class Problem:
     Attributes:
         title: the model's name in the figures.
         model: the model's name in `explore_once.py`, and the name of its files in `checker_models`.
-        size: the argument of the model, such as the number of resource managers or ballots. The models of Raft have none.
+        size: the argument of the model, such as the number of resource managers or ballots.
         states: how many states a complete search must count, if that is known.
         spin: how Spin searches the model.
         reduce: whether bloompy searches with `reduce=True`.
@@ -105,7 +98,7 @@ class Finished(NamedTuple):
     peak_bytes: int
 
 
-def run_process(command: Sequence[str], directory: Path, environment: Mapping[str, str] | None = None) -> Finished:
+def run_process(command: Sequence[str], directory: Path) -> Finished:
     """Run a command to its end.
 
     Linux never reports a lower peak for a child than the memory of its parent. So this module must not import bloompy or numpy.
@@ -114,7 +107,7 @@ def run_process(command: Sequence[str], directory: Path, environment: Mapping[st
         WrongResult: if the command fails.
     """
     with tempfile.TemporaryFile("w+") as output, tempfile.TemporaryFile("w+") as errors:
-        with subprocess.Popen(command, cwd=directory, env=environment, stdout=output, stderr=errors) as child:
+        with subprocess.Popen(command, cwd=directory, stdout=output, stderr=errors) as child:
             # Unlike `Popen.wait`, `wait4` returns the costs of this one child.
             _, status, usage = os.wait4(child.pid, 0)
             child.returncode = os.waitstatus_to_exitcode(status)
@@ -126,42 +119,16 @@ def run_process(command: Sequence[str], directory: Path, environment: Mapping[st
         return Finished(output.read(), usage.ru_utime + usage.ru_stime, usage.ru_maxrss * unit_bytes)
 
 
-def extract_bloompy(commit: str, directory: Path) -> None:
-    """Put the package `bloompy` of an earlier commit into a directory.
-
-    Raises:
-        Unavailable: if git or the commit is missing.
-    """
-    if not shutil.which("git"):
-        raise Unavailable(f"The source of commit {commit} comes from git. Install git.")
-    archive = subprocess.run(["git", "archive", commit, "bloompy"], cwd=ROOT, capture_output=True, check=False)
-    if archive.returncode != 0:
-        raise Unavailable(f"This copy of the project does not have commit {commit}. Use a clone with the whole history.")
-    with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as files:
-        files.extractall(directory, filter="data")
-
-
-def compile_bloompy(sources: Path) -> None:
+def compile_bloompy() -> None:
     """Write the bytecode of `bloompy`, as pip does when it installs a package. Otherwise the first search would pay for that."""
-    compileall.compile_dir(sources / "bloompy", quiet=1)
+    compileall.compile_dir(ROOT / "bloompy", quiet=1)
 
 
-def run_bloompy(problem: Problem, *, numpy: bool, sources: Path = ROOT, **options: int) -> Search:
-    """Search with `Model.explore(**options)`.
-
-    Args:
-        numpy: whether the search may import numpy.
-        sources: the directory that holds the package `bloompy`. The models always come from this checkout.
-    """
-    if problem.reduce:
-        options["reduce"] = True
-    request = {"model": problem.model, "size": problem.size, "numpy": numpy, "options": options}
-    # -P keeps the working directory out of the path, so PYTHONPATH alone decides which bloompy runs.
-    command = [sys.executable, "-P", "-m", "benchmarks.explore_once", json.dumps(request)]
-    process = run_process(command, ROOT, {**os.environ, "PYTHONPATH": f"{sources}{os.pathsep}{ROOT}"})
+def run_bloompy(problem: Problem, *, numpy: bool) -> Search:
+    """Search with `Model.explore`. The search may import numpy only if `numpy` is true."""
+    request = {"model": problem.model, "size": problem.size, "numpy": numpy, "options": {"reduce": True} if problem.reduce else {}}
+    process = run_process([sys.executable, "-m", "benchmarks.explore_once", json.dumps(request)], ROOT)
     report = json.loads(process.output.splitlines()[-1])
-    if not Path(report["bloompy"]).is_relative_to(sources):
-        raise WrongResult(f"the search imported {report['bloompy']}, not the bloompy in {sources}")
     return Search(
         states=report["states"],
         proved=report["proved"],

@@ -13,9 +13,11 @@ import tempfile
 from collections.abc import Callable
 from decimal import Decimal
 from pathlib import Path
+from statistics import median
 from typing import Any
 
-from benchmarks.measure import Contestant, Figure, command, compare
+from benchmarks.figures import Figure
+from benchmarks.measure import Contestant, command, compare, require_packages
 from bloompy import agg, interface, rule
 from bloompy_mr import Flow, files
 
@@ -85,6 +87,11 @@ def running(flow_class: Callable[..., Any], path: Path) -> Contestant:
     return run
 
 
+def median_seconds(contestants: dict[str, Contestant], rounds: int) -> dict[str, float]:
+    """Return the median time of each contestant, which must give one row for each shop."""
+    return {name: median(seconds) for name, seconds in compare(contestants, rounds, _SHOPS).items()}
+
+
 def with_odd(prices: list[Any], value: Any, count: int = 1) -> list[Any]:
     """Return a copy in which `value` replaces so many prices, at even distances."""
     distance = len(prices) // count
@@ -114,10 +121,10 @@ def value_figures(small: bool) -> list[Figure]:
         with tempfile.TemporaryDirectory() as directory:
             inputs = enumerate({"clean": clean, **odd}.items())
             contestants = {name: summing(flow_class, Path(directory, f"{i}.{form.lower()}"), prices) for i, (name, prices) in inputs}
-            seconds = compare(contestants, 1 if small else 5, _SHOPS)
+            seconds = median_seconds(contestants, 1 if small else 5)
         for name in odd:
-            goal = 1.5 if name.startswith("one") else None
-            results.append(Figure(f"{form} with {name} ÷ the clean file", seconds[name] / seconds["clean"], "", goal))
+            limit = 1.5 if name.startswith("one") else None
+            results.append(Figure(f"{form} with {name} ÷ the clean file", seconds[name] / seconds["clean"], "", limit))
     return results
 
 
@@ -134,12 +141,13 @@ def folder_figures(small: bool) -> list[Figure]:
             for day in range(_DAYS):
                 shutil.copytree(one_day, table / f"day={day}")
             contestants = {"all": running(SumsOfOneDay, table), "one": running(SumsOfOneDay, table / "day=7")}
-            seconds = compare(contestants, 1 if small else 9, _SHOPS)
+            seconds = median_seconds(contestants, 1 if small else 9)
         results.append(Figure(f"{form} with a condition on 1 of {_DAYS} folders ÷ that folder", seconds["all"] / seconds["one"], "", 1.5))
     return results
 
 
 def figures(small: bool = False) -> list[Figure]:
+    require_packages("pyarrow")
     return value_figures(small) + folder_figures(small)
 
 

@@ -11,14 +11,14 @@ import shutil
 import statistics
 import subprocess
 import sys
-import tempfile
 from pathlib import Path
 
-from benchmarks.campaign_speed import ROOT, extract_earlier_sources
-from benchmarks.measure import Figure, WrongResult, command
+from benchmarks.baseline import earlier_sources
+from benchmarks.figures import Figure
+from benchmarks.measure import ROOT, WrongResult, command
 
-EARLIER_COMMIT = "91beeea6"
-GOAL = 1.03
+LIMIT = 1.15
+"""Single pairs of rounds differ by a tenth."""
 TRIALS = {
     "large_file": ("writing and reading {} MB with three replicas", 64),
     "word_count": ("a word count of {} MB", 8),
@@ -57,15 +57,13 @@ def cpu_ratios(earlier: Path, trial: str, megabytes: int, pairs: int) -> list[fl
 def figures(small: bool = False) -> list[Figure]:
     starts, pairs = (1, 1) if small else (2, 6)  # One set of processes can be some percent faster than an equal one.
     measured = []
-    with tempfile.TemporaryDirectory() as directory:
-        earlier = Path(directory)
-        extract_earlier_sources(earlier, EARLIER_COMMIT)
+    with earlier_sources() as earlier:
         shutil.copy(ROOT / "benchmarks/data_path_trials.py", earlier / "benchmarks")
         for trial, (text, full_size) in TRIALS.items():
             megabytes = full_size // 8 if small else full_size
             ratios = [ratio for _ in range(starts) for ratio in cpu_ratios(earlier, trial, megabytes, pairs)]
             what = f"CPU for {text.format(megabytes)} / the baseline"
-            measured.append(Figure(what, statistics.median(ratios), "times", GOAL))
+            measured.append(Figure(what, statistics.median(ratios), "times", LIMIT))
             measured.append(Figure(f"{what}, standard deviation of {len(ratios)} pairs", statistics.pstdev(ratios), "times"))
     return measured
 

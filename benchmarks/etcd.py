@@ -28,12 +28,6 @@ def installed() -> str | None:
     return shutil.which("etcd")
 
 
-def version() -> str:
-    """What etcd says of itself."""
-    said = subprocess.run(["etcd", "--version"], check=True, capture_output=True, text=True).stdout
-    return said.splitlines()[0].removeprefix("etcd Version: ")
-
-
 # --- members ----------------------------------------------------------------------------------------------------
 
 
@@ -72,7 +66,8 @@ class Member:
 @contextmanager
 def cluster(directory: Path, count: int = 3) -> Iterator[list[Member]]:
     """Members with default settings, their data under a directory; the one that leads comes first."""
-    peers, clients = free_ports(count), free_ports(count)
+    ports = free_ports(2 * count)  # Two calls could return the same port.
+    peers, clients = ports[:count], ports[count:]
     names = [f"member{number}" for number in range(count)]
     together = ",".join(f"{name}=http://{HOST}:{port}" for name, port in zip(names, peers, strict=True))
     members: list[Member] = []

@@ -14,12 +14,12 @@ import subprocess
 import sys
 import tempfile
 from pathlib import Path
-from statistics import geometric_mean
 from typing import Any, NamedTuple
 
 from benchmarks import flows
 from benchmarks.everyday_queries import SQL, TABLES, connect
-from benchmarks.measure import Figure, WrongResult, command
+from benchmarks.figures import Comparison
+from benchmarks.measure import WrongResult, command, require_packages
 
 QUERIES = list(SQL)
 ORDERS = 4_000_000
@@ -32,11 +32,6 @@ class Result(NamedTuple):
     rules_s: float
     duckdb_s: float
     rows: int
-
-    @property
-    def ratio(self) -> float:
-        """The time of the rules, divided by DuckDB's."""
-        return self.rules_s / self.duckdb_s
 
 
 def write_files(directory: Path, orders: int) -> Path:
@@ -103,17 +98,16 @@ def run_query(name: str, directory: str | Path, orders: int = ORDERS, limit_s: f
     return Result(rules_s, duckdb_s, len(rows))
 
 
-def figures(small: bool = False) -> list[Figure]:
+def figures(small: bool = False) -> list[Comparison]:
+    require_packages("duckdb", "pyarrow")
     names, orders = (QUERIES[:1], FEW_ORDERS) if small else (QUERIES, ORDERS)
     with tempfile.TemporaryDirectory() as directory:
         if not small:
             run_query("active_customers", directory)  # This compiles what the runs import.
-        ratios = {name: run_query(name, directory, orders).ratio for name in names}
-    what = "everyday queries ÷ DuckDB"
+        results = {name.replace("_", " "): run_query(name, directory, orders) for name in names}
     return [
-        *(Figure(f"{what}, {name.replace('_', ' ')}", ratio, "") for name, ratio in ratios.items()),
-        Figure(f"{what}, geometric mean", geometric_mean(ratios.values()), "", 3),
-        Figure(f"{what}, worst query", max(ratios.values()), "", 10),
+        Comparison("everyday queries, after tuning", name, "DuckDB", "s of CPU", [result.rules_s], [result.duckdb_s])
+        for name, result in results.items()
     ]
 
 

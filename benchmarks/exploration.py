@@ -6,12 +6,13 @@ by hand in Python, which know nothing of rules.
 
 from __future__ import annotations
 
-import statistics
 from collections.abc import Callable
+from functools import partial
 
 from benchmarks import by_hand
-from benchmarks.measure import Figure, WrongResult, command, timed
-from bloompy.sim.exploring import Exploration, Model
+from benchmarks.figures import Comparison
+from benchmarks.measure import WrongResult, command, compare, timed_result
+from bloompy.sim.exploring import Model
 from tests.checker.models.paxos import paxos
 from tests.checker.models.two_phase import two_phase
 
@@ -19,43 +20,26 @@ COMMIT = {3: 288, 5: 8_832}
 PAXOS = {1: 140, 2: 15_120}
 
 
-def explored(model: Callable[[], Model], states: int, rounds: int) -> tuple[float, Exploration]:
-    """The median seconds of an exploration, from the classes on."""
-    found: list[Exploration] = []
-    seconds = [timed(lambda: found.append(model().explore())) for _ in range(rounds)]
-    if not found[-1].ok or found[-1].states != states:
-        raise WrongResult(f"{found[-1]}, not {states:,} states")
-    return statistics.median(seconds), found[-1]
+def explored_states(build: Callable[[int], Model], size: int) -> int:
+    """Build a model, explore it, and return the number of its states. Raise WrongResult unless its properties hold."""
+    exploration = build(size).explore()
+    if not exploration.ok:
+        raise WrongResult(str(exploration))
+    return exploration.states
 
 
-def of_model(what: str, model: Callable[[], Model], states: int, count: Callable[[], int], rounds: int) -> list[Figure]:
-    """The figures of one model."""
-    seconds, found = explored(model, states, rounds)
-    counted: list[int] = []
-    other = timed(lambda: counted.append(count()))
-    if counted != [states]:
-        raise WrongResult(f"by hand {what} has {counted[0]:,} states, not {states:,}")
-    return [
-        Figure(f"{what}: states", found.states / seconds, "a second", 5_000, rate=True),
-        Figure(f"{what}: {states:,} states", seconds, "s", 3 if what.startswith("two-phase") else None),
-        Figure(f"{what}: transitions", found.transitions / seconds, "a second", rate=True),
-        Figure(f"{what}: different ticks", found.ticks, "ticks"),
-        Figure(f"{what} / by hand in Python", seconds / other, "times"),
-    ]
-
-
-def figures(small: bool = False) -> list[Figure]:
+def figures(small: bool = False) -> list[Comparison]:
     managers, ballots, rounds = (3, 1, 1) if small else (5, 2, 3)
-    return [
-        *of_model(
-            f"two-phase commit, {managers} managers",
-            lambda: two_phase(managers),
-            COMMIT[managers],
-            lambda: by_hand.two_phase(managers),
-            rounds,
-        ),
-        *of_model(f"Paxos, {ballots} ballots", lambda: paxos(ballots), PAXOS[ballots], by_hand.Paxos(ballots).count, rounds),
+    models = [
+        (f"two-phase commit, {managers} managers", two_phase, by_hand.two_phase, managers, COMMIT[managers]),
+        (f"Paxos, {ballots} ballots", paxos, lambda size: by_hand.Paxos(size).count(), ballots, PAXOS[ballots]),
     ]
+    comparisons = []
+    for title, build, search, size, states in models:
+        contestants = {"bloompy": partial(timed_result, explored_states, build, size), "plain Python": partial(timed_result, search, size)}
+        ours, theirs = compare(contestants, rounds, states).values()
+        comparisons.append(Comparison("checking a small model", title, "plain Python", "s of CPU", ours, theirs))
+    return comparisons
 
 
 if __name__ == "__main__":

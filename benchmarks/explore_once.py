@@ -3,7 +3,6 @@
     python -m benchmarks.explore_once '{"model": "paxos", "size": 2, "numpy": false, "options": {}}'
 
 The options are the arguments of `Model.explore`. The script imports only what a user's script for the same model would import.
-It also runs with the bloompy of commit 681e0285.
 """
 
 import json
@@ -11,7 +10,7 @@ import sys
 import time
 from importlib import import_module
 
-SIZED_MODELS = {
+MODELS = {
     "two_phase": ("two_phase", "two_phase", {}),
     "paxos": ("paxos", "paxos", {}),
     "lamport_mutex": ("lamport_mutex", "mutex", {}),
@@ -24,25 +23,13 @@ SIZED_MODELS = {
     "go_back_n": ("go_back_n", "go_back_n", {}),
     "reliable_broadcast": ("reliable_broadcast", "reliable_broadcast", {}),
 }
-"""For each model that has a size: its module, the function that builds it, and the further arguments of that function."""
+"""For each model: its module, the function that builds it, and the further arguments of that function."""
 
 
-def build_model(name: str, size: int | None):
-    """Import and return one of the models in `tests/checker/models`. The models of Raft have no size."""
-    if name in SIZED_MODELS:
-        module, function, arguments = SIZED_MODELS[name]
-        return getattr(import_module(f"tests.checker.models.{module}"), function)(size, **arguments)
-
-    from docs.bugs.raft_members import Repaired, Server
-    from tests.checker.models.raft import raft, raft_open
-
-    if name == "repaired_raft":
-        return raft(Repaired)
-    if name == "broken_raft":
-        return raft(Server)
-    if name == "broken_raft_open":
-        return raft_open(Server)
-    raise SystemExit(f"There is no model {name!r}. Choose {', '.join(SIZED_MODELS)}, repaired_raft, broken_raft or broken_raft_open.")
+def build_model(name: str, size: int):
+    """Import and return one of the models in `tests/checker/models`."""
+    module, function, arguments = MODELS[name]
+    return getattr(import_module(f"tests.checker.models.{module}"), function)(size, **arguments)
 
 
 def main() -> None:
@@ -58,7 +45,6 @@ def main() -> None:
         "proved": result.ok,
         "failed": result.counterexample is not None,
         "search_s": search_s,
-        "bloompy": sys.modules["bloompy"].__file__,
     }
     print(json.dumps(report))
 

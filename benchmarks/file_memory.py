@@ -1,14 +1,12 @@
 """What a file costs in the memory of the NameNode: all that Python allocates for it, its name, numbers, tables, indexes and views.
 
 Files are made as clients make them, many in a tick: without data, and with one chunk on one DataNode, which reports it. What counts is
-what the files from `FROM` to `TO` add. Beside it stands what a file without data adds to the live heap of the real HDFS, where that is
-there.
+what the files from `FROM` to `TO` add. Beside it stands what a file without data adds to the live heap of the real HDFS.
 """
 
 from __future__ import annotations
 
 import gc
-import sys
 import tempfile
 import tracemalloc
 from concurrent.futures import ThreadPoolExecutor
@@ -16,11 +14,11 @@ from pathlib import Path
 from typing import Any
 
 from benchmarks import hdfs
-from benchmarks.files import missing
-from benchmarks.measure import Figure, WrongResult, command
+from benchmarks.figures import Comparison
+from benchmarks.file_systems import require_hdfs
+from benchmarks.measure import WrongResult, command
 from bloompy_fs.namenode import NameNode
 
-GOAL_BYTES = 600
 FROM, TO = 12_000, 16_000
 AT_ONCE = 500
 PER_DIRECTORY = 1_000
@@ -119,16 +117,14 @@ def hdfs_file_bytes(few: int, many: int) -> float:
     return (held[1] - held[0]) / (many - few)
 
 
-def figures(small: bool = False) -> list[Figure]:
+def figures(small: bool = False) -> list[Comparison]:
+    require_hdfs()
     few, many = (500, 1_000) if small else (FROM, TO)
-    found = [
-        Figure(f"memory of the NameNode for a file {what}", file_bytes(replicas, few, many), "bytes", goal)
-        for what, replicas, goal in (("without data", 0, GOAL_BYTES), ("with a chunk", 1, GOAL_BYTES))
+    theirs = [hdfs_file_bytes(few, many)]
+    return [
+        Comparison("the NameNode's memory for a file", work, "an empty file in HDFS", "bytes", [file_bytes(replicas, few, many)], theirs)
+        for work, replicas in {"an empty file": 0, "a file with one chunk": 1}.items()
     ]
-    if lacking := missing():
-        print(f"there is no HDFS to compare with: it takes {lacking}", file=sys.stderr)
-        return found
-    return [*found, Figure("heap of HDFS for a file without data", hdfs_file_bytes(few, many), "bytes")]
 
 
 if __name__ == "__main__":

@@ -1,8 +1,7 @@
-"""Rules over files beside dask, DuckDB and others: CPU seconds of all processes, each contestant in a Python of its own."""
+"""Rules over files beside dask and DuckDB: CPU seconds of all processes, each contestant in a Python of its own."""
 
 from __future__ import annotations
 
-import ast
 import math
 import os
 import subprocess
@@ -12,14 +11,13 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
-from benchmarks.measure import Figure, WrongResult, command
+from benchmarks.figures import Comparison
+from benchmarks.measure import ROOT, WrongResult, command, require_packages
 from benchmarks.tasks.common import load_rows
 
-FORMS = {"rules": "in_rules", "dask": "in_dask", "DuckDB": "in_duckdb", "mrjob": "in_mrjob", "a loop": "in_loop"}
-TASKS = Path(__file__).with_name("tasks")
-ROOT = TASKS.parent.parent
-MEGABYTES = int(os.environ.get("FLOWS_MB", "32"))
-"""Of each kind of input of the ten tasks; `FLOWS_MB=1000 python -m benchmarks.flows` has ten million distinct keys, and takes an hour."""
+FORMS = {"rules": "in_rules", "dask": "in_dask", "DuckDB": "in_duckdb"}
+MEGABYTES = 32
+"""The size of each kind of input of the ten tasks."""
 
 
 def used(form: str, task: str, directory: Path) -> tuple[float, list[Any]]:
@@ -77,54 +75,31 @@ def _alike(one: Any, other: Any, near: float) -> bool:
     return list(one) == list(other)
 
 
-def lines(path: Path) -> int:
-    """Lines of the tasks in a file: those of its classes, without blank ones."""
-    text = path.read_text(encoding="utf-8")
-    written = text.splitlines()
-    found = [node for node in ast.parse(text).body if isinstance(node, ast.ClassDef)]
-    return sum(1 for node in found for line in written[node.lineno - 1 : node.end_lineno] if line.strip())
+def compare_task(task: str, directory: Path, peers: Iterable[str] = ("DuckDB", "dask")) -> list[Comparison]:
+    """Run a task as rules and with each peer. All must give the rows that DuckDB gives."""
+    seconds = {}
+    rows = {}
+    for form in ("rules", *peers):
+        seconds[form], rows[form] = used(form, task, directory)
+    for form in rows.keys() - {"DuckDB"}:
+        check(task, form, rows[form], rows["DuckDB"])
+    ours = [seconds.pop("rules")]
+    return [Comparison("scripts over text files", task, peer, "s of CPU", ours, [cpu_s], is_brief=True) for peer, cpu_s in seconds.items()]
 
 
-def figures(small: bool = False) -> list[Figure]:
+def figures(small: bool = False) -> list[Comparison]:
+    require_packages("duckdb", "dask", "pandas", "pyarrow")
     from benchmarks.tasks import inputs
     from benchmarks.tasks.in_duckdb import QUERIES
 
-    megabytes, text = (8, 8) if small else (MEGABYTES, 104)
-    found = [Figure("lines of the ten tasks ÷ mrjob's", lines(ROOT / "tests/flows/tasks.py") / lines(TASKS / "in_mrjob.py"), "", 0.6)]
-
-    def compared(task: str, size: str, directory: Path, *forms: str) -> dict[str, float]:
-        """CPU seconds of the forms of a task, which have to give the rows that DuckDB gives."""
-        seconds = {}
-        seconds["DuckDB"], expected = used("DuckDB", task, directory)
-        for form in forms:
-            seconds[form], rows = used(form, task, directory)
-            check(task, form, rows, expected)
-        found.extend(Figure(f"{task}, {size}: {form}", took, "s of CPU") for form, took in seconds.items())
-        return seconds
-
     with tempfile.TemporaryDirectory() as name:
-        words, directory = Path(name, "words"), Path(name, "all")
-        inputs.write_books(words, text)
-        used("rules", "word count", words)  # compiles what it imports
-        took = compared("word count", f"{text} MB", words, "rules", "dask", "a loop")
-        found.append(Figure("word count, MB/s of CPU ÷ dask.bag's", took["dask"] / took["rules"], "", 1.4, rate=True))
-        found.append(Figure("word count, CPU ÷ that of a plain loop with Counter", took["rules"] / took["a loop"], "", 1.3))
-        requests, size = Path(name, "few"), 8 if small else 226
-        inputs.write_requests(requests, size)
-        took = compared("count and sum by key", f"{size} MB", requests, "rules", "dask")
-        for peer, most in (("dask", 0.5), ("DuckDB", 3)):
-            ratio = took["rules"] / took[peer]
-            found.append(Figure(f"count and sum by {inputs.REQUESTED:,} keys, {size} MB, CPU ÷ {peer}'s", ratio, "", most))
-        directory.mkdir()
-        inputs.write(directory, megabytes)
-        keys = compared("distinct keys", f"{inputs.KEYS * megabytes:,}", directory, "rules")
-        goal = 3 if megabytes >= 1000 else None  # few keys cost less than the start of processes
-        found.append(Figure(f"{inputs.KEYS * megabytes:,} distinct keys, CPU ÷ DuckDB's", keys["rules"] / keys["DuckDB"], "", goal))
-        tasks = [compared(task, f"{megabytes:,} MB", directory, "rules", "dask") for task in QUERIES]
-        for peer, most in (("dask", 0.7), ("DuckDB", None)):
-            ratio = sum(one["rules"] for one in tasks) / sum(one[peer] for one in tasks)
-            found.append(Figure(f"ten tasks on {megabytes:,} MB each, CPU ÷ {peer}'s", ratio, "", most))
-    return found
+        directory = Path(name)
+        inputs.write(directory, 8 if small else MEGABYTES)
+        inputs.write_requests(directory, 8 if small else 226)
+        if not small:
+            compare_task("count, total, squares", directory)  # This compiles what the runs import.
+        comparisons = [comparison for task in (*QUERIES, "count and sum by key") for comparison in compare_task(task, directory)]
+        return comparisons + compare_task("distinct keys", directory, ["DuckDB"])
 
 
 if __name__ == "__main__":

@@ -7,25 +7,19 @@ empty file takes two calls. Java compiles only what runs often, so HDFS warms up
 from __future__ import annotations
 
 import multiprocessing
-import statistics
-import sys
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from concurrent.futures import ProcessPoolExecutor
 from contextlib import ExitStack
-from functools import cache
+from functools import cache, partial
 from typing import Any
 
-from benchmarks.files import CLIENTS, OURS, THEIRS, missing
-from benchmarks.hdfs_file import Contestant, bloompy, real
-from benchmarks.measure import Figure, WrongResult, command
+from benchmarks.figures import Comparison
+from benchmarks.file_systems import both_file_systems
+from benchmarks.measure import WrongResult, command, in_turns
 
 ENTRIES = [f"part-{number:05}" for number in range(100)]
-GOALS = {"mkdir": 0.5, "create": 0.5, "stat": 0.4, "list 100": 0.25, "rename": 0.5, "delete": 0.5}
-"""Our rate as a part of that of HDFS."""
-
-Took = dict[str, tuple[float, float]]
-"""By kind of operation: seconds, and those of the servers' processors."""
+CLIENTS = 8
 
 
 def create(client: Any, path: str) -> None:
@@ -67,59 +61,42 @@ def work(address: str, kind: str, directory: str, count: int) -> None:
             raise WrongResult(f"{address} gave a wrong answer to {kind} at {directory}/{number}")
 
 
-def round_(one: Contestant, clients: list[ProcessPoolExecutor], count: int) -> Took:
-    """Have all clients do each kind so many times, then remove what they made."""
-    directories, took = [f"/names/{number}" for number in range(len(clients))], {}
+def round_(address: str, clients: list[ProcessPoolExecutor], count: int) -> dict[str, float]:
+    """Have all clients do each kind so many times, then remove what they made. Return the operations a second."""
+    directories = [f"/names/{number}" for number in range(len(clients))]
+    rates = {}
     for directory in directories:
-        one.client.mkdirs(directory, create_parent=True)
+        connected(address).mkdirs(directory, create_parent=True)
     for kind in KINDS:
-        began, before = time.perf_counter(), one.cpu_s()
-        for done in [client.submit(work, one.address, kind, path, count) for client, path in zip(clients, directories, strict=True)]:
+        began_s = time.perf_counter()
+        for done in [client.submit(work, address, kind, path, count) for client, path in zip(clients, directories, strict=True)]:
             done.result()
-        took[kind] = time.perf_counter() - began, one.cpu_s() - before
-    left = one.client.get_content_summary("/names")
+        rates[kind] = len(clients) * count / (time.perf_counter() - began_s)
+    left = connected(address).get_content_summary("/names")
     if (left.directory_count, left.file_count) != (1 + len(clients) * (1 + count), 0):
-        raise WrongResult(f"{one.address} has {left.directory_count} directories and {left.file_count} files after a round")
-    one.client.delete("/names", recursive=True)
-    return took
+        raise WrongResult(f"{address} has {left.directory_count} directories and {left.file_count} files after a round")
+    connected(address).delete("/names", recursive=True)
+    return rates
 
 
-def prepare(one: Contestant, clients: list[ProcessPoolExecutor], rounds: int, count: int) -> None:
+def prepare(address: str, clients: list[ProcessPoolExecutor], rounds: int, count: int) -> None:
     """Fill the directories that clients list, and warm the servers up."""
     for number in range(len(clients)):
-        one.client.mkdirs(f"/listed/{number}", create_parent=True)
+        connected(address).mkdirs(f"/listed/{number}", create_parent=True)
         for name in ENTRIES:
-            create(one.client, f"/listed/{number}/{name}")
+            create(connected(address), f"/listed/{number}/{name}")
     for _ in range(rounds):
-        round_(one, clients, count)
+        round_(address, clients, count)
 
 
-def compared(took: Mapping[str, list[Took]], operations: int) -> Iterator[Figure]:
-    """Operations a second, and the processor time of the servers for one; ours as a part of theirs."""
-    for kind, goal in GOALS.items():
-        for name, rounds in took.items():
-            seconds, cpu = (statistics.median(one[kind][place] for one in rounds) for place in (0, 1))
-            yield Figure(f"{kind} over hdfs://, {CLIENTS} clients: {name}", operations / seconds, "operations/s", rate=True)
-            yield Figure(f"{kind} over hdfs://: servers of {name}", cpu / operations * 1e6, "µs of CPU")
-        ratio = statistics.median(theirs[kind][0] / ours[kind][0] for ours, theirs in zip(took[OURS], took[THEIRS], strict=True))
-        yield Figure(f"{kind} over hdfs://: {OURS} / {THEIRS}", ratio, "times", goal, rate=True)
-
-
-def figures(small: bool = False) -> list[Figure]:
-    if lacking := missing():
-        print(f"not measured: it takes {lacking}", file=sys.stderr)
-        return []
-    rounds, warming, count = (1, 1, 2) if small else (7, 15, 250)
-    with ExitStack() as stack:
-        contestants = {OURS: bloompy(stack), THEIRS: real(stack)}
+def figures(small: bool = False) -> list[Comparison]:
+    rounds, warming, count = (1, 1, 2) if small else (3, 15, 250)
+    with both_file_systems() as (served, hdfs_url), ExitStack() as stack:
         clients = [stack.enter_context(ProcessPoolExecutor(1, multiprocessing.get_context("spawn"))) for _ in range(CLIENTS)]
-        prepare(contestants[THEIRS], clients, warming, count)
-        prepare(contestants[OURS], clients, 1, count)
-        took: dict[str, list[Took]] = {name: [] for name in contestants}
-        for _ in range(rounds):
-            for name, one in contestants.items():
-                took[name].append(round_(one, clients, count))
-    return list(compared(took, CLIENTS * count))
+        prepare(hdfs_url, clients, warming, count)
+        prepare(served.urls[-1], clients, 1, count)
+        ours, theirs = in_turns([partial(round_, url, clients, count) for url in (served.urls[-1], hdfs_url)], rounds)
+    return [Comparison("operations on names", kind, "HDFS", "operations/s", ours[kind], theirs[kind]) for kind in KINDS]
 
 
 if __name__ == "__main__":

@@ -9,7 +9,8 @@ from collections.abc import Callable, Iterable
 from random import Random
 from statistics import mean
 
-from benchmarks.measure import Figure, WrongResult, command
+from benchmarks.figures import Figure
+from benchmarks.measure import WrongResult, command
 from bloompy.sim import Simulation
 from tests.std.sensors import expected, in_one_place, reading, sensors
 
@@ -61,10 +62,10 @@ def figures(small: bool = False) -> list[Figure]:
             lossy.link(one, each).drop = 0.1
     given.start(lossy)
     return [
-        Figure("start", start_s, "s", goal=16),
-        Figure("start, a tenth of all messages lost", taken_s(lossy, lambda: None), "s", goal=16),
+        Figure("start", start_s, "s", limit=16),
+        Figure("start, a tenth of all messages lost", taken_s(lossy, lambda: None), "s", limit=16),
         *(Figure(name, seconds, "s") for name, seconds in took.items()),
-        Figure("mean of these changes", mean(took.values()), "s", goal=2),
+        Figure("mean of these changes", mean(took.values()), "s", limit=2),
         Figure("largest clique", clique, "variables"),
         Figure("longest message", weights, "weights"),
     ]

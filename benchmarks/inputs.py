@@ -1,9 +1,4 @@
-"""The inputs of all benchmarks: the same rows on every machine.
-
-Two sources of chance, since two families of published figures exist:
-- `Generator`, x <- (1103515245 x + 12345) mod 2**31 from the seed 42, draw(m) = (x >> 8) mod m: the ticks one by one, and `graph`;
-- numpy's `default_rng(7 + n)`: the other bulk fixpoints, of size n. These need the extra `bench`.
-"""
+"""The inputs of the benchmarks, which are the same on every machine. The graphs need numpy."""
 
 from __future__ import annotations
 
@@ -16,10 +11,8 @@ if TYPE_CHECKING:
 Pair = tuple[int, int]
 Triple = tuple[int, int, int]
 
-CLOSURE_PATHS = {250: 8_983, 500: 39_559, 1000: 158_960, 2000: 650_546}
-"""Edges of `graph` -> rows of its transitive closure."""
 
-DIGRAPH_PATHS = {100: 5_464, 200: 26524, 1250: 1_022_069, 4000: 10_260_217}
+DIGRAPH_PATHS = {100: 5_464, 1250: 1_022_069}
 """Nodes of `digraph` with out-degree 2 -> rows of its transitive closure."""
 
 TRIANGLES = {500: 8_003, 20_000: 7_967}
@@ -50,23 +43,10 @@ class Generator:
         return (self._x >> 8) % m
 
 
-def graph(edges: int) -> list[Pair]:
-    """Distinct pairs over edges / 2 nodes, in the order drawn."""
-    return random_edges(edges // 2, edges, Generator())
-
-
-def random_edges(nodes: int, edges: int, generator: Generator) -> list[Pair]:
-    """Distinct pairs over some nodes, in the order drawn."""
-    found: dict[Pair, None] = {}
-    while len(found) < edges:
-        found[generator.draw(nodes), generator.draw(nodes)] = None
-    return list(found)
-
-
-def measurements(rows: int, groups: int | None = None) -> list[Triple]:
-    """Rows (id, group, value): rows / 10 groups where not told, values below 1000."""
+def measurements(rows: int) -> list[Triple]:
+    """Rows (id, group, value): rows / 10 groups, values below 1000."""
     generator = Generator()
-    groups = groups or rows // 10
+    groups = rows // 10
     return [(i, generator.draw(groups), generator.draw(1000)) for i in range(rows)]
 
 

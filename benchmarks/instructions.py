@@ -5,31 +5,34 @@ The counts do not depend on how busy the machine is. That of a whole commit vari
 
 from __future__ import annotations
 
-import tempfile
+import json
+import os
+import subprocess
+import sys
 from pathlib import Path
 
 from benchmarks import commit_bytecodes
-from benchmarks.campaign_speed import extract_earlier_sources
-from benchmarks.measure import Figure, command
-from benchmarks.own_classes import EARLIER_COMMIT, ratios_of_a_pair
+from benchmarks.baseline import EARLIER_COMMIT, earlier_sources
+from benchmarks.figures import Figure
+from benchmarks.measure import ROOT, command
 
-GOAL = 1.02
-COUNTED = {
-    "stat": "a stat, in the rules of a NameNode",
-    "mkdir": "a mkdir, in the rules of a NameNode",
-    "commit at the leader": "a commit, in the rules of the leader",
-}
-"""The trials of `timed_classes.py` that count instructions, and what each counts."""
+LIMIT = 1.02
+
+
+def counts(sources: Path, small: bool) -> dict[str, float]:
+    """Count the instructions with the packages in the directory `sources`."""
+    # With -P, Python does not put the script's folder on the path. That folder has modules with names such as `requests`.
+    arguments = [sys.executable, "-P", str(Path(__file__).with_name("tick_instructions.py"))]
+    counted = json.loads(subprocess.check_output(arguments, cwd=sources, env={**os.environ, "PYTHONPATH": str(sources)}))
+    if not small:
+        counted["a commit, in three servers and their client"] = commit_bytecodes.measured(sources)
+    return counted
 
 
 def figures(small: bool = False) -> list[Figure]:
-    with tempfile.TemporaryDirectory() as directory:
-        earlier = Path(directory)
-        extract_earlier_sources(earlier, EARLIER_COMMIT)
-        ratios = {COUNTED[trial]: ratio for trial, ratio in ratios_of_a_pair(earlier, list(COUNTED))}
-        if not small:
-            ratios["a commit, in three servers and their client"] = commit_bytecodes.measured() / commit_bytecodes.measured(earlier)
-    return [Figure(what, ratio, f"times {EARLIER_COMMIT}", GOAL) for what, ratio in ratios.items()]
+    with earlier_sources() as sources:
+        earlier = counts(sources, small)
+    return [Figure(what, count / earlier[what], f"times {EARLIER_COMMIT}", LIMIT) for what, count in counts(ROOT, small).items()]
 
 
 if __name__ == "__main__":

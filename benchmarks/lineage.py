@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import time
 
-from benchmarks.measure import Figure, WrongResult, command
+from benchmarks.figures import Figure
+from benchmarks.measure import WrongResult, command
 from tests.search.lineage.cases import CASES, DETOURS, RIGHT, Case, search
 
 _COLUMNS = "{:<46} {:>8} {:>7} {:>9} {:>6} {:>8}  {}"

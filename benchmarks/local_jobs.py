@@ -3,19 +3,20 @@
 from __future__ import annotations
 
 import os
-import statistics
 import subprocess
 import sys
 import tempfile
 import time
 from collections import Counter
+from functools import partial
 from pathlib import Path
 
+from benchmarks.figures import Comparison
 from benchmarks.inputs import text
-from benchmarks.measure import Figure, WrongResult, command
+from benchmarks.measure import WrongResult, command, in_turns, require_packages
 
 WORDS = """
-import sys, time
+import sys
 from bloompy_mr import Job, LocalCluster
 
 def words(offset, line):
@@ -26,48 +27,22 @@ def add(word, counts):
     yield word, sum(counts)
 
 if __name__ == "__main__":
-    began = time.perf_counter()
     with LocalCluster() as cluster:
         cluster.client.run(Job(map=words, combine=add, reduce=add), sys.argv[1], sys.argv[2])
-        print(time.perf_counter() - began)
 """
 
-RULES = """
-import os, sys, time
-from bloompy import agg, interface, rule
-from bloompy_mr import Flow, files
-
-class WordCount(Flow, records=True):
-    books = files("books/*.txt")
-    counts = interface.output("word -> n: int")
-
-    @rule
-    def count(self):
-        self.counts <= ((word, agg.count()) for line in self.books for word in line.text.split())
-
-if __name__ == "__main__":
-    began = time.perf_counter()
-    words = WordCount(books=sys.argv[1])
-    words.run()
-    os.mkdir(sys.argv[2])
-    with open(sys.argv[2] + "/part-0", "w") as out:
-        out.writelines(f"{word}\\t{count}\\n" for word, count in words.counts)
-    print(time.perf_counter() - began)
-"""
 
 BAG = """
-import os, sys, time
+import os, sys
 import dask.bag
 
 if __name__ == "__main__":
-    began = time.perf_counter()
     lines = dask.bag.read_text(sys.argv[1], blocksize=8 << 20 if sys.argv[3] == "large" else None,
                                files_per_partition=75 if sys.argv[3] == "many" else None)
     counts = lines.map(str.split).flatten().frequencies().compute(num_workers=len(os.sched_getaffinity(0)))
     os.mkdir(sys.argv[2])
     with open(sys.argv[2] + "/part-0", "w") as out:
         out.writelines(f"{word}\\t{count}\\n" for word, count in sorted(counts))
-    print(time.perf_counter() - began)
 """
 """With as few and as even partitions as suit it."""
 
@@ -86,19 +61,17 @@ class Job:
         self.kind, self.directory, self.inputs, self.expected = kind, directory, inputs, expected
         self._runs = 0
 
-    def run(self, program: list[str]) -> tuple[float, float, float]:
-        """Seconds until the result as the program tells them, of the whole process, and of CPU with all processes that it started.
+    def run(self, script: Path) -> dict[str, float]:
+        """Return the elapsed seconds of a script, and the CPU seconds of all its processes.
 
         Raises:
             WrongResult: it failed, or counted other words.
         """
         self._runs += 1
         output = self.directory / f"{self.kind}-{self._runs}"
-        arguments = [one.format(input=self.inputs, output=output, kind=self.kind) for one in program]
+        arguments = [sys.executable, str(script), self.inputs, str(output), self.kind]
         began = time.perf_counter()
-        with subprocess.Popen(arguments, stdout=subprocess.PIPE, text=True) as process:
-            assert process.stdout is not None
-            said = process.stdout.read()
+        with subprocess.Popen(arguments) as process:
             _, status, used = os.wait4(process.pid, 0)
             process.returncode = os.waitstatus_to_exitcode(status)
         whole = time.perf_counter() - began
@@ -109,11 +82,7 @@ class Job:
                 counts[word] += int(count)
         if process.returncode or counts != self.expected:
             raise WrongResult(f"{arguments[:2]} ended with {process.returncode}, and counted other words than there are")
-        try:
-            result = float(said)
-        except ValueError:  # a command tells of its job
-            result = whole
-        return result, whole, used.ru_utime + used.ru_stime
+        return {"elapsed time": whole, "CPU time": used.ru_utime + used.ru_stime}
 
 
 def inputs(directory: Path, small: bool) -> list[Job]:
@@ -134,41 +103,20 @@ def _counted(files: list[Path]) -> Counter[str]:
     return sum((Counter(one.read_text().split()) for one in files), Counter())
 
 
-def figures(small: bool = False) -> list[Figure]:
-    rounds, found = 1 if small else 3, list[Figure]()
+def figures(small: bool = False) -> list[Comparison]:
+    require_packages("dask")
+    titles = {"tiny": "two lines", "many": "many small files", "large": "one large file"}
+    comparisons = []
     with tempfile.TemporaryDirectory() as name:
-        directory = Path(name)
-        (directory / "words.py").write_text(WORDS)
-        (directory / "bag.py").write_text(BAG)
-        (directory / "rules.py").write_text(RULES)
-        ours = [sys.executable, f"{name}/words.py", "{input}", "{output}"]
-        rules = [sys.executable, f"{name}/rules.py", "{input}", "{output}"]
-        bag = [sys.executable, f"{name}/bag.py", "{input}", "{output}", "{kind}"]
-        tool = [sys.executable, "-m", "bloompy", "mr", "run", "wordcount", "--quiet", "--input", "{input}", "--output", "{output}"]
-        tiny, many, large = inputs(directory, small)
-
-        def medians(job: Job, programs: list[list[str]]) -> list[list[float]]:
-            """In turns, since what else the machine does changes; the first time counts for none, for it may compile what it imports."""
-            took = [[job.run(program) for program in programs] for _ in range(rounds + 1)][1:]
-            return [[statistics.median(each[at][one] for each in took) for one in range(3)] for at in range(len(programs))]
-
-        (first, script, cpu), (its_first, its_script, its_cpu), (_, whole, _) = medians(tiny, [ours, bag, tool])
-        found.append(Figure("a tiny job, from LocalCluster() to its result", first, "s", 0.4))
-        found.append(Figure("a tiny job, dask.bag, from read_text() to its result", its_first, "s"))
-        found.append(Figure("a tiny job, whole script", script, "s"))
-        found.append(Figure("a tiny job, dask.bag, whole script", its_script, "s"))
-        found.append(Figure("a tiny job, bloompy mr run", whole, "s"))
-        found.append(Figure("a tiny job, whole script, CPU ÷ dask.bag's", cpu / its_cpu, ""))
-        for job, what, goal in ((many, "300 small files", 0.7), (large, "one file of 35 MB", None)):
-            (_, wall, cpu), (_, by_rules, by_rules_cpu), (_, its_wall, its_cpu) = medians(job, [ours, rules, bag])
-            found.append(Figure(f"{what}, whole script", cpu, "s of CPU"))
-            found.append(Figure(f"{what}, rules, whole script", by_rules_cpu, "s of CPU"))
-            found.append(Figure(f"{what}, dask.bag, whole script", its_cpu, "s of CPU"))
-            found.append(Figure(f"{what}, CPU ÷ dask.bag's", cpu / its_cpu, "", goal))
-            found.append(Figure(f"{what}, rules, CPU ÷ dask.bag's", by_rules_cpu / its_cpu, "", goal))
-            found.append(Figure(f"{what}, wall ÷ dask.bag's", wall / its_wall, ""))
-            found.append(Figure(f"{what}, rules, wall ÷ dask.bag's", by_rules / its_wall, ""))
-    return found
+        scripts = {Path(name, "words.py"): WORDS, Path(name, "bag.py"): BAG}
+        for script, source in scripts.items():
+            script.write_text(source)
+        for job in inputs(Path(name), small):
+            # The first run of a script may compile what it imports.
+            ours, theirs = in_turns([partial(job.run, script) for script in scripts], 1 if small else 3, warm_up=int(job.kind == "tiny"))
+            for cost in ours:
+                comparisons.append(Comparison("MapReduce jobs", f"{titles[job.kind]}, {cost}", "dask.bag", "s", ours[cost], theirs[cost]))
+    return comparisons
 
 
 if __name__ == "__main__":

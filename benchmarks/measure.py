@@ -1,68 +1,70 @@
-"""Measuring: contestants in interleaved rounds, medians, checked results, and the table of figures."""
+"""What all benchmarks share: contestants that take turns, checks of their results, and the command line."""
 
 from __future__ import annotations
 
 import argparse
 import gc
-import json
-import statistics
+import resource
 import sys
 import time
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from typing import Any
+from importlib.util import find_spec
+from pathlib import Path
+from typing import Any, TypeVar
 
-import attrs
-from attrs import frozen
+import msgspec
+
+from benchmarks.figures import Comparison, Figure
+
+ROOT = Path(__file__).resolve().parents[1]
+
+T = TypeVar("T")
 
 Contestant = Callable[[], "tuple[float, int | Collection[Any]]"]
 """Does its work once; returns the seconds that count and its result rows, or the number of them."""
-
-
-@frozen
-class Figure:
-    """One measured value.
-
-    Attributes:
-        what: what was measured.
-        value: in the unit.
-        unit: as printed.
-        goal: at least (for rates) or at most (for costs) this; None for a value shown for comparison.
-        rate: whether more is better.
-    """
-
-    what: str
-    value: float
-    unit: str
-    goal: float | None = None
-    rate: bool = False
-
-    @property
-    def reached(self) -> bool:
-        """Whether the goal is reached."""
-        return self.goal is None or (self.value >= self.goal if self.rate else self.value <= self.goal)
-
-    @property
-    def verdict(self) -> str:
-        """The goal and whether it is reached; empty without a goal."""
-        if self.goal is None:
-            return ""
-        bound = "at least" if self.rate else "at most"
-        return f"{bound} {self.goal:,g} {self.unit}: {'reached' if self.reached else 'MISSED'}"
 
 
 class WrongResult(Exception):
     """A contestant did other work than it should: its time means nothing."""
 
 
-def timed(work: Callable[[], object]) -> float:
-    """CPU seconds of this process for one call: what other processes of the machine do counts little."""
-    start = time.process_time()
-    work()
-    return time.process_time() - start
+class Unavailable(Exception):
+    """This machine lacks a contestant. The message says how to get it."""
 
 
-def compare(contestants: Mapping[str, Contestant], rounds: int, expected: int) -> dict[str, float]:
-    """The median seconds of each contestant; all take turns in each round, and each must give the expected rows.
+def require_packages(*names: str) -> None:
+    """Raise Unavailable unless these packages are installed."""
+    if missing := [name for name in names if not find_spec(name)]:
+        raise Unavailable(f"This benchmark needs {' and '.join(missing)}. Run `pip install -e '.[bench]'`.")
+
+
+def timed_result(work: Callable[..., T], *arguments: Any) -> tuple[float, T]:
+    """Call a function, and return the CPU seconds of this process and the result."""
+    began_s = time.process_time()
+    result = work(*arguments)
+    return time.process_time() - began_s, result
+
+
+def peak_memory_bytes() -> int:
+    """Return the most memory of this process. On Linux, `getrusage` would also count that of the parent before `exec`."""
+    if sys.platform == "darwin":
+        return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
+    [line] = [line for line in Path("/proc/self/status").read_text().splitlines() if line.startswith("VmHWM")]
+    return int(line.split()[1]) * 1024
+
+
+def in_turns(contestants: Sequence[Callable[[], Mapping[str, float]]], rounds: int, warm_up: int = 0) -> list[dict[str, list[float]]]:
+    """Call each contestant once in each round, so that all see the same changes of the machine's speed.
+
+    A contestant returns a value for each kind of work. The result has, for each contestant and kind, the values of all rounds.
+    Before these, `warm_up` rounds run that do not count.
+    """
+    counted = [[contestant() for contestant in contestants] for _ in range(warm_up + rounds)][warm_up:]
+    return [{work: [turn[work] for turn in turns] for work in turns[0]} for turns in zip(*counted, strict=True)]
+
+
+def compare(contestants: Mapping[str, Contestant], rounds: int, expected: int) -> dict[str, list[float]]:
+    """Return the seconds of each contestant in each round. They take turns, and each must give the expected number of rows.
 
     Where contestants return their rows, these must also be equal.
 
@@ -84,18 +86,7 @@ def compare(contestants: Mapping[str, Contestant], rounds: int, expected: int) -
                     raise WrongResult(f"{' and '.join(digests.values())} gave different rows")
             del rows
             seconds[name].append(took)
-    return {name: statistics.median(times) for name, times in seconds.items()}
-
-
-def finished(parts: Mapping[str, Callable[[], list[Figure]]]) -> list[Figure]:
-    """The figures of all parts that finish. One that does not is told on standard error, and takes no other with it."""
-    found = []
-    for name, part in parts.items():
-        try:
-            found += part()
-        except Exception as error:
-            print(f"{name}: not measured: {type(error).__name__}: {error}", file=sys.stderr)
-    return found
+    return seconds
 
 
 def digest(rows: Iterable[Any]) -> int:
@@ -103,32 +94,23 @@ def digest(rows: Iterable[Any]) -> int:
     return sum(map(hash, rows))
 
 
-def show(figures: Sequence[Figure]) -> None:
-    """Print figures as a table, with their goals."""
-    width = max((len(figure.what) for figure in figures), default=0)
-    for figure in figures:
-        goal = f"  goal: {figure.verdict}" if figure.verdict else ""
-        print(f"{figure.what:<{width}}  {number(figure.value):>10} {figure.unit:<14}{goal}".rstrip(), flush=True)
-
-
-def number(value: float) -> str:
-    """A value with three significant digits or as a whole number."""
-    return f"{value:,.0f}" if value >= 1000 else f"{value:.3g}"
-
-
 def add_small(parser: argparse.ArgumentParser) -> None:
     """The option that all commands have."""
     parser.add_argument("--small", action="store_true", help="small inputs, one round: only to see that it works")
 
 
-def command(about: str | None, figures: Callable[[bool], list[Figure]]) -> None:
-    """Run one benchmark from the command line."""
+def command(about: str | None, figures: Callable[[bool], Sequence[Comparison | Figure]]) -> None:
+    """Run one benchmark from the command line. It fails if a peer is missing, or if a figure of the full size is past its limit."""
     parser = argparse.ArgumentParser(description=about, formatter_class=argparse.RawDescriptionHelpFormatter)
     add_small(parser)
     parser.add_argument("--json", metavar="FILE", help="also write the figures there, for a program to read")
-    given = parser.parse_args()
-    found = figures(given.small)
-    show(found)
-    if given.json:
-        with open(given.json, "w", encoding="utf-8") as file:
-            json.dump([attrs.asdict(figure) for figure in found], file)
+    options = parser.parse_args()
+    try:
+        measured = figures(options.small)
+    except Unavailable as reason:
+        sys.exit(str(reason))
+    print(*measured, sep="\n", flush=True)
+    if options.json:
+        Path(options.json).write_bytes(msgspec.json.encode(measured))
+    if not options.small and any(isinstance(figure, Figure) and figure.is_past_limit for figure in measured):
+        sys.exit("A figure is past its limit.")

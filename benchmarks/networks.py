@@ -14,7 +14,8 @@ from typing import Any
 
 from attrs import Factory, define, frozen
 
-from benchmarks.measure import Figure, WrongResult, command
+from benchmarks.figures import Figure
+from benchmarks.measure import WrongResult, command
 from bloompy.sim import Simulation
 from bloompy.std import Routing
 from bloompy.testing.networks import Network

@@ -1,9 +1,8 @@
-"""A key-value store that is written for one node, and the groups that `benchmarks.groups` makes of it."""
+"""A key-value store that is written for one node, and the group that `benchmarks.groups` makes of it."""
 
 from __future__ import annotations
 
 from bloompy import Bloom, agg, channel, rule, table
-from bloompy.stages import partitioned
 from bloompy_paxos import replicated
 
 CHANNELS = {
@@ -34,4 +33,3 @@ class PlainStore(Messages):
 
 
 Replicated = replicated(PlainStore)
-FourPartitions = partitioned(PlainStore, partitions=4)

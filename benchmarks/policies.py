@@ -13,7 +13,8 @@ from statistics import fmean
 
 from attrs import evolve
 
-from benchmarks.measure import Figure, WrongResult, command
+from benchmarks.figures import Figure
+from benchmarks.measure import WrongResult, command
 from bloompy_mr.policies import jobtracker_class
 from bloompy_mr.simulation import SimulatedCluster, SimulatedJob, compare, read_jobs, simulate
 

@@ -4,16 +4,16 @@
 from __future__ import annotations
 
 import asyncio
-import statistics
 import subprocess
 import sys
 import time
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 
 import msgspec
 
-from benchmarks.measure import Figure, WrongResult, command
+from benchmarks.figures import Comparison
+from benchmarks.measure import WrongResult, command, in_turns
 from bloompy import Bloom, Node, channel, interface, row, rule, table
 from bloompy.transports.stream_framing import limit_reads
 
@@ -164,24 +164,18 @@ async def by_hand(address: str, requests: int, window: int) -> float:
     return took
 
 
-def figures(small: bool = False) -> list[Figure]:
+def figures(small: bool = False) -> list[Comparison]:
     singles, rows, rounds = (200, 2 * WINDOW, 1) if small else (5000, 100 * WINDOW, 3)
-    measured: dict[str, list[float]] = {}
 
-    def note(name: str, count: int, run: Callable[[], Awaitable[float]]) -> None:
-        measured.setdefault(name, []).append(count / asyncio.run(run()))  # type: ignore[arg-type]
+    def rates(singles_s: float, rows_s: float) -> dict[str, float]:
+        return {"one at a time": singles / singles_s, f"in batches of {WINDOW:,}": rows / rows_s}
 
-    with other_process("bloompy") as ours, other_process("by_hand") as theirs:
-        for _ in range(rounds):
-            note("one at a time, bloompy", singles, lambda: bloompy_one_at_a_time(ours, singles))
-            note("one at a time, asyncio streams and msgspec by hand", singles, lambda: by_hand(theirs, singles, 1))
-            note("pipelined, bloompy", rows, lambda: bloompy_pipelined(ours, rows))
-            note(f"pipelined, by hand in frames of {WINDOW}", rows, lambda: by_hand(theirs, rows, WINDOW))
-    goals = {"one at a time, bloompy": 4000, "pipelined, bloompy": 50_000}
-    return [
-        Figure(name, statistics.median(rates), "requests/s" if "one" in name else "rows/s", goals.get(name), rate=True)
-        for name, rates in measured.items()
-    ]
+    with other_process("bloompy") as node, other_process("by_hand") as server:
+        ours, theirs = in_turns([
+            lambda: rates(asyncio.run(bloompy_one_at_a_time(node, singles)), asyncio.run(bloompy_pipelined(node, rows))),
+            lambda: rates(asyncio.run(by_hand(server, singles, 1)), asyncio.run(by_hand(server, rows, WINDOW))),
+        ], rounds)
+    return [Comparison("requests over TCP", work, "plain asyncio", "requests/s", ours[work], theirs[work]) for work in ours]
 
 
 if __name__ == "__main__":

@@ -1,125 +1,121 @@
-"""Saved figures: `results.md` has those of today, with their commit and machine."""
+"""Saves measurements in `results.json`, and writes `results.md` from them and from the text in `results.template.md`.
+
+After you have edited that text, run `python -m benchmarks.results`.
+"""
 
 from __future__ import annotations
 
-import os
-import platform
-import re
-import subprocess
-import sysconfig
-from collections.abc import Mapping, Sequence
-from datetime import UTC, datetime
-from importlib.metadata import PackageNotFoundError, version
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
+from statistics import geometric_mean
+from string import Template
 
-from benchmarks.asked import answers
-from benchmarks.measure import Figure, number
+import msgspec
+from attrs import frozen
 
-RESULTS = Path(__file__).with_name("results.md")
+from benchmarks.catalog import COMPARISONS
+from benchmarks.figures import Comparison, verdict, with_range
 
-HEADER = """# Results: how fast is it?
-
-<!-- setting -->
-Measured on {setting}.
-
-A ratio compares contestants that did the same work in turns, in one run. Trust the ratios more than the seconds, which depend on the
-machine. A Python that was built without optimisations, as pyenv builds it by default, slows bloompy down, but not etcd, HDFS or DuckDB.
-So the build changes these comparisons, and not the product.
-
-{answers}
-
-All figures follow, also those that miss their goal. A *baseline* is an earlier bloompy, which the benchmark takes from git.
-The `--help` of each command describes its method. To measure on your machine, run `pip install -e '.[bench,fast]'` in a clone, and then
-`python -m benchmarks --compare`.
-"""
-
-_SECTION = re.compile(r"^## (\S+)\n.*?(?=^## |\Z)", re.MULTILINE | re.DOTALL)
-_SETTING = re.compile(r"^<!-- setting -->\nMeasured on (.*)\.$", re.MULTILINE)
+SAVED = Path(__file__).with_name("results.json")
+TEMPLATE = Path(__file__).with_name("results.template.md")
 
 
-def setting() -> str:
-    """Return the date, the machine, the versions and the commit of a measurement that begins now."""
-    parts = [f"{_processor()}, {os.cpu_count()} cores, {_memory_gb()}", platform.system()]
-    parts.append(f"Python {platform.python_version()} {'with' if is_optimised() else 'without'} `--enable-optimizations`")
-    for package in ("uvloop", "numpy", "pyarrow", "duckdb"):
-        try:
-            parts.append(f"{package} {version(package)}")
-        except PackageNotFoundError:
-            parts.append(f"no {package}")
-    return f"{datetime.now(UTC):%Y-%m-%d} with bloompy at {_commit()}: {', '.join(parts)}"
+@frozen
+class Measurement:
+    """One run of a benchmark.
 
-
-def is_optimised() -> bool:
-    """Return whether this Python says that it was built with profile-guided optimisation. Debian's has it, but does not say so."""
-    return "--enable-optimizations" in (sysconfig.get_config_var("CONFIG_ARGS") or "")
-
-
-def save(measured: Mapping[str, Sequence[Figure]], path: Path = RESULTS, measured_on: str = "") -> None:
-    """Put figures, by benchmark, in the place of those that the file has of the same benchmarks.
-
-    The file names its setting once, at the top. A section from another setting names its own. Text below a section's table stays.
+    Attributes:
+        date: the day on which the run began.
+        setting: the commit and the machine.
+        versions: the names and versions of the peers.
+        comparisons: what the benchmark returned.
     """
-    measured_on = measured_on or setting()
-    text = path.read_text(encoding="utf-8") if path.exists() else ""
-    common_setting = match[1] if (match := _SETTING.search(text)) else measured_on
-    remark = "" if measured_on == common_setting else f", measured on {measured_on}"
-    sections = {match[1]: match[0].strip() for match in _SECTION.finditer(text)}
-    sections |= {name: _section(name, figures, remark) + _below_table(sections.get(name, "")) for name, figures in measured.items()}
-    everything = "\n\n".join(sections.values())
-    header = HEADER.format(setting=common_setting, answers=answers(_figures(everything)))
-    path.write_text(f"{header}\n{everything}\n", encoding="utf-8")
+
+    date: str
+    setting: str
+    versions: list[str]
+    comparisons: list[Comparison]
 
 
-def _section(name: str, figures: Sequence[Figure], remark: str) -> str:
-    lines = [f"## {name}\n", f"`python -m benchmarks.{name}`{remark}\n"]
-    lines += ["| what | value | goal |", "|---|---:|---|"]
-    lines += [f"| {figure.what.replace('|', '/')} | {number(figure.value)} {figure.unit} | {figure.verdict} |" for figure in figures]
-    return "\n".join(lines)
+def load() -> dict[str, Measurement]:
+    """Return the saved measurement of each benchmark."""
+    return msgspec.json.decode(SAVED.read_bytes(), type=dict[str, Measurement]) if SAVED.exists() else {}
 
 
-def _below_table(section: str) -> str:
-    """Return what somebody has written below the table of a section."""
-    _, _, text = section.partition("|\n\n")
-    return f"\n\n{text}" if text else ""
+def save(new: Mapping[str, Measurement]) -> None:
+    """Replace the measurements of some benchmarks, keep the others, and write the page."""
+    known = {**load(), **new}
+    measurements = {name: known[name] for name in COMPARISONS if name in known}
+    # Each comparison gets one line, so that people can read the file and its diffs.
+    SAVED.write_bytes(msgspec.json.encode(measurements).replace(b'{"topic":', b'\n  {"topic":').replace(b"}]},", b"}]},\n") + b"\n")
+    SAVED.with_suffix(".md").write_text(page(measurements), encoding="utf-8")
 
 
-def newest(path: Path = RESULTS) -> dict[tuple[str, str], float]:
-    """By what was measured and its unit, the saved value; empty where none is saved."""
-    return _figures(path.read_text(encoding="utf-8") if path.exists() else "")
+def page(measurements: Mapping[str, Measurement]) -> str:
+    """Return the text of `results.md`."""
+    parts = {name: _section(name, measurement) for name, measurement in measurements.items()}
+    parts |= {"setting": _settings(measurements), "summary": _summary(measurements)}
+    texts = dict.fromkeys(COMPARISONS, "This benchmark has no saved figures.") | {name: "\n".join(lines) for name, lines in parts.items()}
+    return Template(TEMPLATE.read_text(encoding="utf-8")).substitute(texts)
 
 
-def _figures(text: str) -> dict[tuple[str, str], float]:
-    found: dict[tuple[str, str], float] = {}
-    for what, value, unit in re.findall(r"^\| (.+?) \| ([-\d.,e+]+) ?(.*?) \|", text, re.MULTILINE):
-        found.setdefault((what, unit), float(value.replace(",", "")))
-    return found
+def _settings(measurements: Mapping[str, Measurement]) -> Iterator[str]:
+    """Yield one sentence if all benchmarks ran at the same commit on the same machine, and otherwise one for each setting."""
+    names_by_setting = defaultdict(list)
+    for name, measurement in measurements.items():
+        names_by_setting[measurement.setting].append(name)
+    for setting, names in names_by_setting.items():
+        subject = "All tables" if len(names_by_setting) == 1 else f"The figures of {', '.join(names)}"
+        dates = " and ".join(sorted({measurements[name].date for name in names}))
+        yield f"{subject} were measured on {dates} with bloompy at {setting}."
 
 
-def compare(figures: Sequence[Figure], saved: Mapping[tuple[str, str], float]) -> None:
-    """Print figures beside the saved ones."""
-    width = max((len(figure.what) for figure in figures), default=0)
-    for figure in figures:
-        before = saved.get((figure.what.replace("|", "/"), figure.unit))
-        if before is not None:
-            change = f"  {figure.value / before:6.2f} of it" if before else ""
-            print(f"{figure.what:<{width}}  {number(figure.value):>10} {figure.unit:<14}  was {number(before):>10}{change}")
+def _summary(measurements: Mapping[str, Measurement]) -> Iterator[str]:
+    """Yield a table with the range of every topic. Nobody chooses its rows, so it cannot leave out a bad result."""
+    yield _row("what", "peer", "cases", "bloompy at best", "geometric mean", "at worst", "the worst case")
+    yield "|---|---|---:|---|---|---|---|"
+    for name, measurement in measurements.items():
+        for ranked in _by_topic(measurement.comparisons):
+            worst = ranked[-1]
+            costs = [ranked[0].cost, geometric_mean(comparison.cost for comparison in ranked), worst.cost]
+            yield _row(f"[{worst.topic}](#{name})", worst.peer, str(len(ranked)), *map(_marked_verdict, costs), worst.work)
 
 
-def _processor() -> str:
-    info = Path("/proc/cpuinfo")
-    found = re.search(r"^model name\s*: (.+)$", info.read_text(), re.MULTILINE) if info.exists() else None
-    return found[1] if found else platform.processor() or platform.machine()
+def _section(name: str, measurement: Measurement) -> Iterator[str]:
+    """Yield the command of a benchmark, the versions of its peers, and its table."""
+    versions = f", with {', '.join(measurement.versions)}" if measurement.versions else ""
+    yield f"Measured by `python -m benchmarks {name}`{versions}.\n"
+    yield _row("what", "case", "unit", "bloompy", "peer", "bloompy is")
+    yield "|---|---|---|---:|---:|---|"
+    for ranked in _by_topic(measurement.comparisons):
+        heading = f"{ranked[0].topic}, beside {ranked[0].peer}"
+        shown = ranked
+        if ranked[0].is_brief and len(ranked) > 2:
+            heading += f": the best and the worst of {len(ranked)}"
+            shown = [ranked[0], ranked[-1]]
+        for comparison in shown:
+            values = map(with_range, (comparison.ours, comparison.theirs))
+            yield _row(heading, comparison.work, comparison.unit, *values, _marked_verdict(comparison.cost))
+            heading = ""
 
 
-def _memory_gb() -> str:
-    return f"{os.sysconf('SC_PHYS_PAGES') * os.sysconf('SC_PAGE_SIZE') / 2**30:.0f} GB" if hasattr(os, "sysconf") else "memory unknown"
+def _by_topic(comparisons: Iterable[Comparison]) -> list[list[Comparison]]:
+    """Group comparisons by their topic and peer, and sort each group from bloompy's best to its worst."""
+    groups = defaultdict(list)
+    for comparison in comparisons:
+        groups[comparison.topic, comparison.peer].append(comparison)
+    return [sorted(group, key=lambda comparison: comparison.cost) for group in groups.values()]
 
 
-def _commit() -> str:
-    """The commit, with a mark where any file but the results differs from it."""
-    try:
-        commit = subprocess.check_output(["git", "rev-parse", "--short=10", "HEAD"], cwd=RESULTS.parent, text=True).strip()
-        changes = subprocess.check_output(["git", "status", "--porcelain", "--", ":/", f":!{RESULTS.name}"], cwd=RESULTS.parent)
-        return f"{commit}-dirty" if changes else commit
-    except (OSError, subprocess.CalledProcessError):
-        return f"version {version('bloompy')}"
+def _marked_verdict(cost: float) -> str:
+    text = verdict(cost)
+    return f"**{text}**" if text.endswith("worse") else text
+
+
+def _row(*cells: str) -> str:
+    return f"| {' | '.join(cells)} |"
+
+
+if __name__ == "__main__":
+    save({})

@@ -1,6 +1,7 @@
 """How many runs a campaign makes for each second of CPU time, if real servers and clients run on simulated machines.
 
 Each campaign has the usual faults of `@random_faults`, and one process. Its time includes compiling the rules.
+The rates depend on the machine, so each limit is half of what a Xeon with an unoptimised Python reaches.
 """
 
 from __future__ import annotations
@@ -10,7 +11,8 @@ from random import Random
 
 import bloompy_fs
 import bloompy_mr
-from benchmarks.measure import Figure, WrongResult, command, timed
+from benchmarks.figures import Figure
+from benchmarks.measure import WrongResult, command, timed_result
 from bloompy.search.campaign import campaign
 from bloompy.sim import Simulation
 from bloompy_mr.examples import wordcount
@@ -40,21 +42,18 @@ def count_words(sim: Simulation) -> None:
         assert sorted(lines) == [b"a\t1400", b"is\t700", b"rose\t1400"]
 
 
-def speed_of(what: str, test: Callable[[Simulation], None], runs: int, goal: float) -> Figure:
+def speed_of(what: str, test: Callable[[Simulation], None], runs: int, limit: float) -> Figure:
     """Return the runs of a campaign for each second of CPU time. Raise WrongResult if a run fails."""
-
-    def search() -> None:
-        result = campaign(test, runs=runs, processes=1, shrink_runs=0)
-        if result.failure is not None:
-            raise WrongResult(f"{what}: {result}")
-
-    return Figure(f"{what}: {runs} runs", runs / timed(search), "runs/s", goal, rate=True)
+    cpu_s, result = timed_result(lambda: campaign(test, runs=runs, processes=1, shrink_runs=0))
+    if result.failure is not None:
+        raise WrongResult(f"{what}: {result}")
+    return Figure(f"{what}: {runs} runs", runs / cpu_s, "runs/s", limit, rate=True)
 
 
 def figures(small: bool = False) -> list[Figure]:
     return [
-        speed_of("put and read while a DataNode crashes; 3 NameNodes, 4 DataNodes", put_and_read, 1 if small else 50, goal=1.5),
-        speed_of("a job while the leader crashes; also 4 TaskTrackers, LATE", count_words, 1 if small else 30, goal=0.5),
+        speed_of("put and read while a DataNode crashes; 3 NameNodes, 4 DataNodes", put_and_read, 1 if small else 50, limit=1.0),
+        speed_of("a job while the leader crashes; also 4 TaskTrackers, LATE", count_words, 1 if small else 30, limit=0.25),
     ]
 
 

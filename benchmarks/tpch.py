@@ -13,11 +13,11 @@ import subprocess
 import sys
 import tempfile
 from pathlib import Path
-from statistics import geometric_mean
 from typing import Any, NamedTuple
 
 from benchmarks import flows
-from benchmarks.measure import Figure, WrongResult, command
+from benchmarks.figures import Comparison
+from benchmarks.measure import WrongResult, command, require_packages
 
 NUMBERS = range(1, 23)
 
@@ -47,46 +47,37 @@ def cost_of(contestant: str, number: int, directory: Path, file_format: str) -> 
     return Cost(max(sum(os.times()[2:4]) - before_s - imports_s, 0.01), memory_bytes, rows)
 
 
-def ratio(number: int, ours: Cost, theirs: Cost) -> float:
-    """Return the ratio of two times. Raise WrongResult if the rows differ by more than the rounding of floats."""
+def compare_times(topic: str, number: int, ours: Cost, theirs: Cost) -> Comparison:
+    """Compare the CPU times for a query. Raise WrongResult if the rows differ by more than the rounding of floats."""
     pairs = (pair for rows in zip(ours.rows, theirs.rows, strict=True) for pair in zip(*rows, strict=True))
     if len(ours.rows) != len(theirs.rows) or not all(a == b or (type(a) is float and math.isclose(a, b, rel_tol=1e-10)) for a, b in pairs):
         raise WrongResult(f"the contestants give different rows for query {number}")
-    return ours.cpu_s / theirs.cpu_s
+    return Comparison(topic, f"query {number}", "DuckDB", "s of CPU", [ours.cpu_s], [theirs.cpu_s], is_brief=True)
 
 
-def summary(what: str, ratios: dict[int, float], mean_goal: float | None, worst_goal: float | None) -> list[Figure]:
-    print(f"{what}:", ", ".join(f"Q{number} {value:.1f}" for number, value in ratios.items()), flush=True)
+def compare_query(number: int, parquet_files: Path, text_files: Path) -> list[Comparison]:
+    """Run one query in all its forms."""
+    ours, on_cluster, theirs = (cost_of(contestant, number, parquet_files, "parquet") for contestant in ("rules", "cluster", "duckdb"))
+    ours_from_text, theirs_from_text = (cost_of(contestant, number, text_files, "tbl") for contestant in ("rules", "duckdb"))
+    megabytes = [ours.memory_bytes / 1e6], [theirs.memory_bytes / 1e6]
     return [
-        Figure(f"{what}, geometric mean", geometric_mean(ratios.values()), "", mean_goal),
-        Figure(f"{what}, worst query", max(ratios.values()), "", worst_goal),
+        compare_times("TPC-H on Parquet", number, ours, theirs),
+        compare_times("TPC-H on text files", number, ours_from_text, theirs_from_text),
+        compare_times("TPC-H on Parquet, with a local cluster", number, on_cluster, theirs),
+        Comparison("memory for TPC-H on Parquet", f"query {number}", "DuckDB", "MB", *megabytes, is_brief=True),
     ]
 
 
-def figures(small: bool = False) -> list[Figure]:
-    scale = 0.02 if small else 1
-    parquet, text, growth, cluster = (dict[int, float]() for _ in range(4))
-    memory_bytes = 0
+def figures(small: bool = False) -> list[Comparison]:
+    require_packages("duckdb", "pyarrow")
+    scale, numbers = (0.02, [3]) if small else (1, NUMBERS)
     with tempfile.TemporaryDirectory() as name:
         parquet_files = write_files(Path(name), "parquet", scale)
-        tenth = write_files(Path(name), "parquet", scale / 10)
         text_files = write_files(Path(name), "tbl", scale)
-        cost_of("rules", 3, tenth, "parquet")  # This compiles what the runs import.
-        for number in [3] if small else NUMBERS:
-            ours = cost_of("rules", number, parquet_files, "parquet")
-            parquet[number] = ratio(number, ours, cost_of("duckdb", number, parquet_files, "parquet"))
-            growth[number] = ours.cpu_s / cost_of("rules", number, tenth, "parquet").cpu_s
-            cluster[number] = ratio(number, cost_of("cluster", number, parquet_files, "parquet"), ours)
-            from_text = cost_of("rules", number, text_files, "tbl")
-            text[number] = ratio(number, from_text, cost_of("duckdb", number, text_files, "tbl"))
-            memory_bytes = max(memory_bytes, ours.memory_bytes, from_text.memory_bytes)
-    return [
-        *summary(f"scale {scale}, Parquet with Decimal ÷ DuckDB", parquet, 2.5, 10),
-        *summary(f"scale {scale}, text files with float ÷ DuckDB", text, 2, 6),
-        *summary(f"Parquet, scale {scale} ÷ scale {scale / 10}", growth, None, 12),
-        *summary("Parquet, a local cluster with its start ÷ one process", cluster, 3, None),
-        Figure("memory of one process, worst query", memory_bytes / 1e9, "GB", 2),
-    ]
+        if not small:
+            cost_of("cluster", 6, parquet_files, "parquet")  # This compiles what the runs import.
+            cost_of("rules", 3, parquet_files, "parquet")
+        return [comparison for number in numbers for comparison in compare_query(number, parquet_files, text_files)]
 
 
 if __name__ == "__main__":

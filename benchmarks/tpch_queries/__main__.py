@@ -9,6 +9,7 @@ from decimal import Decimal
 from pathlib import Path
 from typing import Any
 
+from benchmarks.measure import peak_memory_bytes
 from benchmarks.tpch_queries import IS_PARQUET, TABLES
 
 
@@ -50,8 +51,6 @@ def in_duckdb(number: int) -> tuple[float, list[Any]]:
 
 
 def main(contestant: str, number: int) -> None:
-    from benchmarks.tasks.large_join import peak_memory_bytes
-
     imports_s, rows = in_duckdb(number) if contestant == "duckdb" else in_rules(number, contestant == "cluster")
     plain_rows = [[float(value) if isinstance(value, int | float | Decimal) else str(value) for value in row] for row in rows]
     print(json.dumps([imports_s, peak_memory_bytes(), sorted(plain_rows)]))

@@ -16,13 +16,8 @@ They use the *reserve*: disk space that is allocated in advance at the end of th
 The shortage ends by itself when the disk has free space again. `upkeep` checks for that, and erases deleted rows (`secure_erase.py`).
 
 `sync` runs in the node's own thread. The node may send nothing before its tick is durable, so it has nothing else to do meanwhile.
-Messages that arrive wait in the sockets, and share the next fsync. A background thread for fsyncs would not clearly help, as
-`benchmarks/group_commit.py` shows:
-
-- With the same number of ticks per fsync, the thread gives 0.9 to 1.05 times the throughput.
-- If the thread starts each fsync at once, ticks that come a little later must wait for the next fsync.
-  The thread then gives 0.4 to 1.5 times the throughput, depending on the timing of requests.
-
+Messages that arrive wait in the sockets, and share the next fsync. A background thread for fsyncs would not clearly help.
+If it started each fsync at once, ticks that come a little later would have to wait for the next one.
 With such a thread, readers would also see ticks that a crash can still lose.
 """
 

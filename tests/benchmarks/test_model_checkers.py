@@ -1,4 +1,4 @@
-"""The benchmark against other model checkers rejects unequal work, says what it skips, and gives its peers models that can fail."""
+"""The benchmark against other model checkers rejects unequal work, says what it lacks, and gives its peers models that can fail."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ import attrs
 import pytest
 
 from benchmarks import checker_processes, model_checkers
-from benchmarks.checker_processes import PEER_MODELS, ROOT, Problem, Search, Unavailable, run_process, run_spin, run_tlc
+from benchmarks.checker_processes import PEER_MODELS, Problem, Search, run_process, run_spin, run_tlc
 from benchmarks.explore_once import build_model
-from benchmarks.measure import WrongResult
+from benchmarks.measure import ROOT, Unavailable, WrongResult
 from bloompy.sim.exploring import Model
 from tests.checker.models.cache_coherence import Impatient, cache_coherence
 from tests.checker.models.failure_detector import failure_detector
@@ -38,27 +38,17 @@ RIGHT = Search(states=8_832, proved=True, failed=False, search_s=1.0, total_s=2.
     ],
 )
 def test_a_checker_that_did_other_work_is_rejected(difference: dict, complaint: str) -> None:
-    checkers = {"ours": lambda problem: RIGHT, "peer": lambda problem: attrs.evolve(RIGHT, **difference)}
     with pytest.raises(WrongResult, match=complaint):
-        model_checkers.contest(COMMIT, checkers, rounds=1)
+        model_checkers.checked_search(COMMIT, "peer", lambda problem: attrs.evolve(RIGHT, **difference))
 
 
-def test_missing_contestants_are_skipped_with_a_remedy(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_a_missing_checker_is_named_with_a_remedy(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setenv("TLA2TOOLS", str(tmp_path / "absent.jar"))
-    remedies = {
-        "plain": "Install git",
-        "spin": "apt-get install spin",
-        "features": "install spin",
-        "tlc": "absent.jar, which is not a file",
-    }
-    for part, remedy in remedies.items():
-        assert model_checkers.measure_or_skip(part, small=True, rounds=1) == []
-        message = capsys.readouterr().err
-        assert message.startswith(f"The part `{part}` is skipped.")
-        assert remedy in message
+    with pytest.raises(Unavailable, match="apt-get install spin"):
+        model_checkers.figures(small=True)
+    with pytest.raises(Unavailable, match=r"absent\.jar, which is not a file"):
+        checker_processes.require_tlc()
 
 
 def test_a_process_that_fails_has_no_figures(tmp_path: Path) -> None:
@@ -115,17 +105,6 @@ def test_spin_counts_the_same_states_if_a_crash_cuts_heartbeats_short() -> None:
     skip_without_spin()
     states = failure_detector(3).explore().states
     assert run_spin(model_checkers.sized(model_checkers.DETECTOR, 3, states), "uncompressed").states == states
-
-
-@pytest.mark.foreign
-@pytest.mark.parametrize("part", ["spin", "features", "tlc"])
-def test_a_peer_counts_the_same_states(part: str) -> None:
-    """The benchmark raises WrongResult if it does not."""
-    try:
-        figures = model_checkers.PARTS[part](True, 1)
-    except Unavailable as reason:
-        pytest.skip(str(reason))
-    assert any(figure.goal is not None for figure in figures)
 
 
 def write_mutant(file_name: str, right: str, wrong: str, directory: Path) -> None:

@@ -1,4 +1,4 @@
-"""What rows cost in memory: bounds that a doubling breaks. `benchmarks/memory.py` has the figures."""
+"""What rows cost in memory: bounds that a doubling breaks."""
 
 from __future__ import annotations
 

@@ -7,7 +7,6 @@ from operator import itemgetter
 
 import pytest
 
-from benchmarks.join_order import Pair, Star, in_orders, questions
 from bloompy import Bloom
 from bloompy.engine.columnar.columns import Columns, EncodedColumn
 from bloompy.engine.columnar.dictionary_encoding import ValueCodes
@@ -20,6 +19,8 @@ from bloompy.engine.rows.packed_pages import PackedPages
 from bloompy.engine.rows.relation import Relation, RelationKind
 from bloompy.errors import UnsupportedStatement
 from bloompy.ir.nodes import Condition, Exists
+from bloompy_paxos.kvs import ReplicatedKeyValueStore
+from tests.engine.join_orders import Pair, Star, commits, in_orders, questions
 from tests.engine.text_programs import after, written
 
 
@@ -172,6 +173,12 @@ def test_a_sample_of_a_packed_table_has_rows_whose_keys_have_no_order():
 @pytest.mark.parametrize("program", [Star, Pair])
 def test_a_join_takes_as_many_instructions_in_every_order(program):
     counts = [one.total() for one in in_orders(program, questions, (0, 1, 5))]
+    assert 0 < max(counts) <= 1.1 * min(counts), counts
+
+
+@pytest.mark.slow
+def test_a_leader_takes_as_many_instructions_with_all_its_joins_reversed():
+    counts = [costs.total() for costs in in_orders(ReplicatedKeyValueStore, commits, (0, 5))]
     assert 0 < max(counts) <= 1.1 * min(counts), counts
 
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from benchmarks.incremental import Best
 from benchmarks.operations import Files
 from benchmarks.replayed_leader import counted, recorded
+from bloompy import Bloom, agg, row, rule, scratch, table
 from bloompy.engine.planning.recomputed_views import with_recomputed_views
 from bloompy.engine.planning.rule_lowering import lower
 from bloompy.engine.planning.top_n import with_top_n_relations
@@ -14,8 +14,22 @@ from bloompy.engine.rule_codegen.prepared_program import OPTIMISERS
 from bloompy.program import machine_of
 from bloompy_paxos.kvs import ReplicatedKeyValueStore
 
+
+class Best(Bloom):
+    """The ten items of the least values, where any item that comes or goes moves the ranks of all behind it."""
+
+    item = table("id -> group, value")
+    place = scratch("id -> rank")
+    best = scratch("id, rank")
+
+    @rule
+    def rank(self):
+        self.place <= (row(i, rank=agg.rank((i.value, i.id))) for i in self.item)
+        self.best <= (row(p) for p in self.place if p.rank < 10)
+
+
 NEEDED_BY = {with_top_n_relations: Best, with_recomputed_views: ReplicatedKeyValueStore}
-"""For each optimiser a program that we ship, or a benchmark of one that people would write, which is much slower without it."""
+"""For each optimiser a program that we ship, or one that people would write, which is much slower without it."""
 
 MOST = {"commit": (13_790, 273), "stat": (3_570, 65), "mkdir": (9_020, 181)}
 """How many instructions of Python, and calls of its functions, the ticks for a commit of the log and for requests of the NameNode take."""

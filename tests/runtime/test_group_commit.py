@@ -427,7 +427,7 @@ class Follower(Bloom):
 
 
 def test_a_timer_shares_the_ticks_of_messages_until_these_stop() -> None:
-    """Replicas of an idle log tick once for each heartbeat; `benchmarks.replicated_log` has what that saves."""
+    """Replicas of an idle log tick once for each heartbeat."""
     rig = Rig(Follower(), Limits(linger_s=0.01, idle_linger_s=1.2))
     for number in range(2 * MANY):
         rig.run(0.5)

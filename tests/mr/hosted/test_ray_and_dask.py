@@ -20,7 +20,6 @@ from typing import Any, NamedTuple
 import psutil
 import pytest
 
-from benchmarks.ray_nodes import ray_nodes
 from bloompy import agg, row, rule, table
 from bloompy.errors import ParameterError
 from bloompy_mr import DaskCluster, Flow, Job, RayCluster, files
@@ -29,6 +28,7 @@ from bloompy_mr.hosted import tracker_launcher
 from bloompy_mr.hosted.ray_dask_cluster_base import HostedCluster, HostedNode
 from bloompy_mr.tracker.worker_pool import Limits
 from tests.mr.common import counts_of, until
+from tests.mr.hosted.ray_nodes import ray_nodes
 
 SECRET = b"nobody-may-log-this"
 

@@ -1,0 +1,24 @@
+"""The names of all benchmarks."""
+
+COMPARISONS: dict[str, list[str]] = {
+    "replicated_log": ["etcd"],
+    "groups": [],
+    "hdfs_names": ["HDFS", "Java", "hdfs-native"],
+    "files": ["HDFS", "Java", "hdfs-native"],
+    "file_memory": ["HDFS", "Java"],
+    "replicated_namenode": [],
+    "tpch": ["DuckDB"],
+    "everyday": ["DuckDB"],
+    "flows": ["DuckDB", "dask", "pandas"],
+    "local_jobs": ["dask"],
+    "empty_tasks": [],
+    "ticks": ["SQLite", "DuckDB"],
+    "graphs": ["DuckDB"],
+    "requests": ["msgspec"],
+    "model_checkers": ["Spin", "gcc", "TLC", "Java"],
+    "exploration": [],
+}
+"""The comparisons in the order of `results.md`, each with the programs whose versions the page names."""
+
+GUARDS = ["instructions", "cliffs", "data_path", "campaign_speed", "simulated_stack", "lineage", "policies", "networks", "inference"]
+"""Each of these fails if a figure is past its limit. A limit on a time leaves room for the noise of a shared machine."""
