@@ -21,6 +21,9 @@ _SHAPES: dict[Shape, float] = {"scattered": 3.7, "lagging": 2.3, "absent": 1, "r
 _SHAPES_WITH_LEADER: dict[Shape, float] = {"scattered": 2.7, "lagging": 0.9, "absent": 1.6, "rolling": 1.5, "chasing": 3.3}
 """The relative probability of each shape of a run, in a cluster without a leader and in one with a leader."""
 
+_SHAPES_WITH_DELAYED_TABLES: dict[Shape, float] = {**_SHAPES, "relapsing": 4}
+"""The same for a cluster without a leader whose nodes have delayed tables. A restart takes back the last rows that they have confirmed."""
+
 _FIRST_SHAPES: dict[Shape, float] = {"scattered": 1}
 """The shape of the catch-up runs. It has all kinds of faults, and a test may have no further runs."""
 
@@ -28,7 +31,7 @@ _SPREADS = {"none": 2.5, "even": 3.5, "focused": 4}
 """How a run spreads a rate of the mix, such as `drop`, over its frames: not at all, evenly, or focused on a few channels."""
 
 _UNDISTURBED_RELAY_CHANCE = 0.6
-"""The chance that a chasing or rolling run loses no frames at random. Its cutoffs then get all the losses that the mix allows."""
+"""The chance that a chasing, rolling or relapsing run loses no frames at random. Its cutoffs then get all losses that the mix allows."""
 
 _OVERTAKE_CHANCE = 0.5
 """The chance that a run delays frames on all channels, and lets them wait to be overtaken. A racing run always does."""
@@ -63,7 +66,7 @@ class FaultPlanner:
     def __init__(self, statistics: CampaignStatistics, mix: Faults) -> None:
         self._statistics = statistics
         self._mix = mix
-        self._shapes = _SHAPES_WITH_LEADER if statistics.has_leader else _SHAPES
+        self._shapes = _shapes_for(statistics, mix)
         self._weights = TickWeights(statistics)
         self._weighed_runs = statistics.runs
         self._random = Random(0)  # It gets a new seed for each run.
@@ -130,7 +133,7 @@ class FaultPlanner:
         background = plan.background
         focus = dict(plan.focus)
         is_racing = shape == "racing" and bool(self._mix.delay)
-        if is_racing or (shape in ("chasing", "rolling") and random.random() < _UNDISTURBED_RELAY_CHANCE):
+        if is_racing or (shape in ("chasing", "rolling", "relapsing") and random.random() < _UNDISTURBED_RELAY_CHANCE):
             background = evolve(background, drop=0.0, delay=0.0)
             focus.pop("drop", None)
             focus.pop("delay", None)
@@ -188,3 +191,12 @@ class FaultPlanner:
         wanted_share = max(rate, 0.25 if random.random() < 0.5 else 0.5)
         # Without a focus, a run hits at most `3 * rate` of all frames. The `min` keeps the faults on one channel within that total.
         return {channel: min(wanted_share, 3 * rate * frames.total() / frames[channel]) for channel in channels}
+
+
+def _shapes_for(statistics: CampaignStatistics, mix: Faults) -> dict[Shape, float]:
+    """Return the shares of the shapes that suit the cluster of the first run, and the faults that the test allows."""
+    if statistics.has_leader:
+        return _SHAPES_WITH_LEADER
+    if mix.crashes and mix.partitions and any(program.fills_delayed_table for program in statistics.first.programs):
+        return _SHAPES_WITH_DELAYED_TABLES
+    return _SHAPES

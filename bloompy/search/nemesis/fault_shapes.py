@@ -10,6 +10,8 @@ and a shape makes all steps of its pattern likely at once:
 - Chasing: the leader is isolated. So is each new leader, during its first steps, while the previous one comes back.
 - Rolling: one node after the other is out. Each comes back when the next one fails, and some nodes restart in between.
 - Racing: no node is out, so that all of the workload can race with late frames.
+- Relapsing: a node is cut off and comes back. While it catches up, a node is cut off, and the peer that it has just heard from restarts.
+  So the node that was cut off last goes on with what the peer has confirmed, and has lost since.
 
 Most numbers in this module are probabilities, or relative shares for `pick`. Their exact values matter little: changing one by 50 % hardly
 changes how often `python -m tests.bugs` finds a bug. But reordering the random draws gives each seed a different plan.
@@ -29,7 +31,7 @@ from bloompy.search.nemesis.random_draws import draw_small_count, pick
 from bloompy.search.nemesis.tick_novelty import RecentScale
 from bloompy.sim.faults import Faults
 
-Shape: TypeAlias = Literal["scattered", "lagging", "absent", "chasing", "rolling", "racing"]
+Shape: TypeAlias = Literal["scattered", "lagging", "absent", "chasing", "rolling", "racing", "relapsing"]
 
 SCALE_OF: dict[Kind, Scale] = {"crash": "crash", "disk": "crash", "pause": "outage", "partition": "outage", "jump": "outage"}
 SCALE_OF |= dict.fromkeys(("drop", "delay", "duplicate", "blackout", "stall"), "frame")
@@ -82,6 +84,9 @@ _RESTART_STEPS = 4
 
 _MOST_NOVEL_TICKS = {3: 1, 5: 1}
 """A step of a relay waits for up to so many novel ticks. Each relay picks one of these limits."""
+
+_CATCH_UP_TICKS = 3
+"""A relapse comes within so many novel ticks after the node has come back."""
 
 
 @frozen(kw_only=True)
@@ -159,6 +164,8 @@ class ShapePlanner:
             faults = [self._plan_relay(_RELAYS[shape], outages, "alone")]
         elif shape in _LAGGING_SPLITS and may_lag:
             faults = self._plan_lagging(_LAGGING_SPLITS[shape], outages)
+        elif shape == "relapsing" and self._is_possible_relapse(outages):
+            faults = [self._plan_relapse(outages)]
         elif shape == "racing" and self._mix.delay:
             faults = []
         else:
@@ -260,6 +267,23 @@ class ShapePlanner:
         """Return a short crash of a node that has just stored rows in memory, and so loses them."""
         threshold = draw_small_count(self._random) * self._unit["amnesia"]
         return evolve(self._draw_fault("crash", start), scale="amnesia", threshold=threshold, role="actor", length="short", end="on time")
+
+    # -- relapsing runs
+
+    def _is_possible_relapse(self, outages: list[Kind]) -> bool:
+        """Return whether the run has the faults for one restart and two isolations, of which one may be a cutoff."""
+        return "crash" in outages and outages.count("partition") >= (1 if self._may_cut_off else 2)
+
+    def _plan_relapse(self, outages: list[Kind]) -> PlannedFault:
+        """Plan an absence and the faults that interrupt the recovery from it, and return the absence.
+
+        A relay cannot do this, because its next step has begun by the time that a node comes back.
+        """
+        restart = evolve(self._draw_restart("together"), role="sender")
+        relapse = self._draw_fault("partition", "after", followers=[restart])
+        relapse = evolve(self._on_scale("novel", _CATCH_UP_TICKS, relapse), role="actor", split="isolate", length="long", end="on time")
+        absence = self._draw_fault("partition" if outages.count("partition") > 1 else "cutoff", "alone", 0.4, [relapse])
+        return evolve(absence, role="any", split="isolate", length="long", end="on time")
 
     # -- chasing and rolling runs
 

@@ -91,6 +91,7 @@ class TickSignatureTable:
         reads_clock: whether a rule reads the time.
         forgets: whether a node loses any state in a crash. This is true if the class has bootstrap rules, or a table that is not durable or
             is written to disk with a delay.
+        fills_delayed_table: whether a rule of the user changes a table that is written to disk with a delay.
     """
 
     def __init__(self, name: str, program: Program) -> None:
@@ -105,6 +106,7 @@ class TickSignatureTable:
         # A crash can lose rows of these tables.
         self._volatile = frozenset(table.name for table in tables if table.delayed or not table.durable)
         self.forgets = bool(self._volatile) or program.forgets or any(rule.kind == "bootstrap" for rule in program.rules)
+        self.fills_delayed_table = any(program.by_name[rule.head].delayed for rule in compress(program.rules, self._are_users))
 
     def signature_of(self, batch: TickBatch, fired: tuple[int, ...], start: str, is_server: bool = False) -> TickSignature:
         """Return the signature of a tick.

@@ -16,7 +16,7 @@ from bloompy.search.nemesis.fault_planner import FaultPlanner
 from bloompy.search.running import run_once
 from bloompy.sim import Faults, Schedule
 
-SHAPES = ["scattered", "lagging", "absent", "chasing", "rolling", "racing"]
+SHAPES = ["scattered", "lagging", "absent", "chasing", "rolling", "racing", "relapsing"]
 NODES = "abcd"
 CATCH_UP_RUNS = 4
 """The first run has no faults, and the next three are always scattered."""
@@ -117,6 +117,36 @@ def test_a_chase_hits_one_new_leader_after_the_other(monkeypatch):
     assert max(sim.counts["partition"] for sim in sims) == 1
     assert len(hits) > 2 * len(sims)
     assert sum(hits) > 0.6 * len(hits)
+
+
+@pytest.mark.parametrize("partitions", [1, 2])
+def test_a_relapse_cuts_a_node_off_and_restarts_its_peer_after_an_absence(partitions, monkeypatch):
+    sims = runs_in_shape("relapsing", monkeypatch, faults=Faults.mix(partitions=partitions, pauses=0), runs=3)
+    # Some runs leave out an outage, and are scattered.
+    relapses = [sim._triggers.active for sim in sims if any(fault.planned.scale == "novel" for fault in sim._triggers.active)]
+    assert relapses
+    for absence, isolation, restart in relapses:
+        assert absence.injected.end_s <= isolation.injected.start_s
+        assert restart.injected.end_s < isolation.injected.end_s
+        assert restart.victim != isolation.victim
+
+
+@pytest.mark.parametrize(("durable", "crashes", "relapses"), [("delayed", 1, True), ("delayed", 0, False), (True, 1, False), (False, 1, False)])
+def test_only_nodes_that_can_lose_the_end_of_a_delayed_table_get_relapses(durable, crashes, relapses):
+    class Diary(Bloom):
+        beat = periodic(0.2)
+        entry = table("at: float", durable=durable)
+
+        @rule
+        def write(self):
+            self.entry <+ (self.now for _ in self.beat)
+
+    def diary(sim):
+        sim.add(Diary, "a")
+        sim.run(for_s=1)
+
+    planner = FaultPlanner(campaign(diary, runs=1).survey, Faults.mix(crashes=crashes))
+    assert ("relapsing" in planner._shapes) == relapses
 
 
 @pytest.mark.slow
