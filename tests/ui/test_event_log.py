@@ -343,3 +343,14 @@ def test_many_elections_are_one_story_with_the_causes_that_the_members_know(scen
     assert scene.told() == ["open: The leader keeps changing: 6 elections in 10.0 s. n2 waited for its disk."]
     scene.look(CALM_S)
     assert scene.told() == ["The leader kept changing: 6 elections in 10.0 s. n2 waited for its disk."]
+
+
+@with_random_clocks
+def test_a_heartbeat_that_waited_for_a_stalled_server_does_not_revive_its_sender(scene: Scene) -> None:
+    scene.look(5)
+    scene.kill(scene.d1)
+    scene.look(7)
+    scene.n2.note("still", 1_004.5, 1_008.0, cpu_s=0.0, disk_s=0.0)
+    scene.n2.saw("missed", scene.d1, 1_011.0, seen=1_008.01)
+    scene.look(1)
+    assert [story for story in scene.told() if "d1" in story] == ["open: d1 went down."]

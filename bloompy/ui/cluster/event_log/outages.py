@@ -83,7 +83,8 @@ class ObservationIndex:
             for note in life.witnessed("hung up"):
                 self.seen[self.about(note)].hung_up.append(note)
             for note in life.noted("missed"):
-                self.seen[self.about(note)].missed.append(note)
+                # A heartbeat that a server reads on waking may be as old as its stall, and its sender may have ended since.
+                self.seen[self.about(note)].missed.append(note | {"seen": life.last_awake(note["seen"])})
 
     def about(self, note: Note) -> ObservedServer:
         """Return the server that a note is about. For a server that never answered a poll, create an entry with its default name."""
