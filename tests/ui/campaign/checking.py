@@ -10,8 +10,11 @@ A sentence that no pattern here matches is false. The log knows each time betwee
 | a request | it may be 0.15 s longer than the longest that a client waited then |
 | a number of chunks | 3, as the load replaces files between two probes |
 
-What must be told: each end and start of a process; each stop of 1.5 s; each other silence of 3 s; each new leader that lived for 2 s more;
-each shortage of 3 s; and something for each wait of 3 s by a client.
+What must be told: each end of a process; each start of one that answered for 2.5 s; each stop of 1.5 s; each other silence of 3 s;
+each new leader that lived for 2 s more; each shortage of 3 s; and something for each wait of 3 s by a client.
+
+On a busy machine any process may stall, and a stall may cause an election. So the time that the page has to learn something runs only
+while the page and the server are awake. A sentence about a time in which the probes saw nothing is "unsure", unless the log refutes it.
 """
 
 from __future__ import annotations
@@ -21,15 +24,19 @@ import math
 import re
 from collections import Counter
 from collections.abc import Callable, Iterator
+from itertools import pairwise
 from pathlib import Path
 from time import localtime, strftime
 from typing import Any
 
-from tests.ui.campaign.truth import Between, Line, Process, Shortage, Truth, between, lines_of
+from tests.ui.campaign.truth import Between, Line, Process, Shortage, Truth, between, covered_s, lines_of, merged
+from tests.ui.campaign.watching import GAP_S
 
 Story = dict[str, Any]
 
 NEAR_S, NOTICED_S, ANSWERED_S, REQUEST_S, CHUNKS = 0.5, 1.0, 2.5, 0.15, 3
+STORM_ELECTIONS = 5
+"""The page tells so many elections, or more, as one storm."""
 
 _UNITS = {"ms": 0.001, "s": 1.0, "min": 60.0, "h": 3_600.0}
 _PARTS = {"WHO": r"(\w+node\d|the \w+ at [\d.:]+)", "LEADER": "(, the leader,)?", "TIME": r"([\d.]+ (?:ms|s|min|h))"}
@@ -49,6 +56,11 @@ def says(pattern: str) -> Callable[[Callable[..., bool | None]], Callable[..., b
 def seconds(text: str) -> float:
     number, unit = text.split()
     return float(number) * _UNITS[unit]
+
+
+def rounding_s(text: str) -> float:
+    """How much a duration such as "2 min" may have been rounded. The tolerances include the rounding of smaller units."""
+    return {"min": 30.0, "h": 180.0}.get(text.split()[1], 0.0)
 
 
 def sentences(story: Story) -> list[str]:
@@ -79,7 +91,16 @@ class Claims:
         leaders = self.truth.leaders(self.at, ANSWERED_S if "last answered" in self.story["text"] else NEAR_S)
         if leader:
             self.told.add(("led", self.server, round(self.at)))
-        return not leader or self.server in leaders or (None if self.truth.is_unrest(self.at) else False)
+        if not leader or self.server in leaders:
+            return True
+        # A deposed leader that stalls still says that it leads. The page knows better only when it has heard the successor.
+        heard = [winner for winner, when in self.truth.elections if when.until < self.at and self._has_heard(winner, when.until)]
+        may_have_led = self.truth.is_unrest(self.at) or self.truth.had_unseen_majority(self.server, self.at)
+        return None if may_have_led or heard[-1:] == [self.server] else False
+
+    def _has_heard(self, server: str, since: float) -> bool:
+        """Whether the page has surely had an answer of a server since some time."""
+        return self.truth.reachable_s(server, since, self.now) >= NOTICED_S
 
     # -- processes
 
@@ -92,7 +113,8 @@ class Claims:
         self._is(who)
         dead = self._death(self.at)
         if "This is when it last answered" in self.story["text"]:
-            silences = [gap for gap in self.truth.silences(self.server) if gap.has(self.at, ANSWERED_S)]
+            unasked = merged([*self.truth.silences(self.server), *self.truth.page_stalls])
+            silences = [gap for gap in unasked if gap.has(self.at, ANSWERED_S)]
             dead = self._death(self.at, ANSWERED_S + max((gap.until - gap.since for gap in silences), default=0.0))
         self.told.add(("down", dead))
         return dead is not None and self._led(leader)
@@ -198,8 +220,8 @@ class Claims:
 
     # -- leaders
 
-    def _elected(self, who: str, at: float) -> bool | None:
-        found = [one for one in self.truth.elections if one[0] == who and one[1].has(at, NEAR_S)]
+    def _elected(self, who: str, at: float, rounded_s: float = 0.0) -> bool | None:
+        found = [one for one in self.truth.elections if one[0] == who and one[1].has(at, NEAR_S + rounded_s)]
         self.told.update(found)
         return bool(found) or (None if self.truth.may_have_led_unseen(who, at) else False)
 
@@ -209,7 +231,7 @@ class Claims:
 
     @says("WHO became the leader (?:about )?TIME later")
     def followed(self, who: str, time: str) -> bool | None:
-        return self._elected(who, self.at + seconds(time))
+        return self._elected(who, self.at + seconds(time), rounding_s(time))
 
     @says("WHO led before")
     def led_before(self, who: str) -> bool | None:
@@ -218,12 +240,54 @@ class Claims:
     @says("WHO ceased to lead")
     def ceased(self, who: str) -> bool | None:
         ceased = any(one["role"] != "leader" and between(one).has(self.at, NEAR_S) for one in self.truth.all("status", who))
-        return ceased or (None if self.truth.may_have_led_unseen(who, self.at) else False)
+        # It may have ceased and won again between two probes that were far apart.
+        won_again = any(winner == who and when.has(self.at, 0.0, -NOTICED_S) for winner, when in self.truth.elections[1:])
+        return ceased or (None if won_again or self.truth.may_have_led_unseen(who, self.at) else False)
 
     @says("No other server has said that it leads")
     def nobody_follows(self) -> bool | None:
-        late = [when for _, when in self.truth.elections if self.at < when.since and when.until < self.now - 3.0]
-        return not late or (None if self.truth.was_blind(Between(self.at, self.now)) else False)
+        late = [(winner, when) for winner, when in self.truth.elections if self.at < when.since and when.until < self.now - 3.0]
+        is_known = any(self.truth.reachable_s(winner, when.until, self.now) >= 3.0 for winner, when in late)
+        return not late or (False if is_known else None)
+
+    # -- storms of elections
+
+    @says(r"The leader (?:keeps|kept) changing: (\d+) elections in TIME")
+    def keeps_changing(self, count: str, time: str) -> bool | None:
+        """A NameNode counts the changes that it sees. It misses some while it is away, and it may follow a candidate that then loses."""
+        last = self.at + seconds(time)
+        off_s = NOTICED_S + rounding_s(time)
+        # The page leaves out the stories of the elections within a second of a storm.
+        elections = [(winner, when) for winner, when in self.truth.elections if when.meets(self.at - NOTICED_S - NEAR_S, last + off_s + NEAR_S)]
+        self.told.update(elections)
+        changes = [between(status) for status in self.truth.all("status")]
+        has_true_ends = any(change.has(self.at, NOTICED_S) for change in changes) and any(change.has(last, off_s) for change in changes)
+        if not has_true_ends or int(count) < STORM_ELECTIONS:
+            return False
+        # A round can count twice: for the loser of a duel, and for the winner.
+        return int(count) <= len(elections) or (None if int(count) <= 2 * self.truth.rounds(self.at, last + off_s) else False)
+
+    @says(r"WHO did not run for up to TIME \(a busy machine, or a stopped or blocked process\)")
+    def did_not_run(self, who: str, time: str) -> bool | None:
+        """The probes miss a short silence."""
+        silences = [gap for gap in self.truth.silences(who) if gap.meets(self.at - 3.0 - NEAR_S, self.now)]
+        return any(gap.length_s >= seconds(time) - NEAR_S for gap in silences) or (None if seconds(time) < NOTICED_S + NEAR_S else False)
+
+    @says(r"WHO waited up to TIME for its disk \(fsync\)")
+    @says(r"WHO had ticks that took up to TIME \(make the rules faster, or set the param election_s well above that\)")
+    def was_held_up(self, who: str, time: str) -> bool | None:
+        """The log knows whether a server was silent, but not why."""
+        return False if self.did_not_run(who, time) is False else None
+
+    @says("WHO lost its connection from the leader again and again: leaders end, or the network fails")
+    def lost_leaders(self, who: str) -> bool | None:
+        """One end can be near two elections, and then counts for both."""
+        ends = [life for name in self.truth.namenodes - {who} for life in self.truth.lives(name) if life.ended and life.ended.since < self.now]
+        return len(ends) > 1 or (None if ends else False)
+
+    @says("No server knows a cause, so look at the network")
+    def knows_no_cause(self) -> None:
+        """The log does not say what a server knows."""
 
     # -- chunks
 
@@ -231,10 +295,16 @@ class Claims:
         spans = [(one["at"] - NEAR_S, one["until"] or self.now) for one in self.story["spells"]]
         return [one for one in self.truth.shortages if any(Between(one.began.since, one.ended.until).meets(*span) for span in spans)]
 
-    def _is_unseen(self) -> bool:
-        """Whether the probes got no answer from the leader for a part of the time."""
-        waits = [between(one) for one in self.truth.all("waited") if one["op"] == "health"]
-        return self.at < self.truth.begun or any(wait.meets(one["at"], one["until"]) for wait in waits for one in self.story["spells"])
+    def _is_unseen(self, since: float, until: float) -> bool:
+        """Whether the probes may have missed what a leader counted in a part of this time.
+
+        While a leader stalls, its successor may answer them. And a NameNode that has just woken may lack the reports of DataNodes.
+        """
+        truth = self.truth
+        leaders = truth.leaders(since, NEAR_S)
+        silences = [gap for leader in leaders for gap in truth.silences(leader) if truth.runs(leader, *gap)]
+        is_behind = any(gap.meets(since - NOTICED_S, until + NEAR_S) for gap in silences)
+        return self.at < truth.begun or is_behind or any(span.meets(since - NEAR_S, until + NEAR_S) for span in truth.uncounted())
 
     def _spell_began(self, spell: Story) -> bool | None:
         """A new leader begins its own story of the same shortage."""
@@ -242,91 +312,157 @@ class Claims:
         self.told.update(("short", one.began) for one in found)
         is_new = any(one.began.has(spell["at"], NEAR_S) for one in found)
         is_taken_over = bool(found) and any(when.has(spell["at"], NEAR_S) for _, when in self.truth.elections)
-        return is_new or is_taken_over or (None if self._is_unseen() else False)
+        return is_new or is_taken_over or (None if self._is_unseen(spell["at"], spell["at"] + NOTICED_S) else False)
 
     @says(r"([\d,]+) chunks? (has|have|had) (no copy left|one copy left|too few copies)")
     def chunks(self, count: str, verb: str, what: str) -> bool | None:
         def counted(line: Line) -> int:  # each file asks for two copies
             return int({"no copy left": line["lost"], "one copy left": line["short"] - line["lost"]}.get(what, line["short"]))
 
-        said, fits = int(count.replace(",", "")), False
-        for spell in self.story["spells"]:
-            since, until = (spell["at"], spell["until"]) if verb == "had" else (self.now - ANSWERED_S, self.now)
-            numbers = [counted(line) for line in self._health(since, until or self.now)] or [0]
-            fits |= (max(numbers) if verb == "had" else min(numbers)) - CHUNKS <= said <= max(numbers) + CHUNKS
-        return fits or (None if self._is_unseen() else False)
+        if verb == "had":
+            spans = [Between(spell["at"], spell["until"] or self.now) for spell in self.story["spells"]]
+        else:
+            spans = [Between(self.truth.before_page_ran(ANSWERED_S, self.now), self.now) for _ in self.story["spells"]]
+        said = int(count.replace(",", ""))
+        is_unsure = False
+        for span in spans:
+            possible = [counted(line) for line, _ in self._health(span)] or [0]
+            # "Had" tells the peak of a spell. An answer that may be from just before or after the spell does not show how high that was.
+            reached = [counted(line) for line in self._surely_told(span) if verb == "had"]
+            if said > max(possible) + CHUNKS:
+                is_unsure |= (verb != "had" and self._is_unseen(*span)) or self._may_have_peaked_unseen(span)
+            elif said < max(reached, default=min(possible)) - CHUNKS:
+                is_unsure |= not reached and self._is_unseen(*span)
+            else:
+                return True
+        return None if is_unsure else False
 
-    def _health(self, since: float, until: float) -> Iterator[Line]:
-        """The answers that may have been true in some part of a time."""
+    def _surely_told(self, spell: Between) -> list[Line]:
+        """The answers that were surely true in a spell, and of which the page must know."""
+        truth = self.truth
+        # A leader that falls silent or ends may not have given the page its last counts.
+        if any(truth.reachable_s(leader, spell.until, self.now) < NEAR_S for leader in truth.leaders(spell.until, NEAR_S)):
+            spell = Between(spell.since, truth.before_page_ran(NOTICED_S, spell.until))
+        if spell.length_s - covered_s(truth.uncounted(), *spell) < GAP_S:
+            return []  # Perhaps no probe fell into the spell.
+        return [line for line, is_inside in self._health(spell) if is_inside]
+
+    def _may_have_peaked_unseen(self, spell: Between) -> bool:
+        """A count peaks at the start of a spell, or when a DataNode counts as gone. That is 2 to 3.5 s after it has fallen silent."""
+        truth = self.truth
+        own_stalls = [between(line) for line in truth.all("stalled")]  # Then all servers only seem to be silent.
+        datanodes = {life.server for life in truth.processes} - truth.namenodes
+        for gap in (gap for name in datanodes for gap in truth.silences(name)):
+            gone = Between(gap.since + 2, gap.since + 3.5)
+            if gap.length_s >= 2 and gap.length_s - covered_s(own_stalls, *gap) > GAP_S and gone.meets(*spell):
+                is_back_at_once = gone.has(gap.until, 0.0, NEAR_S)
+                if is_back_at_once or any(span.meets(*gone) for span in truth.uncounted()):
+                    return True
+        return self._is_unseen(spell.since, spell.since)
+
+    def _health(self, span: Between) -> Iterator[tuple[Line, bool]]:
+        """The answers that may have been true in some part of a time, each with whether it surely was.
+
+        An answer was first given before the `at` of its line, and last after the `since` of the next line.
+        A leader tells nothing in safe mode, but its last count there may be the first that it tells.
+        """
         lines = self.truth.all("health")
-        for line, following in zip(lines, [*lines[1:], {"at": math.inf}], strict=True):
-            if not line["safe"] and Between(line["since"], following["at"]).meets(since, until):
-                yield line
+        for line, following in pairwise([*lines, {"since": self.truth.end, "at": math.inf}]):
+            if span.meets(line["since"], following["at"]):
+                yield line, not line["safe"] and line["at"] <= span.until and span.since <= following["since"]
 
     @says("That (?:was over TIME after it (?:went down|stopped|last answered)|lasted TIME)")
     def was_over(self, after: str | None, lasted: str | None) -> bool | None:
-        ended = any(one.ended.has(self.at + seconds(after or lasted or ""), NEAR_S) for one in self._shortages())
-        return ended or (None if self._is_unseen() else False)
+        end = self.at + seconds(after or lasted or "")
+        ended = any(one.ended.has(end, NEAR_S) for one in self._shortages())
+        return ended or (None if self._is_unseen(end - NOTICED_S, end) else False)
 
     @says("WHO did not see how that ended")
     def lost_sight(self, who: str) -> bool:
         ends = [one["until"] for one in self.story["spells"] if one["until"]]
         away = [*self.truth.silences(who), *(when for _, when in self.truth.elections)]
         away += [one.ended for one in self.truth.lives(who) if one.ended] + list(map(between, self.truth.all("status", who)))
+        away += [between(line) for line in self.truth.all("health") if line["safe"]]
         return any(span.has(end, NOTICED_S) for span in away for end in ends)
 
     # -- requests
 
     @says(r"(?:Meanwhile )?(\w+) (\S+) took TIME(?: at WHO)?")
-    def took(self, op: str, path: str, time: str, _: str | None) -> bool:
-        waits = [one for one in self.truth.all("waited") if between(one).meets(self.at - NOTICED_S, (self.story["until"] or self.now) + 2)]
+    def took(self, op: str, path: str, time: str, _: str | None) -> bool | None:
+        span = Between(self.at - NOTICED_S, (self.story["until"] or self.now) + 2)
+        waits = [one for one in self.truth.all("waited") if between(one).meets(*span)]
         same = [one for one in waits if one["op"] in ("put", "fill") or (one["op"] == op and one["path"] == path)]
-        return any(one["at"] - one["since"] >= seconds(time) - REQUEST_S for one in same)
+        if any(one["at"] - one["since"] >= seconds(time) - REQUEST_S for one in same):
+            return True
+        # A leader that stalled may answer long after its successor did. The page leaves that out, but only if it knows of the successor.
+        successors = [(winner, when.until) for winner, when in self.truth.elections if when.meets(*span)]
+        are_known = all(self._has_heard(winner, at) and self.truth.runs(winner, at, self.now) for winner, at in successors)
+        return False if are_known else None
 
 
 def missing(truth: Truth, stories: list[Story], told: set[Any]) -> Iterator[tuple[float, str]]:
     """What happened, and is in no story."""
-    for one in truth.processes:
-        if ("start", one) not in told and one.began.until < truth.end - 5:
-            yield one.began.since, f"{one.server} started"
-        if one.ended and ("down", one) not in told and one.ended.until < truth.end - 5:
-            yield one.ended.since, f"{one.server} went down"
-        elif one.ended and one.ended.until < truth.end - 5 and _is_leader_unnamed(truth, one.server, one.ended, told):
-            yield one.ended.since, f"{one.server} was the leader when it went down"
-    yield from _missing_silences(truth, told)
+    due = truth.before_page_ran(5, truth.end)  # The page has had no time to tell what happened later.
+    yield from _missing_starts_and_ends(truth, told, due)
+    yield from _missing_silences(truth, told, due)
     for before, (server, when) in zip(["", *(one[0] for one in truth.elections)], truth.elections, strict=False):
-        is_heard = truth.runs(server, when.until, when.until + 2) and not any(stop.meets(when.since, when.until + 2) for _, stop in truth.stops)
-        if (server, when) not in told and server != before and is_heard and when.until < truth.end - 5:
+        is_heard = truth.reachable_s(server, when.until, truth.end) >= 2 and not any(stop.meets(when.since, when.until + 2) for _, stop in truth.stops)
+        if (server, when) not in told and server != before and is_heard and when.until < due:
             yield when.until, f"{server} became the leader"
     for short in truth.shortages:
-        if short.ended.since - short.began.until >= 3 and ("short", short.began) not in told and short.began.until < truth.end - 5:
-            yield short.began.until, f"{short.lines[0]['short']} chunks had too few copies"
+        span = Between(short.began.until, short.ended.since)
+        if span.length_s - covered_s(truth.uncounted(), *span) >= 3 and ("short", short.began) not in told and span.since < due:
+            yield span.since, f"{short.lines[0]['short']} chunks had too few copies"
+    # A storm stays open for minutes, so only its elections explain a wait.
+    troubles = [(story["at"], story["until"]) for story in stories if story["wrong"] and not story["title"].startswith("The leader ")]
+    troubles += [when for winner, when in truth.elections if (winner, when) in told]
     for wait in truth.all("waited"):
         span = between(wait)
-        is_told = any(one["wrong"] and span.meets(one["at"], one["until"]) for one in stories)
-        if span.until - span.since >= 3 and span.since > truth.begun and not is_told and not truth.was_blind(span):
-            yield span.since, f"a client waited {span.until - span.since:.1f} s for {wait['op']} {wait['path']}"
+        is_told = any(span.meets(*trouble) for trouble in troubles)
+        if span.length_s >= 3 and truth.begun < span.since < due and not is_told and not truth.was_blind(span):
+            yield span.since, f"a client waited {span.length_s:.1f} s for {wait['op']} {wait['path']}"
+
+
+def _missing_starts_and_ends(truth: Truth, told: set[Any], due: float) -> Iterator[tuple[float, str]]:
+    for life in truth.processes:
+        is_heard = truth.reachable_s(life.server, life.began.until, truth.end) >= ANSWERED_S
+        if ("start", life) not in told and is_heard and life.began.until < due:
+            yield life.began.since, f"{life.server} started"
+        if life.ended is None or life.ended.until >= due:
+            continue
+        if ("down", life) not in told:
+            yield life.ended.since, f"{life.server} went down"
+        elif _is_leader_unnamed(truth, life.server, life.ended, told):
+            yield life.ended.since, f"{life.server} was the leader when it went down"
 
 
 def _is_leader_unnamed(truth: Truth, server: str, ended: Between, told: set[Any]) -> bool:
-    """It had led for 2 s, and still answered as the leader."""
-    last = [one for one in truth.all("status", server) if one["at"] < ended.until][-1:]
-    led = any(one["role"] == "leader" and one["at"] < ended.since - 2 for one in last) and truth.leaders(ended.since - 0.6, 0.0) == {server}
+    """It had led for 2 s of the page's time, it still answered as the leader, and nobody had begun to depose it."""
+    last = next((status for status in reversed(truth.all("status", server)) if status["at"] < ended.until), None)
+    if last is None or last["role"] != "leader" or last["at"] >= truth.before_page_ran(2, ended.since):
+        return False
+    is_challenged = any(status["ballot"] and status["ballot"] > last["ballot"] and status["at"] < ended.since for status in truth.all("status"))
+    led = truth.leaders(ended.since - 0.6, 0.0) == {server} and not is_challenged and not truth.was_blind(ended)
     is_awake = not any(gap.has(ended.since - 0.3, 0.0) and gap.since < ended.since - 0.6 for gap in truth.silences(server))
     return led and is_awake and not any(fact[:2] == ("led", server) and ended.has(fact[2], ANSWERED_S + 1, 2.0) for fact in told)
 
 
-def _missing_silences(truth: Truth, told: set[Any]) -> Iterator[tuple[float, str]]:
-    stops = [(name, stop) for name, stop in truth.stops if name != "page" and stop.until - stop.since >= 1.5]
+def _missing_silences(truth: Truth, told: set[Any], due: float) -> Iterator[tuple[float, str]]:
+    stops = [(name, stop) for name, stop in truth.sure_stops if stop.length_s >= 1.5]
     gaps = [(one["server"], between(one)) for one in truth.all("gap") if one["at"] - one["since"] >= 3 and one["since"] > truth.begun]
     gaps = [(name, gap) for name, gap in gaps if not truth.was_blind(gap) and not any(gap.meets(*one.began) for one in truth.lives(name))]
     for server, span in (*stops, *gaps):
-        is_killed = not truth.runs(server, span.since, span.until + 1)  # then it cannot tell, and the page takes longer to be sure
-        said = [fact[2] for fact in told if fact[:2] == ("silent", server)]
+        if server == "page" or span.until >= due:
+            continue
+        # A server that is killed cannot report its stall. The page must see that by itself, which takes longer, and only if it is awake.
+        is_killed = truth.reachable_s(server, span.until, truth.end) < 1
+        if is_killed and (span.length_s < 4 or covered_s(truth.page_stalls, *span)):
+            continue
+        # A server may run so briefly between two stalls that it answers no probe.
+        said = merged((fact[2] for fact in told if fact[:2] == ("silent", server)), NEAR_S)
         off_s = NOTICED_S if is_killed or (server, span) in gaps else NEAR_S
-        is_told = any(one.since <= span.since + off_s and one.until >= span.until - off_s for one in said)
-        if not is_told and span.until < truth.end - 5 and not (is_killed and span.until - span.since < 4):
-            yield span.since, f"{server} was silent for {span.until - span.since:.1f} s"
+        if not any(one.since <= span.since + off_s and one.until >= span.until - off_s for one in said):
+            yield span.since, f"{server} was silent for {span.length_s:.1f} s"
 
 
 def verdicts(directory: Path) -> Iterator[tuple[str, float, str]]:

@@ -113,7 +113,7 @@ def run(directory: Path, seconds: float, seed: int, calm_s: float) -> None:
         print(f"the page is at {url}", flush=True)
         log("begun")
         clients = (partial(task, cluster.namenodes, log) for task in (work, count_chunks))
-        stack.enter_context(in_threads(partial(browse, url, stories), *clients))
+        stack.enter_context(in_threads(partial(browse, url, stories, log), *clients))
         until = time.monotonic() + seconds
         while time.monotonic() < until:
             time.sleep(dice.uniform(0.5, 1.5) * calm_s)
@@ -121,7 +121,7 @@ def run(directory: Path, seconds: float, seed: int, calm_s: float) -> None:
         time.sleep(15)
         late = cluster.open_page("late")
         time.sleep(3)
-        (directory / "late.json").write_text(json.dumps({"at": time.time(), "stories": asked(late, "nodes/stories")}))
+        (directory / "late.json").write_text(json.dumps({"stories": asked(late, "nodes/stories"), "at": time.time()}))
         time.sleep(2)
         log("over")
 

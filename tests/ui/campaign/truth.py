@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import math
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -14,6 +14,10 @@ Line = dict[str, Any]
 class Between(NamedTuple):
     since: float
     until: float
+
+    @property
+    def length_s(self) -> float:
+        return self.until - self.since
 
     def has(self, time: float, early_s: float, late_s: float | None = None) -> bool:
         return self.since - early_s <= time <= self.until + (early_s if late_s is None else late_s)
@@ -49,13 +53,40 @@ def between(line: Line) -> Between:
     return Between(line["since"], line["at"])
 
 
+def merged(spans: Iterable[Between], apart_s: float = 0.0) -> list[Between]:
+    """Sort some spans, and join those that overlap or are at most `apart_s` apart."""
+    joined: list[Between] = []
+    for span in sorted(spans):
+        if joined and span.since <= joined[-1].until + apart_s:
+            joined[-1] = Between(joined[-1].since, max(span.until, joined[-1].until))
+        else:
+            joined.append(span)
+    return joined
+
+
+def covered_s(spans: Iterable[Between], since: float, until: float) -> float:
+    """How many seconds between two times lie in any of the spans."""
+    return sum(max(0.0, min(span.until, until) - max(span.since, since)) for span in merged(spans))
+
+
 class Truth:
+    """The facts of one log.
+
+    Attributes:
+        stops, sure_stops: for each stop by a signal, the server and the longest time, or the shortest, for which it was stopped.
+        elections: each winner that the probes saw, and when it won, in the order of the ballots.
+        page_stalls: when the page's server may have stood still, or the campaign that reads it.
+    """
+
     def __init__(self, log: list[Line]) -> None:
         self.log, self.end = log, log[-1]["at"]
         self._all: dict[tuple[str, str | None], list[Line]] = {}
         self.begun = next((one["at"] for one in self.all("begun")), self.end)
         self.processes = [self._process(one) for one in self.all("launch")]
         self.stops = [(one["server"], Between(one["since"], self._next(one, "continue", "kill")["at"])) for one in self.all("stop")]
+        self.sure_stops = [(stop["server"], Between(stop["at"], self._next(stop, "continue", "kill")["since"])) for stop in self.all("stop")]
+        self.namenodes = {process.server for process in self.processes if process.server.startswith("namenode")}
+        self.page_stalls = [*self.silences("page"), *map(between, self.all("stalled"))]
         self.elections = list(self._elections())
         self.shortages = list(self._shortages())
 
@@ -81,24 +112,62 @@ class Truth:
 
     def silences(self, server: str) -> list[Between]:
         """When it may have given no sign of life. Those that follow each other at once are one."""
-        found: list[Between] = []
-        for gap in sorted([*map(between, self.all("gap", server)), *(stop for name, stop in self.stops if name == server)]):
-            if found and gap.since <= found[-1].until + 0.1:
-                gap = Between(found[-1].since, max(gap.until, found.pop().until))
-            found.append(gap)
-        return found
+        return merged([*map(between, self.all("gap", server)), *(stop for name, stop in self.stops if name == server)], 0.1)
+
+    def reachable_s(self, server: str, since: float, until: float) -> float:
+        """For how long the page could surely ask the process that a server had at `since`, because both were awake."""
+        deaths = [life.ended.since for life in self.lives(server) if life.ended and since <= life.ended.until]
+        until = min([until, *deaths])
+        return until - since - covered_s([*self.silences(server), *self.page_stalls], since, until)
+
+    def before_page_ran(self, seconds: float, now: float) -> float:
+        """The latest time since which the page has surely run for so many seconds."""
+        time = now - seconds
+        for stall in reversed(merged(self.page_stalls)):
+            if stall.meets(time, now):
+                time -= min(stall.until, now) - stall.since
+        return time
+
+    def uncounted(self) -> list[Between]:
+        """When the probes could not count chunks: they stood still or waited for an answer."""
+        return [*map(between, self.all("stalled")), *(between(wait) for wait in self.all("waited") if wait["op"] == "health")]
 
     def was_blind(self, span: Between) -> bool:
         """Whether the campaign itself stood still in this time."""
         return any(between(one).meets(*span) for one in self.all("stalled"))
 
     def _elections(self) -> Iterator[tuple[str, Between]]:
-        """Each time that a NameNode said that it leads with a new ballot."""
+        """Each time that a NameNode said that it leads with a new ballot. A leader that stalled may say so later than its successor."""
         ballots = []
-        for one in self.all("status"):
-            if one["role"] == "leader" and one["ballot"] not in ballots:
-                ballots.append(one["ballot"])
-                yield one["server"], between(one)
+        for status in sorted(self._leader_statuses(), key=lambda status: status["ballot"]):
+            if status["ballot"] not in ballots:
+                ballots.append(status["ballot"])
+                yield status["server"], between(status)
+
+    def _leader_statuses(self) -> list[Line]:
+        return [status for status in self.all("status") if status["role"] == "leader"]
+
+    def rounds(self, since: float, until: float) -> int:
+        """How many rounds of ballots a NameNode can have learned of between two times."""
+        statuses = [status for status in self.all("status") if status["ballot"]]
+        before = max((status["ballot"][0] for status in statuses if status["at"] < since), default=0)
+        after = max((status["ballot"][0] for status in statuses if status["since"] <= until), default=0)
+        return after - before + 1  # It may learn late of the last round before.
+
+    def had_unseen_majority(self, server: str, time: float) -> bool:
+        """Whether another NameNode followed a ballot of this server at about this time, with which no probe saw the server lead.
+
+        That happens if a server wins, and stalls or ends before the next probe.
+        """
+        addresses = {life.address for life in self.lives(server)}
+        won = [status["ballot"] for status in self._leader_statuses()]
+        for status in self.all("status"):
+            ballot = status["ballot"]
+            if ballot and ballot[1] in addresses and status["server"] != server and ballot not in won:
+                deposed_at = min((later["at"] for later in self._leader_statuses() if later["ballot"] > ballot), default=math.inf)
+                if Between(status["since"], deposed_at).has(time, 0.5):
+                    return True
+        return False
 
     def leaders(self, time: float, unsure_s: float) -> set[str]:
         """Who may have been the last one elected at about this time."""
@@ -107,8 +176,8 @@ class Truth:
 
     def is_unrest(self, time: float) -> bool:
         """Whether two ballots came so quickly that a leader may have come and gone between two probes."""
-        near = [one for one in self.all("status") if between(one).has(time, 1.0)]
-        rounds = [one["ballot"][0] for one in near if one["ballot"]]
+        near = [one for one in self.all("status") if one["ballot"] and between(one).has(time, 1.0)]
+        rounds = [one["ballot"][0] for one in near]
         before = max((one["ballot"][0] for one in self.all("status") if one["ballot"] and one["at"] < time - 1.0), default=0)
         return bool(rounds) and (max(rounds) > before + 1 or len({str(one["ballot"]) for one in near if one["ballot"][0] > before}) > 1)
 
@@ -119,7 +188,8 @@ class Truth:
         other's request arrives, and then all of them show only the higher ballot.
         """
         winners = [status["ballot"][1] for status in self.all("status") if status["role"] == "leader" and between(status).has(time, 1.0)]
-        return self.is_unrest(time) or any(life.address < winner for life in self.lives(server) for winner in winners)
+        may_have_lost_duel = any(life.address < winner for life in self.lives(server) for winner in winners)
+        return self.is_unrest(time) or may_have_lost_duel or self.had_unseen_majority(server, time)
 
     def _shortages(self) -> Iterator[Shortage]:
         lines: list[Line] = []

@@ -22,6 +22,7 @@ from bloompy_fs import Client
 from bloompy_fs.common.client_namenode_schemas import MESSAGES
 
 EVERY_S = 0.25
+BROWSE_S = 0.5
 GAP_S = 0.7
 FILES = 60
 
@@ -46,14 +47,18 @@ def asked(url: str, question: str) -> Any:
         return json.load(answer)
 
 
-def browse(url: str, stories: Log, over: threading.Event) -> None:
-    """Ask as an open page does, and log each story that is new, has changed or is gone."""
+def browse(url: str, stories: Log, log: Log, over: threading.Event) -> None:
+    """Ask as an open page does, and log each story that is new, has changed or is gone. `log` gets a "gap" if the page was slow."""
     known: dict[str, Any] = {}
     revision = 0
-    while not over.wait(0.5):
+    answered_at = time.time()
+    while not over.wait(BROWSE_S):
         with suppress(OSError):  # the page's server is not there yet
             revision = asked(url, f"nodes/all?after={revision}")["revision"]
             told = {one["id"]: one for one in asked(url, "nodes/stories")}
+            if time.time() - answered_at > 2 * BROWSE_S:
+                log("gap", server="page", since=answered_at)
+            answered_at = time.time()
             for key, story in told.items():
                 if story != known.get(key):
                     stories("told", story=story)
@@ -109,12 +114,14 @@ class Probes:
     def __init__(self, addresses: Mapping[str, str], log: Log) -> None:
         self._addresses, self._log = addresses, log
         self._asked: dict[int, tuple[str, float]] = {}
-        self._alive: dict[str, float] = {}
+        self._alive = dict.fromkeys(addresses, time.time())
         self._status: dict[str, tuple[Any, float]] = {}
         self.leader = ""
 
     def __call__(self, over: threading.Event) -> None:
         asyncio.run(self._ask(over))
+        for name in self._addresses:
+            self._log_gap(name)  # A server may still be silent.
 
     async def _ask(self, over: threading.Event) -> None:
         numbers = count()
@@ -134,10 +141,13 @@ class Probes:
                 if time.time() - since > GAP_S:
                     self._log("stalled", since=since)
 
-    def _is_alive(self, row: Any) -> None:
-        name, asked_at = self._asked.get(row.no, ("", 0.0))
+    def _log_gap(self, name: str) -> None:
         if name in self._alive and time.time() - self._alive[name] > GAP_S:
             self._log("gap", server=name, since=self._alive[name])
+
+    def _is_alive(self, row: Any) -> None:
+        name, asked_at = self._asked.get(row.no, ("", 0.0))
+        self._log_gap(name)
         self._alive[name] = time.time() if time.time() - asked_at > GAP_S else asked_at
 
     def _has_status(self, row: Any) -> None:
