@@ -15,6 +15,8 @@ except ModuleNotFoundError:  # a client: see tests/conftest.py
     Page = expect = sync_playwright = None
 
 CHROMIUM = os.environ.get("BLOOMPY_CHROMIUM") or shutil.which("chromium") or shutil.which("google-chrome")
+_PATIENCE_MS = 60_000
+"""How long a test waits for the page. The limit only ends a test that would fail anyhow."""
 _QUIET = ["--no-first-run", *(f"--disable-{part}" for part in ("gpu", "quic", "background-networking", "component-update", "sync"))]
 
 
@@ -29,6 +31,8 @@ def browser(expected_error: str | None = None) -> Iterator[Page]:
         started = playwright.chromium.launch(executable_path=CHROMIUM, args=_QUIET)
         try:
             page = started.new_page(viewport={"width": 1440, "height": 900})
+            page.set_default_timeout(_PATIENCE_MS)
+            expect.set_options(timeout=_PATIENCE_MS)
             wrong: list[str] = []
             page.on("pageerror", lambda error: wrong.append(str(error)))
             page.on("console", lambda said: wrong.append(said.text) if said.type == "error" and "Failed to load" not in said.text else None)

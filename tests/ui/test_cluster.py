@@ -116,7 +116,7 @@ def test_a_node_that_does_not_know_the_questions_is_named() -> None:
     older = BlockingClient(Older({"some": "@to: str, no: int"}, TcpTransport("127.0.0.1:0")))
     with older, closing(cluster_site([older._client.address])) as site:
         until_sync(lambda: "older bloompy" in site.cluster.overview(0)["silent"][0]["why"])
-        assert older._client.counters.refused["undeclared"] > 0
+        until_sync(lambda: older._client.counters.refused["undeclared"] > 0)
 
 
 def test_who_was_down_before_anybody_looked_is_told_by_those_who_miss_it() -> None:
@@ -145,9 +145,9 @@ def test_whom_a_program_knows_is_found_though_nobody_sends_to_them() -> None:
     with Node(Knows(), "127.0.0.1:0") as node, Node(Till(), "127.0.0.1:0") as idle, closing(cluster_site([node.address])) as site:
         node.program.till.insert((idle.address, True))
         node.program.group.insert(((node.address, "127.0.0.1:1"),))  # one of them went before anybody looked
-        until_sync(lambda: len(site.cluster.overview(0)["nodes"]) == 3)
-        found = {one["id"]: (one["kind"], bool(one["downs"])) for one in site.cluster.overview(0)["nodes"]}
-    assert found == {node.address: ("Knows", False), idle.address: ("Till", False), "127.0.0.1:1": ("Knows", True)}
+        # A node whose first answer is late counts as down until then.
+        expected = {node.address: ("Knows", False), idle.address: ("Till", False), "127.0.0.1:1": ("Knows", True)}
+        until_sync(lambda: {one["id"]: (one["kind"], bool(one["downs"])) for one in site.cluster.overview(0)["nodes"]} == expected)
 
 
 def test_a_node_that_others_call_by_another_name_is_found() -> None:

@@ -16,6 +16,7 @@ from msgspec import to_builtins
 from bloompy import Bloom, Node, interface, periodic, rule, table
 from bloompy.search.pages.showing import site_of
 from bloompy.sim import Simulation
+from bloompy.tools.serving.launchers import free_addresses
 from bloompy.tools.tour.protocols.network import wired
 from bloompy.ui import save, show
 from bloompy.ui.authentication import PUBLIC, AuthenticatedSite, with_key
@@ -37,8 +38,6 @@ from tests.ui.scripted_servers import START, Stage, shop
 @pytest.fixture(scope="module")
 def page() -> Iterator[Page]:
     with browser() as found:
-        found.set_default_timeout(20_000)
-        expect.set_options(timeout=20_000)
         yield found
 
 
@@ -116,12 +115,12 @@ def test_only_views_that_show_something_have_tabs_and_keys(page: Page) -> None:
 
 
 def test_a_page_whose_server_has_gone_says_so_and_comes_back(page: Page) -> None:
-    with BackgroundServer(WebServer(site(live=True))) as server:
-        url = server.url
-        page.goto(url)
+    [address] = free_addresses(1)  # The system could give a port of its own choice to another process meanwhile.
+    with BackgroundServer(WebServer(site(live=True), address)) as server:
+        page.goto(server.url)
         expect(page.locator("h1")).to_be_visible()
     page.wait_for_function("() => { lastAnswerAt -= 1000; showConnectionState(); return $('state').textContent.includes('no answer for'); }")  # seconds pass
-    with BackgroundServer(WebServer(site(live=True), url.removeprefix("http://").strip("/"))):
+    with BackgroundServer(WebServer(site(live=True), address)):
         expect(page.locator("#state")).to_have_text("live, <b>here</b>")
 
 
@@ -261,7 +260,7 @@ def test_orders_lead_to_the_end_of_the_run(page: Page) -> None:
             expect(page.locator("#when")).to_contain_text(until)
             expect(page.locator(".who h2")).to_have_text("b")
         page.locator("tr.gone[title='b, d, c, 2']").click()
-        expect(page.locator(".reason").first).to_contain_text("while b had heard('c', True), then it expired", timeout=60_000)
+        expect(page.locator(".reason").first).to_contain_text("while b had heard('c', True), then it expired")
         page.get_by_role("button", name="Step", exact=True).click()
         expect(page.locator("tr.gone[title='b, d, c, 2']")).to_have_count(0)
 
@@ -371,7 +370,8 @@ def test_an_answer_that_arrives_during_a_click_does_not_swallow_it(page: Page) -
 
 
 @pytest.mark.parametrize("hindrance", ["a press", "selected text"])
-def test_news_that_had_to_wait_for_the_user_is_drawn_afterwards(page: Page, hindrance: str) -> None:
+def test_news_that_had_to_wait_for_the_user_is_drawn_afterwards(page: Page, hindrance: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("bloompy.ui.run.background_worker.PATIENCE_S", 60.0)  # The progress of a slow answer would replace the headline.
     sim = wired()
     with show(sim) as shown:
         page.goto(shown.url)
@@ -443,6 +443,27 @@ def test_a_simulated_cluster_has_rivers_and_leaves_out_the_figures_that_it_has_n
         expect(page.get_by_text("by new rows")).to_be_visible()  # its rules are not timed
         page.keyboard.press("Home")
         expect(page.locator("h1")).to_have_text("All is well")
+
+
+def test_a_late_answer_about_another_table_does_not_undo_a_click(page: Page) -> None:
+    sim = Simulation()
+    sim.add(Clerk, "a").boss.insert(("a",))
+    sim.run(until=0.5)
+    held: list[Any] = []
+    with show(sim) as shown:
+        page.goto(f"{shown.url}#nodes")
+        page.locator(".head").first.click()
+        page.get_by_role("button", name=re.compile("^boss")).click()
+        expect(page.locator("caption")).to_contain_text("boss")
+        page.route("**/nodes/node?*table=boss*", lambda route: held.append(route), times=1)
+        while not held:
+            page.wait_for_timeout(20)
+        page.get_by_role("button", name=re.compile("^other")).click()
+        expect(page.get_by_role("button", name=re.compile("^other"))).to_have_attribute("aria-pressed", "true")
+        with page.expect_request("**/nodes/node?*") as next_poll:
+            held[0].continue_()
+        assert "table=other" in next_poll.value.url
+        page.goto("about:blank")
 
 
 class Staged:
@@ -582,7 +603,7 @@ def test_a_large_program_counts_new_rows_after_a_click(page: Page, monkeypatch: 
         expect(page.locator("#panel")).to_contain_text("A busy leader can lose")
         expect(page.locator(".meter")).to_have_count(0)
         page.get_by_role("button", name="Count new rows").click()
-        expect(page.locator(".meter")).to_contain_text("Large.beating", timeout=30_000)
+        expect(page.locator(".meter")).to_contain_text("Large.beating")
         expect(page.get_by_role("button", name="Count new rows")).to_have_count(0)
 
 
@@ -638,14 +659,13 @@ def test_a_cluster_is_seen_from_one_of_its_nodes(page: Page) -> None:
 
 
 def test_a_cluster_that_does_not_answer_is_named_and_waited_for(page: Page) -> None:
-    with running(1, 0) as (node,):
-        address = node.address
+    [address] = free_addresses(1)
     with BackgroundServer(WebServer(site := cluster_site([address]))) as server:
         page.goto(server.url)
         expect(page.locator("h1")).to_have_text(f"{address} does not answer")
         expect(page.locator(".said p")).to_contain_text("refused. Is it running")
         expect(page.locator("#state.lost")).to_contain_text("no node answers")
-        with Node(Porter(), address) as node:
+        with Node(Porter(), address):
             expect(page.locator(".said p")).to_contain_text(f"porter-{address.rpartition(':')[2]} is up")
             expect(page.locator("#state:not(.lost)")).to_contain_text("live")
             # of one node the same is said on top and beside it

@@ -58,7 +58,8 @@ def test_each_command_checks_its_name_before_it_starts(command: str, tmp_path: P
 @pytest.mark.slow
 @pytest.mark.anyio
 async def test_a_namenode_counts_requests_by_webhdfs_and_tells_which_chunks_are_in_danger(tmp_path: Path) -> None:
-    quick = {"retention_s": 2.0, "sweep_s": 0.05, "repair_s": 0.05}
+    # The DataNode must not count as gone if this process stalls while it writes the files.
+    quick = {"retention_s": 6.0, "sweep_s": 0.05, "repair_s": 0.05}
     async with NameNodeServer("127.0.0.1:0", tmp_path / "names.db", web=HttpSettings("127.0.0.1:0"), **quick) as server:
         watch, opener = watch_of(server.node), urllib.request.build_opener(urllib.request.ProxyHandler({}))
 

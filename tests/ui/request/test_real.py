@@ -14,6 +14,7 @@ from typing import Any
 import pytest
 
 from bloompy import Node
+from bloompy.runtime.observing.tick_rates import HALF_S
 from bloompy.stores.memory import MemoryStore
 from bloompy.tools.serving.launchers import free_addresses, wait_for
 from bloompy.ui.cluster.site import cluster_site
@@ -42,8 +43,6 @@ CLICK_A_DOT = """() => {  // in one step, since the dots move
 @pytest.fixture(scope="module")
 def page() -> Iterator[Page]:
     with browser() as found:
-        found.set_default_timeout(30_000)
-        expect.set_options(timeout=30_000)
         yield found
 
 
@@ -70,6 +69,8 @@ def within_s(told: Any, label: str) -> float:
 def test_a_click_on_a_slow_request_opens_its_path_and_the_browser_goes_back(page: Page) -> None:
     with Node(Shop(), "127.0.0.1:0", name="shop") as shop, Node(Shop(), "127.0.0.1:0") as me:
         for no, item in enumerate(["cake", "cake", "cake", "glass"]):
+            if item == "glass":
+                time.sleep(HALF_S)  # The page lists only the slowest request of each half second, and a cake may have stalled.
             me.call_sync("order", (shop.address, me.address, no, item), reply="receipt", timeout_s=60)
         with closing(cluster_site([shop.address], opens=True)) as site, BackgroundServer(WebServer(site)) as server:
             page.goto(server.url)
@@ -80,7 +81,7 @@ def test_a_click_on_a_slow_request_opens_its_path_and_the_browser_goes_back(page
             expect(page.locator("nav a[aria-current]")).to_have_text("Nodes")
             link = page.url
             page.go_back()
-            expect(page.locator(".request .went-blocked, .request .went-still")).to_have_count(1)
+            expect(page.locator(".request:has(.went-blocked, .went-still)")).to_have_count(1)
             page.evaluate(CLICK_A_DOT)
             expect(page.locator("h1")).to_contain_text("buy ")
             page.goto("about:blank")
@@ -159,35 +160,46 @@ def test_requests_by_webhdfs_and_hdfs_come_from_the_process_of_the_namenode(tmp_
 
 
 @contextmanager
-def namenodes(directory: Path) -> Iterator[tuple[Cluster, Files, Callable[[], str]]]:
-    """Three processes, their client, and a function that names the leader."""
+def namenodes(directory: Path) -> Iterator[tuple[Cluster, Files, Callable[[str], str]]]:
+    """Three processes, their client, and a function that asks one of them for the address of its leader."""
     with closing(Cluster(directory, lambda *said, **more: None)) as cluster:  # type: ignore[arg-type]
         cluster.start(*NAMENODES)
         with Files(cluster.namenodes) as fs, closing(cluster_site(cluster.namenodes.split(","))) as site:
+            yield cluster, fs, lambda name: site.cluster.ask(cluster.addresses[name], "who", {})["leader"]
 
-            def leaders() -> list[str]:
-                return [one["name"] for one in site.cluster.overview(0)["nodes"] if one["leads"] and one["leads"][-1]["until"] is None]
 
-            def leader() -> str:
-                fs.stat("/")
-                wait_for(lambda: len(leaders()) == 1, "a leader", 60)
-                return leaders()[0]
+def current_leader(cluster: Cluster, fs: Files, leader_of: Callable[[str], str]) -> str:
+    """Return the name of the leader, which the client then knows too. Use it at once, because any stall may cause an election."""
+    names = {address: name for name, address in cluster.addresses.items()}
+    opinions: list[str] = []
 
-            yield cluster, fs, leader
+    def all_agree() -> bool:
+        opinions[:] = map(leader_of, NAMENODES)
+        fs.stat("/")
+        opinions.extend(map(leader_of, NAMENODES))
+        return len(set(opinions)) == 1 and opinions[0] in names
+
+    wait_for(all_agree, "a leader", 60)
+    return names[opinions[0]]
 
 
 @pytest.mark.slow
 def test_replicated_namenodes_read_write_stand_still_and_lose_their_leader(tmp_path: Path) -> None:
-    with namenodes(tmp_path) as (cluster, fs, leader), ThreadPoolExecutor(1) as pool:
-        addresses, since, first = cluster.namenodes.split(","), time.time(), leader()
+    with namenodes(tmp_path) as (cluster, fs, leader_of), ThreadPoolExecutor(1) as pool:
+        addresses = cluster.namenodes.split(",")
+        since = time.time()
         for no in range(10):
             fs.mkdir(f"/{no}")
             fs.stat(f"/{no}")
         time.sleep(1.5)  # for the timers that later are overdue. After 1 s, followers would be in the fsync of their delayed tables
+        first = current_leader(cluster, fs, leader_of)
         for name in set(NAMENODES) - {first}:
             cluster.signal(name, "stop")
         made = pool.submit(fs.mkdir, "/stopped")
-        time.sleep(0.6)
+        # The followers stay stopped for 0.6 s in which this process and the leader run. A stall of either uses up only one step.
+        for _ in range(6):
+            time.sleep(0.1)
+            leader_of(first)
         for name in set(NAMENODES) - {first}:
             cluster.signal(name, "continue")
         made.result()
@@ -197,7 +209,7 @@ def test_replicated_namenodes_read_write_stand_still_and_lose_their_leader(tmp_p
         told = told_of(requests, "mkdir /stopped")  # the leader may give up meanwhile
         assert within_s(told, "no processor") + sum(one.took_s for one in told.lines if one.what in ("leaderless", "client")) > 0.2
 
-        since, last = time.time(), leader()
+        since, last = time.time(), current_leader(cluster, fs, leader_of)
         cluster.signal(last, "kill")
         fs.mkdir("/killed")
         told = told_of(recorded([one for one in addresses if one != cluster.addresses[last]], since), "mkdir /killed")

@@ -14,12 +14,11 @@ from bloompy.tools.tour.protocols.network import wired
 from bloompy.ui.run.network_map import MapView
 from tests.campaigns.seeds import Seeds
 from tests.sim.programs import Broadcast
+from tests.ui.run.asking import answered
 
 
 def now(view: MapView) -> Any:
-    while "busy" in (found := view.answer("now", {})):
-        pass
-    return found
+    return answered(view, "now")
 
 
 @pytest.mark.campaign(size=1, regressions=[1])
@@ -75,7 +74,7 @@ def test_what_makes_no_sense_changes_nothing() -> None:
             view.obey(order, given)
     for question, asked in (("why", {"event": "1", "row": "a"}), ("why", {"event": "x"}), ("how", {})):
         with pytest.raises(BloomError):
-            view.answer(question, asked)
+            answered(view, question, **asked)
     assert (sim.now, sim.network.partitions) == (1, [])
 
 

@@ -23,6 +23,7 @@ from bloompy.ui.run.page_json_structs import CollectionRow, FrameOnLink, RunStor
 from bloompy.ui.run.table_changes import MANY_ROWS
 from bloompy.ui.run.view import RunPresenter, RunView
 from tests.failures.test_explanation import conflicting, overlapping, shared, stale_read
+from tests.ui.run.asking import answered
 from tests.ui.run.orders import LAMP, lost, ordering
 
 
@@ -67,7 +68,7 @@ def test_a_violated_invariant_is_told_with_the_rows_behind_it() -> None:
     assert any(fact.collection == "buy" and fact.row == [LAMP] for fact in facts.values())
     [never] = [arrow for arrow in story.arrows if arrow.fate == "lost"]
     assert never.would_add == [CollectionRow("done", [LAMP])]
-    assert RunView(lambda: case_of(outcome)).answer("would", {"frame": str(never.frame)}) == to_builtins(never.would_add)
+    assert answered(RunView(lambda: case_of(outcome)), "would", frame=str(never.frame)) == to_builtins(never.would_add)
 
 
 def test_it_ends_otherwise_without_the_fault_and_with_another() -> None:

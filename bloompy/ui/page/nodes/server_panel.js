@@ -315,15 +315,17 @@ async function loadServerContents() {
     if (isSameQuestion && holds.table?.name === panelState.table && (holds.counts || !wantsCounts)) return;
   }
 
+  const { table } = panelState;
   let answer;
   try {
-    answer = await ask("nodes/node", { node: server.address, ...momentParams(), table: panelState.table, count: wantsCounts ? 1 : null });
+    answer = await ask("nodes/node", { node: server.address, ...momentParams(), table, count: wantsCounts ? 1 : null });
   } catch (error) {
     if (error === null) return;
     rethrowBug(error);
     answer = { holds: null, error: error.text, hint: error.hint };
   }
-  if (serverId !== selection.serverId) return;
+  // The user may have selected another server or table meanwhile.
+  if (serverId !== selection.serverId || table !== panelState.table) return;
   if (panelState.searchResult && Date.now() - panelState.searchResult.receivedAt > REFRESH_MS) searchTable(panelState.table);
   serverContents = { ...answer, serverId, pastMoment };
   panelState.table = answer.holds?.table?.name || "";
