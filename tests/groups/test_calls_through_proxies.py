@@ -14,6 +14,7 @@ from bloompy.tools.serving.launchers import free_addresses, wait_for
 from bloompy.transports import TcpTransport
 from bloompy_paxos import replicated
 from tests.groups.served_groups import UNRECORDED
+from tests.paxos.patience import steady_leaders
 from tests.proxy import Proxy
 
 pytestmark = pytest.mark.slow
@@ -47,6 +48,7 @@ def behind_proxies(program, folder, partitions=1, replicas=3):
         for number, (port, proxy) in enumerate(zip(ports, proxies, strict=True)):
             transport = TcpTransport(port, address=proxy.address)
             stack.enter_context(Node(program(me=group_address(layout)), transport=transport, store=folder / str(number), limits=UNRECORDED))
+        stack.enter_context(steady_leaders())  # A new leader would need the bulk data again.
         yield layout, proxies, stack.enter_context(Node(Wire(), limits=UNRECORDED))
 
 

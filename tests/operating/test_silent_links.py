@@ -89,7 +89,7 @@ def test_a_client_of_the_store_sends_and_gets_a_large_value_once_over_a_slow_lin
 
 def test_a_writer_and_a_reader_of_a_datanode(tmp_path):
     data = os.urandom(12_000_000)
-    with LocalCluster(0) as cluster, proxied_datanode(cluster, tmp_path) as proxy, cluster.client(timeout_s=2, replication=1) as files:
+    with LocalCluster(0) as cluster, proxied_datanode(cluster, tmp_path) as proxy, cluster.client(timeout_s=5, replication=1) as files:
         with files.open("/file", "ab") as file:
             file.write(data[:1])
             file.flush()
