@@ -191,7 +191,7 @@ def plant_bug(monkeypatch: pytest.MonkeyPatch, owner: type, method: str, error: 
 
 PLACES = {
     "counting derivations": (SHIFTED, CountedView, "_apply"),
-    "deleting a row": (SHIFTED, Relation, "delete"),
+    "deleting a row": (SHIFTED, Relation, "delete_all"),
     "deleting in a recursion": (RECURSIVE, RecursiveViews, "_doom"),
     "reading the old state for a rule": (NEGATED, RowsBefore, "get"),
 }

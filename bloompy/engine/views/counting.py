@@ -254,7 +254,7 @@ class CountedView:
                 if others:
                     head.count(row, -min(others, -change))
                 if others < -change:
-                    head.delete(row)
+                    head.delete_all([row])
         new: list[PlainRow] = []
         try:
             for row, change in delta.items():
