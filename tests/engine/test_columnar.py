@@ -46,7 +46,7 @@ def is_on_columns(told):
 
 
 def relation(instance, name):
-    return machine_of(instance).evaluator._state.dataflow.relations[name]
+    return machine_of(instance).evaluator._state.graph.relations[name]
 
 
 @pytest.mark.parametrize("name", PROGRAMS)

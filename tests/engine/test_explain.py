@@ -74,8 +74,8 @@ def test_indexes_are_told_with_who_reads_them(routes):
     shown = [*explained.given, *(one for stratum in explained.strata for one in stratum.relations)]
     told = {(one.name, index.columns) for one in shown for index in one.indexes if index.users}
     evaluator = routes._machine.evaluator
-    schemas = {name: one.schema.names for name, one in evaluator._state.dataflow.prepared.lowered.relations.items()}
-    made = {(one.name, tuple(schemas[one.name][i] for i in columns)) for one in evaluator._state.dataflow.relations.values() for columns in one.indexes}
+    schemas = {name: one.schema.names for name, one in evaluator._state.graph.prepared.lowered.relations.items()}
+    made = {(one.name, tuple(schemas[one.name][i] for i in columns)) for one in evaluator._state.graph.relations.values() for columns in one.indexes}
     assert made
     assert made <= told
 

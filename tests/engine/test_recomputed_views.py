@@ -33,7 +33,7 @@ self.split <= ((tuple(m.name.split()),) for m in self.mode)
 def test_a_view_is_recomputed_where_its_rules_have_a_few_bindings_found_by_keys() -> None:
     program = written(SMALL)()
     evaluator: Any = machine_of(program).evaluator
-    anew = {one.relations[0].name for one in evaluator._state.dataflow.fixpoints if one.parts and one.upkeep.startswith("recomputed after every change")}
+    anew = {one.relations[0].name for one in evaluator._state.graph.fixpoints if one.parts and one.upkeep.startswith("recomputed after every change")}
     assert anew == set(BY_KEYS)
     told = str(program.explain("here"))
     assert "recomputed after every change" in told
@@ -74,4 +74,4 @@ def test_nothing_is_looked_for_where_a_relation_is_empty() -> None:
         self.here <= ((m.m,) for p in self.path for m in self.mode if p.a == m.m and p.b == m.m)
     """)()
     evaluator: Any = machine_of(after(program, "link.insert(*((i, i + 1) for i in range(500)))")).evaluator
-    assert type(evaluator._state.dataflow.relations["path"]) is LazyRelation
+    assert type(evaluator._state.graph.relations["path"]) is LazyRelation

@@ -3,7 +3,7 @@
 Begin with `evaluator.py`. It sends each tick along `general_path.py` or `fast_path.py`, and decides what follows a failure.
 Each part of the state has one owner, and `instance_state.py` holds the owners together:
 
-- `dataflow.py`: the relations and the components.
+- `update_graph.py`: the relations and the components.
 - `transaction.py`: what the running tick has changed, and the transient rows of the last one.
 - `carried_changes.py`: what `<+`, `<-` and `<+-` have requested for the next tick.
 - `backlog.py`: what the next tick must compute from scratch.

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Set
 
-from bloompy.engine.incremental.dataflow import Dataflow
+from bloompy.engine.incremental.update_graph import UpdateGraph
 from bloompy.engine.names.change_detection import NameWatch
 from bloompy.engine.names.references import classes_in_columns
 
@@ -22,8 +22,8 @@ class Backlog:
         watch: detects changes of the Python functions and constants that rules use. It is None if they use none, and until `watch_names`.
     """
 
-    def __init__(self, dataflow: Dataflow) -> None:
-        self._dataflow = dataflow
+    def __init__(self, graph: UpdateGraph) -> None:
+        self._graph = graph
         self.watch: NameWatch | None = None
         self.reset()
 
@@ -51,9 +51,9 @@ class Backlog:
 
     def watch_names(self) -> None:
         """Begin to watch the functions and constants of the rules. Call this before any rule runs. Further calls do nothing."""
-        dataflow = self._dataflow
-        if self.watch is None and dataflow.prepared.names:
-            self.watch = NameWatch(dataflow.prepared.names, dataflow.environment, classes_in_columns(dataflow.program))
+        graph = self._graph
+        if self.watch is None and graph.prepared.names:
+            self.watch = NameWatch(graph.prepared.names, graph.environment, classes_in_columns(graph.program))
 
     def distrust(self, components: Iterable[int]) -> bool:
         """Make the next tick recompute some components. Return False if it would recompute all of them anyway."""
@@ -66,7 +66,7 @@ class Backlog:
 
     def distrust_all_views(self) -> bool:
         """Make the next tick recompute all components. Return False if it would do so anyway."""
-        return self.distrust(range(len(self._dataflow.fixpoints)))
+        return self.distrust(range(len(self._graph.fixpoints)))
 
     def take_over(self) -> None:
         """Make the next tick run what a follower skips: the bootstrap rules, and all rules that fill tables."""
@@ -75,5 +75,5 @@ class Backlog:
 
     def from_scratch(self) -> Set[int]:
         """Return the numbers of the updates that the next tick must run in full."""
-        updates = self._dataflow.first_updates if self.is_first_tick else self.stale_components
-        return updates | self._dataflow.prepared.table_components if self._takes_over else updates
+        updates = self._graph.first_updates if self.is_first_tick else self.stale_components
+        return updates | self._graph.prepared.table_components if self._takes_over else updates

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, TypeAlias
 
-from bloompy.engine.incremental.dataflow import Dataflow
 from bloompy.engine.incremental.tick_delta import Rows
+from bloompy.engine.incremental.update_graph import UpdateGraph
 from bloompy.engine.rows.pending_changes import PendingChanges, RightSide
 from bloompy.engine.rows.table_change_applier import Moved, apply_changes
 from bloompy.engine.rows.tick_types import KeyChange, PendingKeyChange, PlainRow, TickBatch
@@ -31,7 +31,7 @@ class CarriedChanges:
     A tick calls `change_tables`, `gather` or `skip` for some targets, `resolve`, and then `commit` or `forget_collected`.
     Only `commit` replaces the changes of the last tick. So they are still pending after a tick that fails.
 
-    The constructor appends one update for each target to the agenda of `dataflow`.
+    The constructor appends one update for each target to the agenda of `graph`.
 
     Attributes:
         by_target: the pending changes of the last tick.
@@ -42,20 +42,20 @@ class CarriedChanges:
         collected: the running tick's replacements for entries of `by_target`. None removes the entry. It is empty between ticks.
     """
 
-    def __init__(self, dataflow: Dataflow) -> None:
-        prepared = self._prepared = dataflow.prepared
-        self._relations = dataflow.relations
-        self._agenda = dataflow.agenda
+    def __init__(self, graph: UpdateGraph) -> None:
+        prepared = self._prepared = graph.prepared
+        self._relations = graph.relations
+        self._agenda = graph.agenda
         self._schemas = prepared.schemas
         self._tables = prepared.tables
         self._no_pending = prepared.no_pending_changes
         self._target_updates: dict[str, int] = {}  # for each target, the number of the update that collects its pending changes
         self._target_rules: dict[str, list[Rule]] = {}  # for each target, the rule that fills each relation of right-side rows
         for name, rules in prepared.lowered.pending.items():
-            self._add_target(dataflow, name, rules)
+            self._add_target(graph, name, rules)
         self.reset()
 
-    def _add_target(self, dataflow: Dataflow, name: str, rules: Sequence[tuple[Rule, Sequence[str]]]) -> None:
+    def _add_target(self, graph: UpdateGraph, name: str, rules: Sequence[tuple[Rule, Sequence[str]]]) -> None:
         """Append the update that collects the pending changes of one target. Each rule comes with the relations of its right side."""
         self._target_rules[name] = [rule for rule, parts in rules for _ in parts]
         sides = [self._relations[part] for _, parts in rules for part in parts]
@@ -64,7 +64,7 @@ class CarriedChanges:
         def gather(first: bool) -> None:
             self.gather(number, name, [part.rows for part in sides], False)
 
-        dataflow.add_final_update(gather, sides)
+        graph.add_final_update(gather, sides)
         for part in sides:
             part.target = number
 

@@ -25,11 +25,11 @@ from collections.abc import Callable, Iterable, Mapping, Set
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from bloompy.engine.columnar.lazy_relation import LazyRelation
-from bloompy.engine.incremental.dataflow import Dataflow
 from bloompy.engine.incremental.general_path import NextChanges, follow_moves, rerun_rules, run_all_rules, run_components
 from bloompy.engine.incremental.instance_state import InstanceState
 from bloompy.engine.incremental.messages import standing_messages
 from bloompy.engine.incremental.tick_binding import SlowPathNeeded
+from bloompy.engine.incremental.update_graph import UpdateGraph
 from bloompy.engine.rows.relation import Relation, RelationKind
 from bloompy.engine.rows.rule_tally import RuleCounts, RuleTally
 from bloompy.engine.rows.stale_views import StaleViews
@@ -87,8 +87,8 @@ class IncrementalEvaluator:
 
     def _compile(self, staged_views: frozenset[str]) -> InstanceState:
         """Return an empty state, in which the scratches `staged_views` accept rows both from rules and from callers."""
-        dataflow = Dataflow(self.program, self.environment, staged_views, self._constants, self._profile, pack=not self._brief)
-        return InstanceState(dataflow, self._report_violation, self._warm_up_ticks())
+        graph = UpdateGraph(self.program, self.environment, staged_views, self._constants, self._profile, pack=not self._brief)
+        return InstanceState(graph, self._report_violation, self._warm_up_ticks())
 
     def _warm_up_ticks(self) -> float:
         """Return how many ticks must run on the general path before the fast path is used. Infinity disables the fast path."""
@@ -202,7 +202,7 @@ class IncrementalEvaluator:
         if state.backlog.is_first_tick:
             state.backlog.watch_names()
         try:
-            if not state.dataflow.views.isdisjoint(batch.events):
+            if not state.graph.views.isdisjoint(batch.events):
                 self._state = self._compile(self.staged_views | self.standing_views.intersection(batch.events))
                 self._state.inherit(state)
             return run(self._state, batch, argument)
@@ -244,7 +244,7 @@ class IncrementalEvaluator:
     def restore(self, tables: Mapping[str, list[PlainRow]]) -> None:
         """Load the stored rows of durable tables. Call this before the first tick."""
         for name, rows in tables.items():
-            relation = self._state.dataflow.relations[name]
+            relation = self._state.graph.relations[name]
             relation.rows = {relation.key(row): row for row in rows}
 
     def reset(self) -> bool:
@@ -252,7 +252,7 @@ class IncrementalEvaluator:
 
         Simulations reset evaluators, because they start thousands of instances of one program. The results of earlier reads stay valid.
         """
-        if not self._state.dataflow.can_reset():
+        if not self._state.graph.can_reset():
             return False
         self._state.reset(self._warm_up_ticks())
         self.name_change_ticks = []
@@ -271,12 +271,12 @@ class IncrementalEvaluator:
         This only fills the cache of the prepared program. Each rule is still planned at its first use, with the sizes that its tables
         have then. So the plans, and with them the order of rows, are the same as without this call.
         """
-        dataflow = self._state.dataflow
-        dataflow.compile_ahead(wanted)
+        graph = self._state.graph
+        graph.compile_ahead(wanted)
         if self._state.fast_path.is_enabled:
-            dataflow.prepared.compile_tick_function()
+            graph.prepared.compile_tick_function()
         # A server is often killed, and then no exit handler saves the cache.
-        dataflow.prepared.save_if_changed()
+        graph.prepared.save_if_changed()
 
     # -- reading the results of the last tick
 
@@ -285,7 +285,7 @@ class IncrementalEvaluator:
         state = self._state
         if collection in state.transaction.variable_rows:
             return state.transaction.variable_rows[collection]
-        relation = state.dataflow.relations[collection]
+        relation = state.graph.relations[collection]
         return relation.reading() if isinstance(relation, LazyRelation) else relation.rows
 
     def indexed(self, collection: str, columns: tuple[int, ...]) -> Mapping[Any, Iterable[PlainRow]] | None:
@@ -294,7 +294,7 @@ class IncrementalEvaluator:
         Return None for other collections, and for rows that are stored in packed pages or in columns.
         """
         state = self._state
-        relation = state.dataflow.relations[collection]
+        relation = state.graph.relations[collection]
         is_plain_dict = type(relation) is Relation and type(relation.rows) is dict and collection not in state.transaction.variable_rows
         return relation.index(columns) if is_plain_dict and relation.kind in (RelationKind.TABLE, RelationKind.STANDING) else None
 
@@ -309,24 +309,24 @@ class IncrementalEvaluator:
     @property
     def standing_views(self) -> frozenset[str]:
         """The relations that follow from tables alone. Input for one of them makes the evaluator compile the program anew."""
-        return self._state.dataflow.views
+        return self._state.graph.views
 
     @property
     def staged_views(self) -> frozenset[str]:
         """The views into which a caller has inserted rows in a committed tick. That decides which rows count as standing."""
-        return self._state.dataflow.staged_views
+        return self._state.graph.staged_views
 
     def pending(self) -> bool:
         """Return whether the `<+`, `<-` and `<+-` of the last tick will change something in the next tick."""
         carried = self._state.carried
         if carried.moves:
             return True
-        return not self._state.dataflow.prepared.tables.issuperset(carried.by_target) if carried.by_target else False
+        return not self._state.graph.prepared.tables.issuperset(carried.by_target) if carried.by_target else False
 
     def pending_collections(self) -> list[str]:
         """Return the collections that the `<+`, `<-` and `<+-` of the last tick will change in the next tick."""
         carried = self._state.carried
-        return [*carried.moves, *(carried.by_target.keys() - self._state.dataflow.prepared.tables)]
+        return [*carried.moves, *(carried.by_target.keys() - self._state.graph.prepared.tables)]
 
     def has_no_waiting_changes(self) -> bool:
         """Return whether the `<+`, `<-` and `<+-` of the last tick have requested nothing, not even a change without effect."""
@@ -347,7 +347,7 @@ class IncrementalEvaluator:
 
     def standing_messages(self) -> dict[str, list[PlainRow]]:
         """Return the standing rows of all `<~` statements, by channel. A node that restarted now would send these rows again."""
-        return standing_messages(self._state.dataflow.prepared.lowered, self._state.dataflow.relations)
+        return standing_messages(self._state.graph.prepared.lowered, self._state.graph.relations)
 
     def tally(self) -> RuleTally:
         """Return the tally of the new rows that each rule has derived. Counting begins with the first call."""
@@ -368,7 +368,7 @@ class IncrementalEvaluator:
     def internals(self) -> EvaluatorInternals:
         """Return the internal state that `explain` describes."""
         self._state.fast_path.catch_up()
-        return self._state.dataflow.internals()
+        return self._state.graph.internals()
 
 
 def _profile() -> Profile:

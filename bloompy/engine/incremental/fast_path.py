@@ -9,10 +9,10 @@ import math
 from collections.abc import Callable
 
 from bloompy.engine.incremental.carried_changes import RawPending
-from bloompy.engine.incremental.dataflow import Dataflow
 from bloompy.engine.incremental.tick_binding import SlowPathNeeded, TickRunner, rows_by_key
 from bloompy.engine.incremental.tick_delta import Rows
 from bloompy.engine.incremental.transaction import Transaction
+from bloompy.engine.incremental.update_graph import UpdateGraph
 from bloompy.engine.planning.rule_lowering import TICK
 from bloompy.engine.rows.relation import Relation
 from bloompy.engine.rows.rule_tally import RuleCounts
@@ -22,13 +22,13 @@ from bloompy.engine.rows.tick_types import Commit, Tick, TickBatch
 
 
 class FastPath:
-    """The tick function of one dataflow, and the warm-up before its first use.
+    """The tick function of one `UpdateGraph`, and the warm-up before its first use.
 
     A tick on this path leaves rows and pending changes in forms that the general path cannot read. So while `runner` is set, call
     `catch_up` before each use of the general path.
 
     Args:
-        dataflow: the relations and components.
+        graph: the relations and components.
         transaction: begins and ends their ticks.
         warm_up_ticks: how many ticks after the first must run on the general path. Infinity disables the fast path.
 
@@ -36,13 +36,13 @@ class FastPath:
         runner: holds the tick function. It is None until the warm-up is over.
     """
 
-    def __init__(self, dataflow: Dataflow, transaction: Transaction, warm_up_ticks: float) -> None:
-        self._dataflow = dataflow
+    def __init__(self, graph: UpdateGraph, transaction: Transaction, warm_up_ticks: float) -> None:
+        self._graph = graph
         self._transaction = transaction
-        self._relations = dataflow.relations
-        self._agenda = dataflow.agenda
-        self._constants = dataflow.workspace.constants
-        self._needs_tick_row = dataflow.prepared.needs_tick_row
+        self._relations = graph.relations
+        self._agenda = graph.agenda
+        self._constants = graph.workspace.constants
+        self._needs_tick_row = graph.prepared.needs_tick_row
         self._warm_up_left = warm_up_ticks
         self.runner: TickRunner | None = None
         self._kept_runner: TickRunner | None = None  # the same runner, but it survives a `reset`
@@ -84,10 +84,10 @@ class FastPath:
 
     def _create_runner(self) -> TickRunner:
         """Return a new runner, and find the relations that must wake fewer updates on the fast path."""
-        dataflow = self._dataflow
+        graph = self._graph
         # Some components keep their rows in the tick function's variables. The tick function decides by itself when to evaluate them, so
         # relations no longer need to wake them.
-        in_variables = dataflow.prepared.variables.variable_components
+        in_variables = graph.prepared.variables.variable_components
         self._wake_changes = [
             (relation, relation.wakes, tuple(number for number in relation.wakes if number not in in_variables))
             for relation in self._relations.values()
@@ -95,7 +95,7 @@ class FastPath:
         ]
         tally = self._transaction.tally
         counts = None if tally is None else tally.running_counts
-        return TickRunner(dataflow.prepared, dataflow.workspace, dataflow.fixpoints, self._transaction.carried, counts)
+        return TickRunner(graph.prepared, graph.workspace, graph.fixpoints, self._transaction.carried, counts)
 
     # -- keeping the tick function up to date
 
@@ -106,7 +106,7 @@ class FastPath:
 
     def counting_preparation(self) -> Callable[[], object] | None:
         """Return a function that generates the code for `count_in`, or None if that needs no new code."""
-        prepared = self._dataflow.prepared
+        prepared = self._graph.prepared
         # `counting_tick_code` is a cached property: reading it generates the function, and stores it in `vars(prepared)`.
         return None if self._kept_runner is None or "counting_tick_code" in vars(prepared) else lambda: prepared.counting_tick_code
 

@@ -28,7 +28,7 @@ def run_all_rules(state: InstanceState, batch: TickBatch, commit: Commit | None,
     """Run an ordinary tick, up to the call of `commit` with the changes of durable tables."""
     transaction = state.transaction
     carried = state.carried
-    agenda = state.dataflow.agenda
+    agenda = state.graph.agenda
     transaction.begin(batch, carried.moves)
     for number in carried.targets_to_wake:
         agenda.wake(number)
@@ -53,29 +53,29 @@ def rerun_rules(state: InstanceState, batch: TickBatch, commit: Commit | None) -
 
 def follow_moves(state: InstanceState, batch: TickBatch, moves: Mapping[str, Moved]) -> None:
     """Run the tick of a follower: drop all pending changes, change the tables by `moves`, and run only the rules of views."""
-    dataflow = state.dataflow
+    graph = state.graph
     if state.carried.by_target or state.carried.moves:
         state.carried.replace({}, {})
     state.transaction.begin(batch, moves)
     from_scratch = () if state.backlog.is_empty else state.backlog.from_scratch()
-    dataflow.agenda.run(from_scratch, len(dataflow.fixpoints), dataflow.prepared.table_components)
-    for name in dataflow.prepared.tables_among_views:
-        _check_only_moved(dataflow.relations[name], moves.get(name, _NO_ROWS))
+    graph.agenda.run(from_scratch, len(graph.fixpoints), graph.prepared.table_components)
+    for name in graph.prepared.tables_among_views:
+        _check_only_moved(graph.relations[name], moves.get(name, _NO_ROWS))
 
 
 def run_components(state: InstanceState, batch: TickBatch, left_out: Set[int]) -> None:
     """Run only the components, without the rules at the positions `left_out`. Views then lack rows, so the caller must roll back."""
-    dataflow = state.dataflow
-    with muted([runner for fixpoint in dataflow.fixpoints for runner in fixpoint.runners if runner.derivation.number in left_out]):
+    graph = state.graph
+    with muted([runner for fixpoint in graph.fixpoints for runner in fixpoint.runners if runner.derivation.number in left_out]):
         state.transaction.begin(batch, state.carried.moves)
         if state.backlog.needs_bootstrap:
             _start_bootstrap(state, batch)
-        dataflow.agenda.run(state.backlog.from_scratch(), len(dataflow.fixpoints))
+        graph.agenda.run(state.backlog.from_scratch(), len(graph.fixpoints))
 
 
 def _start_bootstrap(state: InstanceState, batch: TickBatch) -> None:
     """Put a row into the relation START, which all bootstrap rules read."""
-    state.transaction.put_transient(state.dataflow.relations[START], ((batch.step,),))
+    state.transaction.put_transient(state.graph.relations[START], ((batch.step,),))
 
 
 def _check_only_moved(table: Relation, moved: Moved) -> None:

@@ -10,33 +10,33 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from bloompy.engine.incremental.backlog import Backlog
-from bloompy.engine.incremental.dataflow import Dataflow
 from bloompy.engine.incremental.fast_path import FastPath
 from bloompy.engine.incremental.relation_setup import copy_standing_rows, copy_transient_rows
 from bloompy.engine.incremental.transaction import Transaction
+from bloompy.engine.incremental.update_graph import UpdateGraph
 from bloompy.engine.rows.rule_tally import RuleTally
 from bloompy.errors import InvariantViolation
 
 
 class InstanceState:
-    """A dataflow with the objects that run its ticks. They are created together, and none of them is ever replaced.
+    """An `UpdateGraph` with the objects that run its ticks. They are created together, and none of them is ever replaced.
 
     Args:
-        dataflow: new, empty relations with their components.
+        graph: new, empty relations with their components.
         report_violation: gets each violation of an invariant.
         warm_up_ticks: how many ticks after the first must run on the general path.
     """
 
-    def __init__(self, dataflow: Dataflow, report_violation: Callable[[InvariantViolation], None], warm_up_ticks: float) -> None:
-        self.dataflow = dataflow
-        self.transaction = Transaction(dataflow, report_violation)
+    def __init__(self, graph: UpdateGraph, report_violation: Callable[[InvariantViolation], None], warm_up_ticks: float) -> None:
+        self.graph = graph
+        self.transaction = Transaction(graph, report_violation)
         self.carried = self.transaction.carried
-        self.backlog = Backlog(dataflow)
-        self.fast_path = FastPath(dataflow, self.transaction, warm_up_ticks)
+        self.backlog = Backlog(graph)
+        self.fast_path = FastPath(graph, self.transaction, warm_up_ticks)
 
     def reset(self, warm_up_ticks: float) -> None:
         """Go back to the state before the first tick."""
-        self.dataflow.reset()
+        self.graph.reset()
         self.transaction.reset()
         self.backlog.reset()
         self.fast_path.reset(warm_up_ticks)
@@ -45,7 +45,7 @@ class InstanceState:
         """Make all rules count their new rows in a tally, on both paths."""
         self.fast_path.count_in(tally.running_counts)
         self.transaction.tally = tally
-        for runner in self.dataflow.rule_runners():
+        for runner in self.graph.rule_runners():
             runner.running_counts = tally.running_counts
 
     def check_names(self) -> None:
@@ -60,20 +60,20 @@ class InstanceState:
 
         `old` stays usable until a tick commits here. Of all rows, the two share only those of the tables, and a rollback restores these.
         """
-        relations = self.dataflow.relations
-        old_relations = old.dataflow.relations
+        relations = self.graph.relations
+        old_relations = old.graph.relations
         self.backlog.inherit(old.backlog)
         self.backlog.watch_names()
         self.carried.replace(old.carried.by_target, old.carried.moves)
-        for collection in self.dataflow.program.collections:
+        for collection in self.graph.program.collections:
             if collection.kind == "table":
                 relations[collection.name].rows = old_relations[collection.name].rows
         if self.backlog.stale_components:
             copy_standing_rows(old_relations, relations)
         elif not self.backlog.is_first_tick:
             # Recompute the standing views from the tables, as a first tick would. Run only the components, and report nothing.
-            agenda = self.dataflow.agenda
-            agenda.run(range(len(agenda.updates)), len(self.dataflow.fixpoints))
+            agenda = self.graph.agenda
+            agenda.run(range(len(agenda.updates)), len(self.graph.fixpoints))
             self.transaction.finish_silently()
         self.transaction.with_transient_rows += copy_transient_rows(old_relations, relations)
         # The recomputed rows are not new, so counting begins only now.

@@ -9,10 +9,10 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 
 from bloompy.engine.incremental.carried_changes import CarriedChanges
-from bloompy.engine.incremental.dataflow import Dataflow
 from bloompy.engine.incremental.durable_tables import DurableTables
 from bloompy.engine.incremental.messages import SendParts, new_messages
 from bloompy.engine.incremental.tick_delta import Emptied, VariableRows, row_changes
+from bloompy.engine.incremental.update_graph import UpdateGraph
 from bloompy.engine.planning.rule_lowering import TICK
 from bloompy.engine.rows import packed_pages
 from bloompy.engine.rows.relation import Difference, Relation, RelationKind, TransientRelation
@@ -24,13 +24,13 @@ from bloompy.ir.nodes import Rule
 
 
 class Transaction:
-    """The bookkeeping of the running tick. All ticks of a dataflow use the same object in turn, because a new one would cost time.
+    """The bookkeeping of the running tick. All ticks of an `UpdateGraph` use the same object in turn, because a new one would cost time.
 
     Each tick must end with `finish`, `finish_silently` or `roll_back`. After that, only `with_transient_rows` and `variable_rows` still
     refer to a tick: to the last one that has committed.
 
     Args:
-        dataflow: the relations that ticks change. The constructor appends the updates that follow the components to its agenda.
+        graph: the relations that ticks change. The constructor appends the updates that follow the components to its agenda.
         report_violation: gets each violation of an invariant. If it raises, the tick fails.
 
     Attributes:
@@ -42,18 +42,18 @@ class Transaction:
         variable_rows: the transient rows that the last tick kept in variables of the tick function, and not in relations.
     """
 
-    def __init__(self, dataflow: Dataflow, report_violation: Callable[[InvariantViolation], None]) -> None:
-        prepared = self._prepared = dataflow.prepared
+    def __init__(self, graph: UpdateGraph, report_violation: Callable[[InvariantViolation], None]) -> None:
+        prepared = self._prepared = graph.prepared
         lowered = prepared.lowered
-        relations = self._relations = dataflow.relations
-        self._agenda = dataflow.agenda
-        self._touch = dataflow.agenda.touch
-        self._conflict = dataflow.conflict
+        relations = self._relations = graph.relations
+        self._agenda = graph.agenda
+        self._touch = graph.agenda.touch
+        self._conflict = graph.conflict
         self._report_violation = report_violation
         self._mixed_lattice_scratches = [
             relation for relation in relations.values() if isinstance(relation, TransientRelation) and relation.base is not None
         ]
-        self.durable = DurableTables(dataflow.program, lowered, relations) if prepared.has_durable_tables else None
+        self.durable = DurableTables(graph.program, lowered, relations) if prepared.has_durable_tables else None
         self.tally: RuleTally | None = None
         self.sent: dict[str, list[PlainRow]] = {}
         self.with_transient_rows: list[Relation] = []
@@ -64,12 +64,12 @@ class Transaction:
         # The rows of one rule may be in two relations, its "parts": one for standing rows and one for transient rows.
         for rule, parts in lowered.invariants:
             for violations in (relations[part] for part in parts):
-                dataflow.add_final_update(partial(self._check_invariant, rule, violations), [violations])
-        self.carried = CarriedChanges(dataflow)
+                graph.add_final_update(partial(self._check_invariant, rule, violations), [violations])
+        self.carried = CarriedChanges(graph)
         for channel, name_pairs in lowered.sends.items():
             pairs = [(relations.get(standing or ""), relations.get(transient or "")) for standing, transient in name_pairs]
             sinks = [part for pair in pairs for part in pair if part is not None]
-            dataflow.add_final_update(partial(self._collect_messages, channel, pairs), sinks)
+            graph.add_final_update(partial(self._collect_messages, channel, pairs), sinks)
 
     # -- between ticks
 

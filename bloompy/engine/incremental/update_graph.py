@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from bloompy.engine.explain.profile import Profile
 
 
-class Dataflow:
+class UpdateGraph:
     """The relations and components of one compiled program. Ticks change the rows, but never assign an attribute of this object.
 
     Args:
@@ -95,7 +95,7 @@ class Dataflow:
             self.first_updates.add(number)
 
     def can_reset(self) -> bool:
-        """Return whether `reset` would make this dataflow equal to that of a new evaluator."""
+        """Return whether `reset` would make this graph equal to that of a new evaluator."""
         return not (self.staged_views or self._profile or LazyRelation in map(type, self.relations.values()))
 
     def reset(self) -> None:
