@@ -60,6 +60,8 @@ class OperationCatalog:
         users_classes = [base for base in bases if feature_of_class(base)]
         # The catalog keeps no classes, because bloompy watches everything that rules can reach.
         self._class_features = {op: feature_of_class(owner) for op, owner in owners.items()}
+        # A view calls `paths_written`. If that read `operations`, each tick would compare their two thousand attributes.
+        self._path_places = {op: operation.path_places for op, operation in self.operations.items() if operation.path_places}
 
         self.class_names = {op: owner.__name__ for op, owner in owners.items()}
         """The name of the class that declares each operation."""
@@ -253,5 +255,5 @@ class OperationCatalog:
             return ("/",)
         if op == "concat":
             return path, *args[0]
-        operation = self.operations.get(op)
-        return (path, *[args[place] for place in operation.path_places]) if operation and operation.path_places else (path,)
+        places = self._path_places.get(op)
+        return (path, *[args[place] for place in places]) if places else (path,)

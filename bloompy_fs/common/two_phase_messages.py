@@ -38,6 +38,10 @@ _CARGO_BYTES = 14 * 2**20
 _CARGO_PARTS = MAX_PARTS * 9 // 10
 _CARGO_DEPTH = NESTING_LIMIT // 2
 
+# A view calls `arrival_fault`. Its helpers compare `type(value)` only with a single name: otherwise bloompy must assume that they call
+# constructors, and each tick watches the whole catalog.
+_PLAIN_CONTAINERS = (tuple, frozenset)
+
 _DECISION = (bool, float, tuple, str)
 """The types of the arguments of a decision: whether to commit, the time of the request, the cargo (see `CARGO`), and the error code of an
 abort.
@@ -112,7 +116,7 @@ def unpacked(cargo: tuple[Any, ...]) -> tuple[Any, ...]:
 def _arrives_unchanged(value: Any) -> bool:
     """Return whether a value that can be sent arrives equal, and with its type. A named tuple loses its class, and NaN equals nothing."""
     if isinstance(value, tuple | frozenset):
-        return type(value) in (tuple, frozenset) and all(map(_arrives_unchanged, value))
+        return type(value) in _PLAIN_CONTAINERS and all(map(_arrives_unchanged, value))
     return bool(value == value)
 
 
@@ -125,7 +129,8 @@ def _fit_columns(values: Any, types: tuple[type, ...]) -> bool:
     """Return whether columns of these types can hold a tuple of values. A column of floats also holds ints."""
     if not isinstance(values, tuple) or len(values) != len(types):
         return False
-    return all(type(value) is expected or (type(value), expected) == (int, float) for value, expected in zip(values, types, strict=True))
+    pairs = zip(values, types, strict=True)
+    return all(type(value) is expected or (type(value) is int and expected is float) for value, expected in pairs)
 
 
 def _is_cargo(catalog: OperationCatalog, cargo: tuple[Any, ...]) -> bool:
