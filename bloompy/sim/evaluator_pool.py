@@ -43,8 +43,10 @@ class EvaluatorPool:
         evaluator = machine.release(partial(node_stopped, reason, hint="look at it before the simulation is closed, or restart it"))
         if type(evaluator) is IncrementalEvaluator:
             unused = self._unused.setdefault((id(evaluator.program), evaluator.environment.me), [])
-            if len(unused) < _MAX_UNUSED and evaluator.reset():
+            if evaluator.reset():
                 unused.append(evaluator)
+                # The oldest one goes. A server may have other params at each start, and such evaluators must not fill the pool for good.
+                del unused[:-_MAX_UNUSED]
 
     def _lend(self, make: Callable[[Program, Environment], Evaluator], program: Program, environment: Environment) -> Evaluator:
         """Return an evaluator that needs no warm-up. A new one skips it too, so that a run does not depend on the runs before it."""

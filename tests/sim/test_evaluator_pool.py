@@ -68,6 +68,15 @@ def test_nodes_with_equal_parameters_share_an_evaluator() -> None:
     assert [one is found[0] for one in found] == [True, True, False, False]
 
 
+def test_evaluators_that_nobody_asks_for_again_make_room_for_others() -> None:
+    pool, evaluators = EvaluatorPool(), []
+    for other in (*range(20), "b", "b"):
+        sim = Simulation(pool=pool)
+        evaluators.append(machine_of(sim.add(Member, "a", others=(other,)).program).evaluator)
+        sim.close()
+    assert evaluators[-1] is evaluators[-2]
+
+
 class Agreeing(Bloom):
     """All nodes must choose the same value."""
 

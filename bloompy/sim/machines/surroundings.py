@@ -55,7 +55,8 @@ class Surroundings:
         sys.path, self._import_path = self._import_path, sys.path
         logging.root.handlers, self._handlers = self._handlers, logging.root.handlers
         level, self._level = self._level, logging.root.level
-        logging.root.setLevel(level)
+        if level != self._level:  # Setting a level visits every logger of the interpreter.
+            logging.root.setLevel(level)
 
     def close(self) -> None:
         """Close the file of the output."""
