@@ -7,10 +7,11 @@ The names _0, _1, … are its *holes*, which stand for subexpressions.
 from __future__ import annotations
 
 import ast
-import copy
 from collections.abc import Callable, Sequence
 from functools import lru_cache
+from typing import Any
 
+from bloompy.base.syntax_trees import LEAVES, changed
 from bloompy.base.thread_safe_parse import syntax_tree
 
 
@@ -39,23 +40,22 @@ def filled(template: str, parts: Sequence[ast.expr], on_template_node: Callable[
     Args:
         template: the source of an expression with holes.
         parts: the trees to insert. They are not copied.
-        on_template_node: called with each node that comes from the template itself, and not from `parts`.
+        on_template_node: called with each node that comes from the template itself, and not from `parts`. Operators are left out.
     """
-    tree = _HoleFiller(parts, on_template_node).visit(copy.deepcopy(parsed(template)))
-    assert isinstance(tree, ast.expr)
+    tree: ast.expr = _filled_copy(parsed(template), parts, on_template_node)
     return tree
 
 
-class _HoleFiller(ast.NodeTransformer):
-    """Fills the holes of a tree in place, and calls `on_template_node` with each node that is not a hole."""
-
-    def __init__(self, parts: Sequence[ast.expr], on_template_node: Callable[[ast.AST], object]) -> None:
-        self.parts = parts
-        self.on_template_node = on_template_node
-
-    def visit(self, node: ast.AST) -> ast.AST:
-        number = hole(node)
-        if number is not None:
-            return self.parts[number]
-        self.on_template_node(node)
-        return self.generic_visit(node)
+def _filled_copy(node: Any, parts: Sequence[ast.expr], on_template_node: Callable[[ast.AST], object]) -> Any:
+    """Return a copy of a node, or of the value in one of its fields, with `parts` in place of the holes."""
+    if type(node) is list:
+        return [_filled_copy(item, parts, on_template_node) for item in node]
+    if (number := hole(node)) is not None:
+        return parts[number]
+    if not isinstance(node, ast.AST) or isinstance(node, LEAVES):
+        return node
+    copy = changed(node)
+    on_template_node(copy)
+    for field in node._fields:
+        setattr(copy, field, _filled_copy(getattr(node, field), parts, on_template_node))
+    return copy

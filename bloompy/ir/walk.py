@@ -29,23 +29,25 @@ from bloompy.schema import Column, Schema, schema_of
 
 def parts(expression: Expression) -> tuple[Expression, ...]:
     """Return the direct subexpressions of an expression. The body of an `Exists` does not count."""
-    match expression:
-        case Python(_, children):
-            return children
-        case Field(row):
-            return (row,)
-        case Member(_, key) | Lookup(_, key):
-            return (key,)
-        case Get(_, key, default):
-            return (key, default)
-    return getattr(expression, "arguments", ())
+    # Every analysis calls this for every node, and a `match` would take several times as long.
+    if type(expression) is Python:
+        return expression.parts
+    if type(expression) is Field:
+        return (expression.row,)
+    if type(expression) is Member or type(expression) is Lookup:
+        return (expression.key,)
+    if type(expression) is Get:
+        return (expression.key, expression.default)
+    return expression.arguments if type(expression) is Aggregate else ()
 
 
 def walk(expression: Expression) -> Iterator[Expression]:
     """Yield an expression and all its subexpressions, parents first. The body of an `Exists` is not visited."""
-    yield expression
-    for part in parts(expression):
-        yield from walk(part)
+    waiting = [expression]
+    while waiting:
+        node = waiting.pop()
+        yield node
+        waiting += parts(node)[::-1]
 
 
 def has_aggregate(expression: Expression) -> bool:

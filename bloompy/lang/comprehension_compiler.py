@@ -22,6 +22,7 @@ from attrs import evolve
 
 from bloompy.base.human_readable_text import counted
 from bloompy.base.source_span import Span
+from bloompy.base.syntax_trees import all_nodes, changed
 from bloompy.errors import ArityError, RuleError, UnsupportedStatement
 from bloompy.ir import nodes
 from bloompy.ir.walk import has_aggregate, head_names
@@ -42,7 +43,6 @@ from bloompy.lang.mistakes.rows_as_scalars import check_column, check_exists, ch
 from bloompy.lang.mistakes.suspicious_code import warn_at
 from bloompy.lang.query_compiler_base import Head
 from bloompy.lang.symbol_table import MethodNames, NoLoop, shown
-from bloompy.lang.syntax_trees import all_nodes, changed
 from bloompy.schema import Column
 
 # Builtins whose result looks like several rows. A call of one of them is not accepted as a literal row.

@@ -12,11 +12,11 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
+from bloompy.base.syntax_trees import all_nodes
 from bloompy.errors import UnsupportedStatement
 from bloompy.ir.nodes import Condition, Expression
 from bloompy.lang.collection_conditions import tested_operands
 from bloompy.lang.query_compiler_base import QueryBindings
-from bloompy.lang.syntax_trees import all_nodes
 
 _OPERATORS: dict[type[ast.AST], str] = {
     ast.Add: "+",

@@ -12,12 +12,12 @@ from functools import cached_property
 from types import CodeType, FunctionType
 from typing import Any
 
+from bloompy.base.syntax_trees import all_nodes
 from bloompy.declarations import HANDLE_ATTRIBUTES, row
 from bloompy.errors import SourceNotAvailable
 from bloompy.lang.borrowed_names import object_in
 from bloompy.lang.class_scope import TICK_VALUES, ClassScope
 from bloompy.lang.source_lookup import function_syntax
-from bloompy.lang.syntax_trees import all_nodes
 from bloompy.user_code.variables import closure_of
 
 

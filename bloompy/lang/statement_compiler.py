@@ -24,6 +24,7 @@ from contextlib import contextmanager
 import attrs
 
 from bloompy.analysis.dependencies import references
+from bloompy.base.syntax_trees import copied, without_docstring
 from bloompy.errors import IllegalOperator, RuleError, UnsupportedStatement
 from bloompy.ir import nodes
 from bloompy.ir.migration_rules import note, once
@@ -37,7 +38,6 @@ from bloompy.lang.rule_decorators import RuleMethod
 from bloompy.lang.source_lookup import function_syntax
 from bloompy.lang.super_calls import without_super_calls
 from bloompy.lang.symbol_table import MethodNames
-from bloompy.lang.syntax_trees import copied, without_docstring
 from bloompy.lang.value_or_rows_disambiguation import resolved
 from bloompy.lang.variable_name_resolution import MarkedExpression
 from bloompy.schema import Column, schema_of

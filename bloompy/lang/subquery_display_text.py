@@ -13,10 +13,10 @@ from collections.abc import Iterable
 from typing import Any
 
 from bloompy.base.source_span import Span
+from bloompy.base.syntax_trees import all_nodes, copied
 from bloompy.errors import UnsupportedStatement
 from bloompy.ir.ast_templates import hole
 from bloompy.lang.symbol_table import MethodNames
-from bloompy.lang.syntax_trees import all_nodes, copied
 
 
 def form(names: MethodNames, node: ast.Call | ast.SetComp, holes: Iterable[tuple[int, Span]]) -> str:

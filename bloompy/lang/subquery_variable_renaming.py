@@ -12,8 +12,8 @@ import ast
 from collections.abc import Callable, Collection, Iterator
 from typing import TypeAlias, TypeVar
 
+from bloompy.base.syntax_trees import all_nodes, copied
 from bloompy.lang.symbol_table import AsValue, MethodNames
-from bloompy.lang.syntax_trees import all_nodes, copied
 
 Comprehension: TypeAlias = ast.GeneratorExp | ast.ListComp | ast.SetComp | ast.DictComp
 C = TypeVar("C", bound=ast.expr)

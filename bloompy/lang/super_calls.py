@@ -8,9 +8,9 @@ from __future__ import annotations
 import ast
 from types import FunctionType
 
+from bloompy.base.syntax_trees import all_nodes
 from bloompy.errors import SourceNotAvailable
 from bloompy.lang.source_lookup import function_syntax
-from bloompy.lang.syntax_trees import all_nodes
 
 
 def calls_super(function: FunctionType) -> bool:

@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from bloompy.base.human_readable_text import did_you_mean
 from bloompy.base.source_span import Span
+from bloompy.base.syntax_trees import all_nodes, copied, names_in
 from bloompy.errors import InterfaceError, UnknownCollection, UnsupportedStatement
 from bloompy.ir.nodes import Collection
 from bloompy.ir.program import plain_name
@@ -28,7 +29,6 @@ from bloompy.lang.borrowed_names import MISSING as MISSING
 from bloompy.lang.borrowed_names import Borrowed, FixedValue, ModuleOf, NameOf, current_value, object_in
 from bloompy.lang.class_scope import TICK_VALUES, ClassScope
 from bloompy.lang.rule_decorators import RuleMethod
-from bloompy.lang.syntax_trees import all_nodes, copied, names_in
 
 if TYPE_CHECKING:
     from bloompy.lang.hidden_temporaries import SubqueryTemporary

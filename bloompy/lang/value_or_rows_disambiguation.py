@@ -18,13 +18,13 @@ from __future__ import annotations
 import ast
 from collections.abc import Callable, Mapping
 
+from bloompy.base.syntax_trees import all_nodes, copied, names_in
 from bloompy.ir.ast_templates import filled
 from bloompy.lang import collection_lookup_keys, scalar_subqueries
 from bloompy.lang.local_variable_type_inference import NameKind
 from bloompy.lang.loop_variable_uses import UseClassifier, VariableUse
 from bloompy.lang.mistakes.suspicious_code import warn_at
 from bloompy.lang.symbol_table import MethodNames
-from bloompy.lang.syntax_trees import all_nodes, copied, names_in
 from bloompy.lang.variable_name_resolution import MarkedExpression
 from bloompy.schema import Schema
 

@@ -9,9 +9,9 @@ from __future__ import annotations
 import ast
 from collections.abc import Mapping
 
+from bloompy.base.syntax_trees import all_nodes
 from bloompy.lang.subquery_variable_renaming import Comprehension
 from bloompy.lang.symbol_table import AsValue, AsVariable, MethodNames
-from bloompy.lang.syntax_trees import all_nodes
 
 _Scope = Mapping[str, "ast.comprehension | ast.Lambda"]
 """For each variable in scope, the `for` clause or lambda that binds it."""

@@ -14,6 +14,7 @@ from textwrap import dedent, indent
 from typing import NamedTuple
 
 from bloompy.base.source_span import Span
+from bloompy.base.syntax_trees import without_docstring
 from bloompy.declarations import ModuleDeclaration
 from bloompy.ir.nodes import Program, Rule
 from bloompy.ir.printer import rule_text
@@ -22,7 +23,6 @@ from bloompy.lang.helper_methods import functions_of, mentioned_names
 from bloompy.lang.method_source import text_at
 from bloompy.lang.rule_decorators import RuleMethod
 from bloompy.lang.source_lookup import remembered_syntax
-from bloompy.lang.syntax_trees import without_docstring
 from bloompy.program import Bloom
 from bloompy.program.rule_methods import compiled_method, method_scope_name
 

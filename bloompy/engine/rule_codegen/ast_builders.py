@@ -8,14 +8,17 @@ name never clashes with one of the user's names. The samples in this package lea
 from __future__ import annotations
 
 import ast
-from typing import TypeVar
+from functools import lru_cache
+from typing import Any, TypeAlias
 
 from bloompy.base.source_span import Span
+from bloompy.base.syntax_trees import all_nodes, children, copied
 from bloompy.base.thread_safe_parse import syntax_tree
 from bloompy.engine.planning.expressions_to_python_ast import place
 from bloompy.ir.nodes import Target
 
-Node = TypeVar("Node", bound=ast.AST)
+_Position: TypeAlias = tuple[int, int, int, int]
+"""The line, column, end line and end column of a node."""
 
 
 def internal_name(identifier: str) -> str:
@@ -40,33 +43,36 @@ def attribute(variable: str, member: str) -> ast.expr:
 
 def parse(text: str) -> ast.expr:
     """Parse an expression that uses internal names. The result has no source positions."""
-    return _as_internal(syntax_tree(text, mode="eval").body)
+    [statement] = _parsed_internal(text)
+    assert isinstance(statement, ast.Expr)
+    return copied(statement.value)
 
 
 def parse_target(text: str) -> ast.expr:
     """Parse an assignment or loop target that uses internal names, such as "_group, _lists"."""
-    assignment = syntax_tree(f"{text} = 0").body[0]
+    [assignment] = _parsed_internal(f"{text} = 0")
     assert isinstance(assignment, ast.Assign)
-    return _as_internal(assignment.targets[0])
+    return copied(assignment.targets[0])
 
 
 def statements(text: str) -> list[ast.stmt]:
     """Parse statements that use internal names. The results have no source positions."""
-    return [_as_internal(statement) for statement in syntax_tree(text).body]
+    return [copied(statement) for statement in _parsed_internal(text)]
 
 
-def _as_internal(node: Node) -> Node:
-    """Add the prefix to the internal names in a parsed tree.
+@lru_cache(maxsize=256)
+def _parsed_internal(text: str) -> list[ast.stmt]:
+    """Parse statements, and add the prefix to their internal names. Most rules need the same texts, so callers share and copy the trees.
 
-    Also remove the tree's positions, so that `fill_positions` can replace them with positions in the user's source.
+    Also remove the positions, so that `fill_positions` can replace them with positions in the user's source.
     """
-    for descendant in ast.walk(node):
-        if isinstance(descendant, ast.Name):
-            descendant.id = internal_name(descendant.id)
-        for attribute in ("lineno", "col_offset", "end_lineno", "end_col_offset"):
-            if hasattr(descendant, attribute):
-                delattr(descendant, attribute)
-    return node
+    body = syntax_tree(text).body
+    for node in all_nodes(*body):
+        if isinstance(node, ast.Name):
+            node.id = internal_name(node.id)
+        for position in node._attributes:
+            delattr(node, position)
+    return body
 
 
 def assign(variable: str, value: ast.expr) -> ast.stmt:
@@ -112,22 +118,23 @@ def fill_positions(tree: ast.AST) -> None:
     _fill(tree, (1, 0, 1, 0))
 
 
-def _fill(node: ast.AST, around: tuple[int, int, int, int]) -> None:
-    """Fill in the positions of a subtree. `around` is the parent's position: line, column, end line and end column."""
-    line = getattr(node, "lineno", None)
-    if line is not None:
-        around = (node.lineno, node.col_offset, node.end_lineno, node.end_col_offset)  # type: ignore[attr-defined]
-    elif "lineno" in node._attributes:
+def _fill(node: Any, around: _Position) -> None:
+    """Fill in the positions of a subtree. `around` is the parent's position."""
+    if hasattr(node, "lineno"):
+        around = (node.lineno, node.col_offset, node.end_lineno, node.end_col_offset)
+    elif node._attributes:
         if isinstance(node, ast.stmt) and not isinstance(node, ast.FunctionDef):
             around = _first_position(node) or around
-        node.lineno, node.col_offset, node.end_lineno, node.end_col_offset = around  # type: ignore[attr-defined]
-    for child in ast.iter_child_nodes(node):
+        node.lineno, node.col_offset, node.end_lineno, node.end_col_offset = around
+    for child in children(node):
         _fill(child, around)
 
 
-def _first_position(node: ast.AST) -> tuple[int, int, int, int] | None:
+def _first_position(root: ast.AST) -> _Position | None:
     """Return the position of the first node in a subtree that has one, in breadth-first order, or None."""
-    for child in ast.walk(node):
-        if getattr(child, "lineno", None) is not None:
-            return (child.lineno, child.col_offset, child.end_lineno, child.end_col_offset)  # type: ignore[attr-defined]
+    queue: list[Any] = [root]
+    for node in queue:
+        if hasattr(node, "lineno"):
+            return (node.lineno, node.col_offset, node.end_lineno, node.end_col_offset)
+        queue += children(node)
     return None

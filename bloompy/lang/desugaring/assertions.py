@@ -6,13 +6,13 @@ import ast
 from collections.abc import Iterable, Iterator
 
 from bloompy import declarations
+from bloompy.base.syntax_trees import all_nodes
 from bloompy.lang.class_scope import TICK_VALUES
 from bloompy.lang.desugaring.local_names import assigned_names
 from bloompy.lang.desugaring.paths import Path, Test, clauses_of, conjuncts
 from bloompy.lang.desugaring.shapes import reads_collections
 from bloompy.lang.desugaring.templates import built, placed, query_of
 from bloompy.lang.symbol_table import AsVariable, MethodNames
-from bloompy.lang.syntax_trees import all_nodes
 
 
 def violations(names: MethodNames, statement: ast.Assert | ast.Raise, message: ast.expr | None, path: Path) -> Iterator[ast.expr]:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import ast
 
 from bloompy import declarations
+from bloompy.base.syntax_trees import all_nodes, changed, copied
 from bloompy.errors import RuleError, UnsupportedStatement
 from bloompy.ir import nodes
 from bloompy.lang import statement_operators
@@ -27,7 +28,6 @@ from bloompy.lang.helper_methods import may_inline
 from bloompy.lang.mistakes.statement_errors import statement_error
 from bloompy.lang.statement_compiler import StatementCompiler
 from bloompy.lang.subquery_variable_renaming import free_names
-from bloompy.lang.syntax_trees import all_nodes, changed, copied
 
 
 class BlockFlattener:

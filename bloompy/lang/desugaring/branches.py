@@ -6,13 +6,13 @@ import ast
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from bloompy.base.syntax_trees import changed
 from bloompy.errors import UnknownName, UnsupportedStatement
 from bloompy.lang.desugaring import row_idioms
 from bloompy.lang.desugaring.local_names import LocalNames, assigned_names, known_items
 from bloompy.lang.desugaring.shapes import is_choice
 from bloompy.lang.desugaring.templates import all_of, built, placed
 from bloompy.lang.symbol_table import MISSING
-from bloompy.lang.syntax_trees import changed
 from bloompy.values.records import record_class
 
 if TYPE_CHECKING:

@@ -10,6 +10,7 @@ from collections.abc import Callable
 
 from attrs import frozen
 
+from bloompy.base.syntax_trees import changed
 from bloompy.lang.desugaring.local_names import known_items
 from bloompy.lang.desugaring.query_lists import as_items, with_lists
 from bloompy.lang.desugaring.row_idioms import as_bool, as_condition, as_row, in_each_branch
@@ -27,7 +28,6 @@ from bloompy.lang.desugaring.shapes import (
 from bloompy.lang.desugaring.templates import Query, built, negated, opened, placed, query_of, tuple_of
 from bloompy.lang.support_functions import dict_of
 from bloompy.lang.symbol_table import MethodNames
-from bloompy.lang.syntax_trees import changed
 from bloompy.values.frozen_mappings import frozendict
 
 FOLDS = (sum, min, max, sorted, any, all, set, frozenset)

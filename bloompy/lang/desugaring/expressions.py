@@ -6,6 +6,7 @@ import ast
 from typing import Any, TypeVar
 
 from bloompy import declarations
+from bloompy.base.syntax_trees import LEAVES, all_nodes, changed
 from bloompy.errors import UnknownName, UnsupportedStatement
 from bloompy.ir.nodes import Collection
 from bloompy.lang.desugaring import row_idioms
@@ -34,7 +35,6 @@ from bloompy.lang.mistakes.suspicious_code import warn_at
 from bloompy.lang.subquery_variable_renaming import Comprehension
 from bloompy.lang.support_functions import with_state
 from bloompy.lang.symbol_table import AsRow, AsVariable, MayBeRow, MethodNames
-from bloompy.lang.syntax_trees import LEAVES, all_nodes, changed
 
 N = TypeVar("N", bound=ast.AST)
 

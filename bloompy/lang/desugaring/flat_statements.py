@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 from collections.abc import Iterator
 
+from bloompy.base.syntax_trees import changed, names_in
 from bloompy.errors import AggregateError
 from bloompy.ir.nodes import Collection
 from bloompy.lang.comprehension_compiler import check_literal
@@ -27,7 +28,6 @@ from bloompy.lang.local_variable_type_inference import is_row
 from bloompy.lang.subquery_variable_renaming import free_names, rename_apart
 from bloompy.lang.support_functions import raised
 from bloompy.lang.symbol_table import MethodNames
-from bloompy.lang.syntax_trees import changed, names_in
 
 
 def parts_of(names: MethodNames, source: ast.expr, path: Path) -> Iterator[tuple[ast.expr, Path]]:

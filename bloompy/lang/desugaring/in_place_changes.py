@@ -8,11 +8,11 @@ from __future__ import annotations
 import ast
 from collections import Counter, defaultdict, deque
 
+from bloompy.base.syntax_trees import changed, names_in
 from bloompy.lang.desugaring.shapes import calls, outcomes
 from bloompy.lang.desugaring.templates import built, placed
 from bloompy.lang.support_functions import after, items_of, sorted_by
 from bloompy.lang.symbol_table import MethodNames
-from bloompy.lang.syntax_trees import changed, names_in
 
 _METHODS = ("append", "extend", "insert", "sort", "reverse", "add", "update", "remove", "discard", "pop", "popleft", "setdefault", "clear")
 

@@ -11,6 +11,7 @@ from functools import partial
 from types import FunctionType
 from typing import TYPE_CHECKING, Any
 
+from bloompy.base.syntax_trees import all_nodes, changed, without_docstring
 from bloompy.errors import ArityError, SourceNotAvailable, UnknownName, UnsupportedStatement
 from bloompy.lang.borrowed_names import object_in
 from bloompy.lang.desugaring.branches import branches_of
@@ -32,7 +33,6 @@ from bloompy.lang.mistakes.changed_values import lost_changes
 from bloompy.lang.source_lookup import function_syntax
 from bloompy.lang.subquery_variable_renaming import free_names
 from bloompy.lang.symbol_table import AsFunction, AsVariable
-from bloompy.lang.syntax_trees import all_nodes, changed, without_docstring
 
 if TYPE_CHECKING:
     from bloompy.lang.desugaring.expressions import Rewriter

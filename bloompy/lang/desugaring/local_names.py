@@ -8,6 +8,7 @@ from types import FunctionType
 
 from attrs import define, evolve, field, frozen
 
+from bloompy.base.syntax_trees import all_nodes, changed
 from bloompy.errors import ArityError, UnsupportedStatement
 from bloompy.lang.borrowed_names import Function
 from bloompy.lang.desugaring.in_place_changes import changed_name, is_new_container, new_value
@@ -17,7 +18,6 @@ from bloompy.lang.desugaring.templates import built, placed
 from bloompy.lang.mistakes.statement_errors import assigned_twice_error
 from bloompy.lang.subquery_variable_renaming import free_names
 from bloompy.lang.symbol_table import MethodNames
-from bloompy.lang.syntax_trees import all_nodes, changed
 
 MAX_NODES = 10_000
 """The greatest size of the expression that one name stands for. Each line such as `b = a + a` can double that size."""

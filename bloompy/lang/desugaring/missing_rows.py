@@ -7,6 +7,7 @@
 from __future__ import annotations
 
 from bloompy.analysis.dependencies import expressions
+from bloompy.base.syntax_trees import copied
 from bloompy.errors import RuleError
 from bloompy.ir import nodes
 from bloompy.lang.desugaring.paths import Assignment, Path, Test, clauses_of, conjuncts
@@ -15,7 +16,6 @@ from bloompy.lang.desugaring.templates import built, query_of
 from bloompy.lang.mistakes.suspicious_code import warn_at
 from bloompy.lang.mistakes.unguarded_lookups import applies_without, remedy, unguarded_in_head
 from bloompy.lang.statement_compiler import StatementCompiler
-from bloompy.lang.syntax_trees import copied
 
 
 class MissingRows:

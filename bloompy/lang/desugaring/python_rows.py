@@ -11,6 +11,7 @@ import inspect
 from typing import Any
 
 from bloompy import declarations
+from bloompy.base.syntax_trees import changed
 from bloompy.ir.nodes import Collection
 from bloompy.lang.desugaring.shapes import (
     aggregate_in,
@@ -28,7 +29,6 @@ from bloompy.lang.desugaring.templates import Query, built, opened, placed, quer
 from bloompy.lang.mistakes.wrong_types import fits
 from bloompy.lang.support_functions import after, items_of, sorted_by, with_state
 from bloompy.lang.symbol_table import MISSING, MethodNames
-from bloompy.lang.syntax_trees import changed
 
 
 def as_query(names: MethodNames, node: ast.expr, target: Collection | None, width: int | None) -> ast.expr:

@@ -9,11 +9,11 @@ import ast
 from functools import reduce
 
 from bloompy import declarations
+from bloompy.base.syntax_trees import all_nodes, changed, copied
 from bloompy.lang import aggregate_call_compiler, scalar_subqueries
 from bloompy.lang.desugaring.shapes import calls, holds_queries, is_query
 from bloompy.lang.desugaring.templates import built, opened, placed, query_of
 from bloompy.lang.symbol_table import AsVariable, MethodNames
-from bloompy.lang.syntax_trees import all_nodes, changed, copied
 
 
 def with_lists(names: MethodNames, node: ast.expr) -> ast.expr:

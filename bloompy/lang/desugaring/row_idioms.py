@@ -13,6 +13,7 @@ from collections.abc import Callable
 
 from bloompy import declarations
 from bloompy.base.human_readable_text import did_you_mean
+from bloompy.base.syntax_trees import changed
 from bloompy.errors import UnknownColumn
 from bloompy.ir.nodes import Collection
 from bloompy.lang.desugaring.query_lists import as_items
@@ -32,7 +33,6 @@ from bloompy.lang.desugaring.templates import built, negated, placed, query_of, 
 from bloompy.lang.singleton_columns import is_method_of_rows
 from bloompy.lang.support_functions import max_by, min_by, raised
 from bloompy.lang.symbol_table import MethodNames, shown
-from bloompy.lang.syntax_trees import changed
 
 
 def rewritten(names: MethodNames, node: ast.expr) -> ast.expr:

@@ -9,11 +9,11 @@ from types import FunctionType
 from typing import Any, TypeAlias
 
 from bloompy import declarations
+from bloompy.base.syntax_trees import all_nodes
 from bloompy.ir.nodes import Collection
 from bloompy.lang import aggregate_call_compiler
 from bloompy.lang.support_functions import items_of, key_in, keyed, max_by, min_by, ranked, sorted_by, unpacked, with_state
 from bloompy.lang.symbol_table import AsRow, MayBeRow, MethodNames
-from bloompy.lang.syntax_trees import all_nodes
 from bloompy.user_code.ownership import Owner, owner_of
 
 Shape: TypeAlias = "Collection | tuple[Shape, ...] | None"

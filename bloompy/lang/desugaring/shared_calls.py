@@ -9,6 +9,7 @@ from __future__ import annotations
 import ast
 import inspect
 
+from bloompy.base.syntax_trees import changed, copied, names_in
 from bloompy.lang.desugaring.paths import Assignment, Path, conjuncts
 from bloompy.lang.desugaring.shapes import aggregate_in, calls, is_query, reads_collections
 from bloompy.lang.desugaring.templates import Clause, Query, loops_of, placed, tuple_of
@@ -16,7 +17,6 @@ from bloompy.lang.local_variable_type_inference import is_row
 from bloompy.lang.subquery_variable_renaming import bound_names
 from bloompy.lang.support_functions import unpacked
 from bloompy.lang.symbol_table import AsVariable, MethodNames, NoLoop
-from bloompy.lang.syntax_trees import changed, copied, names_in
 from bloompy.lattices import growth_of
 
 

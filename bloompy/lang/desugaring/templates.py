@@ -7,13 +7,13 @@ import builtins
 from collections.abc import Iterable
 from typing import TypeAlias, TypeVar
 
+from bloompy.base.syntax_trees import all_nodes, changed, copied, names_in
 from bloompy.ir.ast_templates import hole, parsed
 from bloompy.ir.nodes import Collection
 from bloompy.lang import support_functions
 from bloompy.lang.desugaring.shapes import item_shape_of
 from bloompy.lang.subquery_variable_renaming import rename_apart
 from bloompy.lang.symbol_table import AsRow, AsVariable, MethodNames, NoLoop
-from bloompy.lang.syntax_trees import all_nodes, changed, copied, names_in
 
 Query: TypeAlias = ast.GeneratorExp | ast.ListComp | ast.SetComp
 Clause: TypeAlias = ast.comprehension | ast.expr

@@ -5,10 +5,10 @@ from __future__ import annotations
 import ast
 from collections.abc import Collection, Iterator
 
+from bloompy.base.syntax_trees import all_nodes
 from bloompy.lang.mistakes.suspicious_code import warn_at
 from bloompy.lang.subquery_variable_renaming import Comprehension
 from bloompy.lang.symbol_table import MethodNames
-from bloompy.lang.syntax_trees import all_nodes
 
 _TAKING_METHODS = ("pop", "popitem", "popleft", "setdefault")
 _TAKING_FUNCTIONS = ("next", "heappop", "heappushpop", "heapreplace")

@@ -23,6 +23,7 @@ from attrs import evolve, field, frozen
 
 from bloompy.analysis.dependencies import expressions
 from bloompy.base.source_span import Span
+from bloompy.base.syntax_trees import all_nodes
 from bloompy.ir import nodes
 from bloompy.ir.ast_templates import hole, parsed
 from bloompy.ir.equality_condition_classes import EquivalenceClasses, column, equalities
@@ -31,7 +32,6 @@ from bloompy.ir.walk import parts
 from bloompy.lang.hidden_temporaries import ASKED, source_text
 from bloompy.lang.mistakes.suspicious_code import warn_at
 from bloompy.lang.symbol_table import MethodNames, shown
-from bloompy.lang.syntax_trees import all_nodes
 
 Way: TypeAlias = Literal["", "invariant", "all", "not", "if", "or", "else"]
 """The construct that makes a skipped result surprising, such as the `not` in `not self.c[k].v`.

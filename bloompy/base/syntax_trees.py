@@ -3,26 +3,37 @@
 from __future__ import annotations
 
 import ast
-from typing import TypeVar
+from typing import Any, TypeVar
 
 N = TypeVar("N", bound=ast.AST)
 
 LEAVES = (ast.expr_context, ast.operator, ast.cmpop, ast.boolop, ast.unaryop)
 """The nodes that have neither children nor a position. Copies share them, and walks skip them."""
+_BRANCHES = frozenset(
+    cls for cls in vars(ast).values() if isinstance(cls, type) and issubclass(cls, ast.AST) and not issubclass(cls, LEAVES)
+)
+"""The classes of all other nodes. A lookup in this set is much faster than `isinstance`."""
+
+
+def children(node: ast.AST) -> list[ast.AST]:
+    """Return the nodes directly below a node."""
+    nodes: list[Any] = []
+    if type(node) is ast.Name or type(node) is ast.Constant:
+        return nodes
+    for field in node._fields:
+        child = getattr(node, field, None)
+        if type(child) is list:
+            nodes += [item for item in child if type(item) in _BRANCHES]
+        elif type(child) in _BRANCHES:
+            nodes.append(child)
+    return nodes
 
 
 def all_nodes(*roots: ast.AST) -> list[ast.AST]:
     """Return the roots and all nodes below them, breadth-first."""
     queue = [*roots]
     for node in queue:
-        if type(node) is ast.Name or type(node) is ast.Constant:
-            continue
-        for field in node._fields:
-            child = getattr(node, field, None)
-            if type(child) is list:
-                queue += [item for item in child if isinstance(item, ast.AST) and not isinstance(item, LEAVES)]
-            elif isinstance(child, ast.AST) and not isinstance(child, LEAVES):
-                queue.append(child)
+        queue += children(node)
     return queue
 
 
@@ -36,11 +47,13 @@ def changed(node: N, **fields: object) -> N:
 def copied(node: N) -> N:
     """Return a deep copy. If the tree has one node in two places, the copy has two nodes."""
     new = changed(node)
+    if type(node) is ast.Name or type(node) is ast.Constant:
+        return new
     for field in node._fields:
-        child = getattr(node, field, None)
+        child: Any = getattr(node, field, None)
         if type(child) is list:
-            setattr(new, field, [copied(item) if isinstance(item, ast.AST) and not isinstance(item, LEAVES) else item for item in child])
-        elif isinstance(child, ast.AST) and not isinstance(child, LEAVES):
+            setattr(new, field, [copied(item) if type(item) in _BRANCHES else item for item in child])
+        elif type(child) in _BRANCHES:
             setattr(new, field, copied(child))
     return new
 
