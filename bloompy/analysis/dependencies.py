@@ -6,10 +6,8 @@ Stratification and most other analyses build on its result.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
-from functools import wraps
-from typing import Literal, TypeAlias, TypeVar
-from weakref import ref
+from collections.abc import Iterator, Mapping
+from typing import Literal, TypeAlias
 
 from attrs import evolve, frozen
 
@@ -31,10 +29,9 @@ from bloompy.ir.nodes import (
     Select,
     TickValue,
 )
+from bloompy.ir.query_cache import cached_per_query
 from bloompy.ir.walk import has_aggregate, parts, walk
 from bloompy.schema import Schema
-
-Result = TypeVar("Result")
 
 _MONOTONE_FORMS = frozenset({"_0 and _1", "_0 or _1"})
 """The templates of `and` and `or`. If an operand turns from false to true, the result can never turn from true to false."""
@@ -75,24 +72,6 @@ class Reference:
     within: bool = False
 
 
-def _cached_per_query(function: Callable[[Select], Result]) -> Callable[[Select], Result]:
-    """Cache a function of a query by the query's identity.
-
-    A Bloom subclass shares the query objects of its base classes. Without the cache, each subclass would analyse them again.
-    """
-    cache: dict[int, tuple[ref[Select], Result]] = {}
-
-    @wraps(function)
-    def cached(query: Select) -> Result:
-        entry = cache.get(query_id := id(query))
-        if entry is None:
-            # The weak reference removes the entry when the query is freed, before another object can get the same id.
-            entry = cache[query_id] = ref(query, lambda _: cache.pop(query_id, None)), function(query)
-        return entry[1]
-
-    return cached
-
-
 def references(rule: Rule, schemas: Mapping[str, Schema]) -> list[Reference]:
     """Return a `Reference` for each place where the rule reads a collection.
 
@@ -110,7 +89,7 @@ def reads_tick(rule: Rule) -> bool:
     return _reads_tick(rule.query)
 
 
-@_cached_per_query
+@cached_per_query
 def _reads_tick(query: Select) -> bool:
     return any(isinstance(node, TickValue) and node.name != "me" for node in expressions(query))
 
@@ -157,7 +136,7 @@ def _as_lattice_misuse(reference: Reference) -> Reference:
     return evolve(reference, monotone=False, cause="lattice")
 
 
-@_cached_per_query
+@cached_per_query
 def _of_query(query: Select) -> list[Reference]:
     """Return the reads of a query, without checking the use of lattice values. The list is cached, so the caller must not change it."""
     return list(_of_select(query))

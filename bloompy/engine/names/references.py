@@ -27,6 +27,7 @@ from bloompy.ir.nodes import (
     Python,
     Select,
 )
+from bloompy.ir.query_cache import cached_per_query
 from bloompy.ir.walk import parts
 from bloompy.schema import Row
 from bloompy.user_code.names import Names, Use
@@ -40,6 +41,7 @@ _NO_NAMES = Scope({}, {})
 _PLAIN_USE = Use("global", ())
 
 
+@cached_per_query
 def named_by_query(query: Select) -> Names:
     """Return the names that the expressions of a rule's query use."""
     return named_by_expressions((*query.head, *_expressions_of(query.body)))

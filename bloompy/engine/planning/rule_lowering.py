@@ -37,6 +37,7 @@ from bloompy.base.strongly_connected_components import strongly_connected
 from bloompy.engine.planning.lookups_to_joins import desugared
 from bloompy.engine.rows.relation import RelationKind
 from bloompy.ir.nodes import Collection, Const, Parameter, Program, Rule, Scan, Select, Variable
+from bloompy.ir.query_cache import cached_per_query
 from bloompy.ir.rewrite import rebuild
 from bloompy.ir.walk import shown_schema
 from bloompy.schema import Column, Schema, schema_of
@@ -243,13 +244,9 @@ class _ProgramLowerer:
 
         If `collection` is given and the statement yields whole rows of it, the rows are checked against the collection's column types.
         """
-        width = len(rule.query.head)
-        schema = shown_schema(rule.query)
-        checked = collection is not None and width == collection.schema.width
-        if collection is not None and checked:
-            columns = [attrs.evolve(column, key=True) for column in collection.schema.columns]
-            schema = Schema(tuple(columns), collection.schema.row)
-        return DeclaredRelation(name, RelationKind.TRANSIENT, schema, None, checked)
+        if collection is None or len(rule.query.head) != collection.schema.width:
+            return DeclaredRelation(name, RelationKind.TRANSIENT, _unchecked_schema(rule.query))
+        return DeclaredRelation(name, RelationKind.TRANSIENT, all_key(collection.schema, checked=True), checked=True)
 
     @staticmethod
     def _with_lattice_values(head: DeclaredRelation, collection: Collection) -> DeclaredRelation:
@@ -264,7 +261,9 @@ class _ProgramLowerer:
 
         A bootstrap rule is also joined with `START`, so that it only fires in the first tick.
         """
-        query = desugared(rule.query, self.schemas)
+        # Most queries only scan. These stay the same objects, so their cached analyses stay valid, and the disk cache need not store them.
+        only_scans = all(reference.scanned for reference in references(rule, {}))
+        query = rule.query if only_scans else desugared(rule.query, self.schemas)
         if rule.kind == "bootstrap":
             query = attrs.evolve(query, body=(Scan("_", START), *query.body))
         return attrs.evolve(rule, query=query)
@@ -457,6 +456,12 @@ class _ProgramLowerer:
         return tuple(
             (rule, self._sink_parts(head.name)) for rule, head in zip(self.rules, self.heads, strict=True) if rule.kind == "invariant"
         )
+
+
+@cached_per_query
+def _unchecked_schema(query: Select) -> Schema:
+    """Return the schema for a sink whose rows are not checked. It is cached, because each new schema creates a class for its rows."""
+    return shown_schema(query)
 
 
 def _relation_of(collection: Collection, checked: bool) -> DeclaredRelation:
