@@ -11,7 +11,6 @@ version. A file counts as a cache miss if it has a different key, is damaged or 
 from __future__ import annotations
 
 import copyreg
-import gc
 import io
 import marshal
 import os
@@ -28,6 +27,7 @@ from typing import Any
 
 import attrs
 
+from bloompy.base.gc_pause import gc_disabled
 from bloompy.ir.nodes import Program
 from bloompy.schema import Schema, schema_of
 from bloompy.user_code.ownership import OUR_PACKAGES, Owner, owner_of
@@ -48,6 +48,7 @@ class DiskCacheEntry:
         path: the file, or None to turn caching off.
         key: the expected key, which is `_DIGEST_BYTES` long. An empty key turns caching off.
         parts: objects that both the writer and the reader already have, by name. The file refers to them instead of storing copies.
+            This does not apply to built-in values, such as tuples.
     """
 
     def __init__(self, path: Path | None, key: bytes, parts: Mapping[Any, Any]) -> None:
@@ -71,17 +72,13 @@ class DiskCacheEntry:
         """Return the cached value, or None for a cache miss."""
         body = self._body or self._read()
         self._body = b""
-        gc_was_enabled = gc.isenabled()
-        # Unpickling creates many objects, which the garbage collector would scan again and again.
-        gc.disable()
         try:
-            return _CacheUnpickler(self._parts, body).load() if body else None
+            # Unpickling creates many objects, which the garbage collector would scan again and again.
+            with gc_disabled():
+                return _CacheUnpickler(self._parts, body).load() if body else None
         except Exception:
             # Whatever went wrong, the caller can compute the value again.
             return None
-        finally:
-            if gc_was_enabled:
-                gc.enable()
 
     def save(self, value: Any) -> None:
         """Write a value to the file, if possible. The file is replaced atomically, so a concurrent reader never sees a partial one."""
@@ -221,7 +218,9 @@ def _program_key(program: Program, variant: str) -> bytes:
     # The standard table is needed for column types such as `str | None`.
     writer.dispatch_table = _ReducerTable({**copyreg.dispatch_table, Schema: _reduce_schema})
     try:
-        writer.dump((program, variant, _sources_hash()))
+        with gc_disabled():
+            writer.dump((program, variant, _sources_hash()))
+            writer.clear_memo()  # This frees the reducers' tuples before the collector sees them.
     except Exception:
         return b""
     return _hash(stream.getvalue())
@@ -247,6 +246,11 @@ def _parts(program: Program) -> Mapping[Any, Any]:
     return parts
 
 
+def _part_of_reader(name: Any) -> Any:
+    """Stand in a pickle for the lookup of an object that the reader already has. `_CacheUnpickler` replaces this function."""
+    raise pickle.UnpicklingError(f"the pickle does not contain {name}")
+
+
 class _CachePickler(pickle.Pickler):
     """A pickler that can also store code objects and schemas. For the objects in `parts`, it stores only their names."""
 
@@ -255,13 +259,14 @@ class _CachePickler(pickle.Pickler):
         self._names = {id(part): name for name, part in parts.items()}
         self._classes = _ReducerTable()
 
-    def persistent_id(self, part: Any) -> Any:
-        """Return the name of an object that the reader already has, or None if the object must be pickled."""
-        return self._names.get(id(part))
-
     def reducer_override(self, part: Any) -> Any:
         """Say how to pickle an object that needs special handling. Return `NotImplemented` for all other objects."""
+        # `persistent_id` is meant for this, but pickle would call it for every string and number too.
+        if id(part) in self._names:
+            return _part_of_reader, (self._names[id(part)],)
         cls = type(part)
+        if cls in self._classes:
+            return self._classes[cls](part)
         if cls is CodeType:
             return marshal.loads, (marshal.dumps(part),)
         if cls is Schema:
@@ -284,13 +289,16 @@ class _CacheUnpickler(pickle.Unpickler):
         super().__init__(io.BytesIO(body))
         self._parts = parts
 
-    def persistent_load(self, name: Any) -> Any:
-        """Return the reader's own object for a name that `persistent_id` has written."""
-        return self._parts[name]
+    def find_class(self, module: str, name: str) -> Any:
+        """Return a class or function that the pickle names. `_part_of_reader` becomes the lookup in this reader's parts."""
+        definition = super().find_class(module, name)
+        return self._parts.__getitem__ if definition is _part_of_reader else definition
 
 
 def _pickled(parts: Mapping[Any, Any], prepared: Any) -> bytes:
     """Return the pickle of a value, with names in place of the objects in `parts`."""
     stream = io.BytesIO()
-    _CachePickler(stream, parts).dump(prepared)
+    # The pickler keeps a new tuple for each node until it ends. So a garbage collection would find nothing to free.
+    with gc_disabled():
+        _CachePickler(stream, parts).dump(prepared)
     return stream.getvalue()
