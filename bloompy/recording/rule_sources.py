@@ -12,6 +12,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from textwrap import dedent, indent
 from typing import NamedTuple
+from weakref import WeakKeyDictionary, ref
 
 from bloompy.base.source_span import Span
 from bloompy.base.syntax_trees import without_docstring
@@ -62,11 +63,23 @@ class RecordedRuleText(NamedTuple):
         return tuple(words)
 
 
-def sources_of(cls: type[Bloom]) -> tuple[RecordedRuleText, ...]:
-    """Return the text of each rule of a class.
+_SOURCES: WeakKeyDictionary[type, tuple[ref[Program], tuple[RecordedRuleText, ...]]] = WeakKeyDictionary()
+"""The result of `sources_of` for each class, with the program that it describes. IPython's `%autoreload` gives a class a new program."""
 
-    Every node calls this at startup, so it must be fast. We parse only the methods that have blocks or inlined helpers.
-    """
+
+def sources_of(cls: type[Bloom]) -> tuple[RecordedRuleText, ...]:
+    """Return the text of each rule of a class. Every node calls this at startup, so the result is cached."""
+    if cls in _SOURCES:
+        program, sources = _SOURCES[cls]
+        if program() is cls.program_ir:
+            return sources
+    sources = _read_sources(cls)
+    _SOURCES[cls] = ref(cls.program_ir), sources
+    return sources
+
+
+def _read_sources(cls: type[Bloom]) -> tuple[RecordedRuleText, ...]:
+    """Cut the rules of a class out of their files. For speed, we parse only the methods that have blocks or inlined helpers."""
     written = cls.program_ir.written
     helpers = dict(_inlined_helpers(cls))
     return tuple(

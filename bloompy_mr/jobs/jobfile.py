@@ -370,7 +370,10 @@ def _own_modules(written: Iterable[Any]) -> list[ModuleType]:
     """Return the user's modules that define the given functions and classes, and all loaded modules in the same directories."""
     defining = [sys.modules.get(getattr(definition, "__module__", None) or "") for definition in written]
     directories = {os.path.dirname(_file_of(module)) for module in defining if module is not None and is_users(module)}
-    siblings = [module for module in list(sys.modules.values()) if is_users(module) and os.path.dirname(_file_of(module)) in directories]
+    if not directories:
+        return []
+    # A process may have thousands of modules, so the cheaper test comes first.
+    siblings = [module for module in list(sys.modules.values()) if os.path.dirname(_file_of(module)) in directories and is_users(module)]
     # cloudpickle always pickles `__main__` by value.
     return [module for module in siblings if module.__name__ != "__main__"]
 

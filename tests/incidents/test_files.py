@@ -83,10 +83,20 @@ def test_only_other_words_make_other_rules(incident: Incident) -> None:
     assert [one.label for one in (*found.only_recorded, *found.only_current)] == ["Shop.sell", "Changed.selling"]
 
 
+def test_the_rules_of_a_class_are_read_once_for_each_of_its_programs() -> None:
+    class Reloaded(Shop):
+        pass
+
+    assert rule_sources.sources_of(Reloaded) is rule_sources.sources_of(Reloaded)
+    Reloaded.program_ir = Changed.program_ir
+    assert rule_sources.sources_of(Reloaded) == rule_sources.sources_of(Changed)
+
+
 def test_rules_have_the_same_text_if_they_came_from_the_cache(monkeypatch: pytest.MonkeyPatch) -> None:
     read = rule_sources.sources_of(Moved)
     shown = [rule_source_text(one, Moved.program_ir) for one in Moved.program_ir.rules]  # by `why`, `bloompy top` and `bloompy explain`
     monkeypatch.setattr("bloompy.lang.source_lookup._texts", {})
+    monkeypatch.setattr(rule_sources, "_SOURCES", {})
     assert rule_sources.sources_of(Moved) == read
     assert [rule_source_text(one, Moved.program_ir) for one in Moved.program_ir.rules] == shown
     assert "# a comment" in read[0].text
