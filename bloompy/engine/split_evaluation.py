@@ -256,7 +256,7 @@ class PartitionedRule:
         workspace = self._runner.workspace
         closure = tuple(self._scope.closure)
         generator = FunctionGenerator(derivation, workspace.schemas, workspace.layouts, closure, checked=False)
-        return generator.template(variant).bind(InstanceContext(workspace, self._scope, self._conflict))
+        return generator.template(variant).bind(InstanceContext(workspace, self._scope, derivation.head, self._conflict))
 
     def _conflict(self, existing: PlainRow, new: PlainRow) -> KeyConflict:
         rule = self._runner.derivation.rule

@@ -10,7 +10,7 @@ import pytest
 
 from bloompy import Bloom, agg, aggregate, interface, module, param, rule, scratch, table
 from bloompy.engine.planning import rule_lowering
-from bloompy.engine.rule_codegen import prepared_program
+from bloompy.engine.rule_codegen import prepared_program, shared_rules
 from bloompy.engine.rule_codegen.rule_function import FunctionGenerator
 from bloompy.program import machine_of
 from tests.engine.text_programs import after
@@ -42,7 +42,9 @@ def made(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return found
 
 
-def test_later_instances_lower_and_compile_nothing(made: list[str]) -> None:
+def test_later_instances_lower_and_compile_nothing(made: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(shared_rules, "_SHARED_RULES", {})  # Other tests may have compiled the rules of `Scaled`.
+
     class Own(Scaled):
         pass
 

@@ -52,7 +52,7 @@ class RuleFunctions:
         # The id is a safe key, because `_prepared` keeps the template alive.
         function = self._functions.get(id(template))
         if function is None:
-            function = self._functions[id(template)] = template.bind(InstanceContext(self._workspace, scope, conflict))
+            function = self._functions[id(template)] = template.bind(InstanceContext(self._workspace, scope, derivation.head, conflict))
             function.plan_sizes = template.plan_sizes  # type: ignore[attr-defined]
         return function if self._profile is None else self._profile.counting(derivation, variant, function, head)
 

@@ -261,9 +261,7 @@ class _ProgramLowerer:
 
         A bootstrap rule is also joined with `START`, so that it only fires in the first tick.
         """
-        # Most queries only scan. These stay the same objects, so their cached analyses stay valid, and the disk cache need not store them.
-        only_scans = all(reference.scanned for reference in references(rule, {}))
-        query = rule.query if only_scans else desugared(rule.query, self.schemas)
+        query = _with_joins(rule, self.schemas)
         if rule.kind == "bootstrap":
             query = attrs.evolve(query, body=(Scan("_", START), *query.body))
         return attrs.evolve(rule, query=query)
@@ -456,6 +454,28 @@ class _ProgramLowerer:
         return tuple(
             (rule, self._sink_parts(head.name)) for rule, head in zip(self.rules, self.heads, strict=True) if rule.kind == "invariant"
         )
+
+
+def _with_joins(rule: Rule, schemas: Mapping[str, Schema]) -> Select:
+    """Return the query of a rule with its key lookups rewritten as joins.
+
+    All programs that inherit the rule get the same object, so they also share its cached analyses.
+    """
+    looked_up = {read.collection: schemas[read.collection] for read in references(rule, {}) if not read.scanned}
+    if not looked_up:
+        return rule.query
+    # A join needs only the names of a collection's columns, and its key.
+    shapes = tuple((schema.names, schema.key_indexes) for schema in looked_up.values())
+    rewritings = _rewritings_of(rule.query)
+    if shapes not in rewritings:
+        rewritings[shapes] = desugared(rule.query, looked_up)
+    return rewritings[shapes]
+
+
+@cached_per_query
+def _rewritings_of(query: Select) -> dict[object, Select]:
+    """Return the cache of `_with_joins` for one query."""
+    return {}
 
 
 @cached_per_query

@@ -9,4 +9,5 @@ Functions are compiled once per program, and then bound to each instance.
   `deferred_updates.py`.
 - `shared_closure_factories.py` and `instance_value_getters.py` bind a compiled function to an instance.
 - `prepared_program.py` holds all compiled functions of a program, and `disk_cache.py` saves them for the next process.
+- `shared_rules.py` lets different programs, such as a class and its subclass, share the functions of their common rules.
 """

@@ -30,8 +30,8 @@ from bloompy.engine.rule_codegen.instance_value_getters import (
     METHODS,
     PARAMETERS,
     RELATIONS,
-    check_of,
     constant,
+    head_check_of,
     instance_attribute,
     instance_item,
     lift_of,
@@ -109,8 +109,8 @@ class ExpressionWriter:
             "_tick": (instance_attribute, "workspace.constants"),
             "_conflict": (instance_attribute, "conflict"),
             "_Missing": (constant, runtime_support.LazyLookupMiss),
-            "_check": (check_of, derivation.head, derivation.rule.head),
-            "_lift": (lift_of, derivation.head, derivation.rule.head),
+            "_check": (head_check_of, derivation.rule.head),
+            "_lift": (lift_of, derivation.rule.head),
             "_ordered": (constant, runtime_support.ordered),
         }
         self.prologue: dict[str, ast.expr] = {}

@@ -68,17 +68,22 @@ def check_of(instance: InstanceContext, relation: str, collection: str) -> Calla
     return check
 
 
-def fitting_of(instance: InstanceContext, relation: str) -> Callable[[tuple[type, ...]], int | None]:
-    """Return a function that looks up the cached result of the schema's type check.
+def head_check_of(instance: InstanceContext, collection: str) -> Callable[[PlainRow], PlainRow]:
+    """Return a function that checks a row against the schema of the rule's head. Its errors name `collection`."""
+    return check_of(instance, instance.head, collection)
+
+
+def fitting_of(instance: InstanceContext) -> Callable[[tuple[type, ...]], int | None]:
+    """Return a function that looks up the cached result of the type check for the rule's head.
 
     The returned function takes the types of a row's values, and returns None if no result is cached.
     """
-    return instance.workspace.schemas[relation].verdicts_by_types.get
+    return instance.workspace.schemas[instance.head].verdicts_by_types.get
 
 
-def lift_of(instance: InstanceContext, relation: str, collection: str) -> Callable[[PlainRow], PlainRow]:
-    """Return a function that converts the values in a row's lattice columns to lattice values. Its errors name `collection`."""
-    return partial(instance.workspace.schemas[relation].lifted, collection)
+def lift_of(instance: InstanceContext, collection: str) -> Callable[[PlainRow], PlainRow]:
+    """Return a function that converts the values in the head's lattice columns to lattice values. Its errors name `collection`."""
+    return partial(instance.workspace.schemas[instance.head].lifted, collection)
 
 
 def aggregate_of(

@@ -5,7 +5,7 @@ Sharing this work makes further instances cheap. A new instance only creates its
 
 Each function is compiled from a query plan. A plan depends on the types of the params, but not on their values.
 It also depends on the sizes of the tables that the planner has asked about. Instances share a compiled function if these types and sizes
-are the same.
+are the same. Different programs share the functions of their common rules, through `shared_rules.py`.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ import weakref
 from collections.abc import Iterable, Mapping
 from functools import cached_property
 from types import CodeType
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import evolve
 
@@ -29,18 +29,14 @@ from bloompy.engine.rows.pending_changes import PendingChanges
 from bloompy.engine.rows.relation import RelationKind
 from bloompy.engine.rule_codegen.disk_cache import program_cache_entry
 from bloompy.engine.rule_codegen.function_variants import FunctionVariant
-from bloompy.engine.rule_codegen.rule_function import FunctionGenerator
 from bloompy.engine.rule_codegen.selection_dispatch import selections
 from bloompy.engine.rule_codegen.shared_closure_factories import FunctionTemplate
+from bloompy.engine.rule_codegen.shared_rules import SharedRule, fitting_template, shared_rule
 from bloompy.engine.rule_codegen.tick_function import TickFunctionWriter
 from bloompy.ir.nodes import Program
 from bloompy.schema import Schema
 from bloompy.user_code.names import Names, Use
 from bloompy.user_code.objects import SCALARS
-
-_SizesUsed: TypeAlias = dict[tuple[str, tuple[int, ...]], float]
-"""The table sizes that the planner looked up while it made one plan. Each key is a pair `(relation, columns)`."""
-
 
 OPTIMISERS = (with_top_n_relations, with_recomputed_views)
 """The optimisers, in the order in which they run.
@@ -103,11 +99,12 @@ class PreparedProgram:
         self.needs_tick_row = any(reference.collection == TICK for reference in references)
 
         # Maps (id of a rule, variant, closure) to a list of compiled functions, one for each combination of table sizes seen so far.
-        self._templates: dict[Any, list[tuple[_SizesUsed, FunctionTemplate]]] = {}
+        self._templates: dict[Any, list[FunctionTemplate]] = {}
         for derivation, variant, closure, template in templates:
-            self._templates.setdefault((id(derivation), variant, closure), []).append((dict(template.plan_sizes), template))
+            self._templates.setdefault((id(derivation), variant, closure), []).append(template)
         # The same templates in a form that can be saved. The keys of `_templates` contain ids, which mean nothing to another process.
         self._template_list: list[tuple[LoweredRule, FunctionVariant, tuple[str, ...], FunctionTemplate]] = templates
+        self._shared_rules: dict[int, SharedRule] = {}  # by the id of the lowered rule
         self._saved_count = self._compiled_count
         if self._file.used:
             if not cached:
@@ -165,19 +162,14 @@ class PreparedProgram:
             layouts: the types and sizes of the instance that needs the function.
         """
         candidates = self._templates.setdefault((id(derivation), variant, closure), [])
-        for plan_sizes, template in candidates:
-            if all(layouts.sizes(relation, columns) == size for (relation, columns), size in plan_sizes.items()):
-                return template
-        plan_sizes = {}
-
-        def recording_sizes(relation: str, columns: tuple[int, ...]) -> float:
-            size = plan_sizes[relation, columns] = layouts.sizes(relation, columns)
-            return size
-
-        checked = self.lowered.relations[derivation.head].checked
-        generator = FunctionGenerator(derivation, self.schemas, evolve(layouts, sizes=recording_sizes), closure, checked)
-        template = evolve(generator.template(variant), plan_sizes=plan_sizes)
-        candidates.append((plan_sizes, template))
+        template = fitting_template(candidates, layouts.sizes)
+        if template is not None:
+            return template
+        if id(derivation) not in self._shared_rules:
+            self._shared_rules[id(derivation)] = shared_rule(derivation, layouts)
+        # An instance binds each template once. So each rule needs its own copy, even if the program has the same rule twice.
+        template = evolve(self._shared_rules[id(derivation)].template(variant, closure, layouts))
+        candidates.append(template)
         self._template_list.append((derivation, variant, closure, template))
         return template
 

@@ -127,7 +127,7 @@ class HeadWriter(LoopWriter):
         The schema caches the result of its check for each combination of types. If that result is `FITS`, the row needs no check.
         If it is `FITS_IF_SOUND`, the row only has to be hashable and free of NaN. In all other cases, the code calls the full check.
         """
-        self.outer["_fits"] = (fitting_of, self.derivation.head)
+        self.outer["_fits"] = (fitting_of,)
         # The builtins are passed as closure variables, because the user's module may redefine their names.
         for builtin in (tuple, map, type):
             self.outer[f"_{builtin.__name__}"] = (constant, builtin)

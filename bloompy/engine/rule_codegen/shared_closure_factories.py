@@ -62,11 +62,13 @@ class InstanceContext:
     Attributes:
         workspace: the state of the instance.
         scope: the globals and the closure in which the rule looks up names.
+        head: the name of the relation that the rule fills.
         conflict: builds the error for two different rows with the same key.
     """
 
     workspace: Workspace
     scope: Scope
+    head: str
     conflict: Callable[[PlainRow, PlainRow], KeyConflict]
 
 
