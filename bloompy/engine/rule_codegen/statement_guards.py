@@ -77,16 +77,12 @@ def _blocks(statements: Sequence[GuardedStatement]) -> Iterator[list[GuardedStat
 
     A statement is *ready* once all its predecessors have been placed. A block grows as long as any statement of its kind is ready.
     """
-    predecessors = [*_predecessors(statements)]
+    unplaced = _UnplacedStatements([*_predecessors(statements)])
     kinds = [_kind(statement) for statement in statements]
-    # Both of these hold the numbers of the statements that are not placed yet: as a list, and as a bit mask.
-    waiting = [*range(len(statements))]
-    waiting_mask = (1 << len(statements)) - 1
     kind = _KNOWN_CAUSES
     last_causes = 0
     block = list[GuardedStatement]()
-    while waiting:
-        ready = [number for number in waiting if not predecessors[number] & waiting_mask]
+    while ready := sorted(unplaced.ready):
         ready_kinds = {kinds[number] for number in ready}
         if kind not in ready_kinds:
             if block:
@@ -97,7 +93,7 @@ def _blocks(statements: Sequence[GuardedStatement]) -> Iterator[list[GuardedStat
         ready = [number for number in ready if kinds[number] == kind]
         if kind == _KNOWN_CAUSES:
             # Take the statements whose causes are most similar to the previous ones, so that neighbours can share a test.
-            last_causes = max((statements[number].causes for number in ready), key=partial(_similarity, last_causes))
+            last_causes = max(dict.fromkeys(statements[number].causes for number in ready), key=partial(_similarity, last_causes))
             ready = [number for number in ready if statements[number].causes == last_causes]
         elif kind == _UNKNOWN_CAUSES:
             # Take updates first and in their order, so that `woken_checks` can check a range of them at once.
@@ -105,10 +101,42 @@ def _blocks(statements: Sequence[GuardedStatement]) -> Iterator[list[GuardedStat
         # Sorting puts statements with the same conditions next to each other.
         block += sorted([statements[number] for number in ready], key=lambda statement: statement.needed)
         for number in ready:
-            waiting_mask ^= 1 << number
-        waiting = [number for number in waiting if waiting_mask >> number & 1]
+            unplaced.place(number)
     if block:
         yield block
+
+
+class _UnplacedStatements:
+    """Tracks which statements are ready, without testing all others after each step.
+
+    Args:
+        predecessors: for each statement, a bit mask of the statements that must come before it.
+
+    Attributes:
+        ready: the numbers of the unplaced statements whose predecessors are all placed.
+    """
+
+    def __init__(self, predecessors: Sequence[int]) -> None:
+        self.ready: set[int] = set()
+        self._predecessors = predecessors
+        self._unplaced_mask = (1 << len(predecessors)) - 1
+        self._waiting_for: dict[int, list[int]] = {}
+        for number in range(len(predecessors)):
+            self._check(number)
+
+    def place(self, number: int) -> None:
+        """Remove a ready statement, which may make others ready."""
+        self.ready.remove(number)
+        self._unplaced_mask ^= 1 << number
+        for successor in self._waiting_for.pop(number, ()):
+            self._check(successor)
+
+    def _check(self, number: int) -> None:
+        """Mark a statement as ready, or let it wait for the last of its unplaced predecessors."""
+        if missing := self._predecessors[number] & self._unplaced_mask:
+            self._waiting_for.setdefault(missing.bit_length() - 1, []).append(number)
+        else:
+            self.ready.add(number)
 
 
 def _kind(statement: GuardedStatement) -> int:
