@@ -106,6 +106,8 @@ class LoweredRule:
 
         None if the rule has no scan of an overlay, or more than one. It is also None if the rule reads an overlay inside an expression.
         """
+        if not self.overlays:
+            return None
         read_by_scan = [reference.scanned for reference in self.references if reference.collection in self.overlays]
         clauses = enumerate(self.query.body)
         scans = [(i, clause.collection) for i, clause in clauses if isinstance(clause, Scan) and clause.collection in self.overlays]

@@ -14,7 +14,7 @@ makes `FunctionTemplate.bind` call `instance_item(instance, RELATIONS, "item")`,
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import partial
+from functools import cache, partial
 from operator import attrgetter
 from typing import Any
 
@@ -32,6 +32,11 @@ PARAMETERS = "workspace.environment.parameters"
 METHODS = "workspace.environment.methods"
 
 
+@cache
+def _getter_of(path: str) -> Callable[[InstanceContext], Any]:
+    return attrgetter(path)
+
+
 def constant(_: InstanceContext, value: Any) -> Any:
     """Return `value`, which is the same for all instances."""
     return value
@@ -39,12 +44,12 @@ def constant(_: InstanceContext, value: Any) -> Any:
 
 def instance_attribute(instance: InstanceContext, path: str) -> Any:
     """Return the attribute of the instance at a dotted path, such as "workspace.constants"."""
-    return attrgetter(path)(instance)
+    return _getter_of(path)(instance)
 
 
 def instance_item(instance: InstanceContext, path: str, name: str) -> Any:
     """Return the item `name` of the instance's mapping at a dotted path."""
-    return attrgetter(path)(instance)[name]
+    return _getter_of(path)(instance)[name]
 
 
 def row_of(instance: InstanceContext, relation: str) -> Callable[[PlainRow], Any]:

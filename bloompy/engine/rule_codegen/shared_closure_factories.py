@@ -102,5 +102,6 @@ class FunctionTemplate:
         namespace: dict[str, Any] = {}
         exec(self.code, instance.scope.globals, namespace)
         closure = [instance.scope.closure[name] for name in self.closure]
-        function: Derive = namespace["_factory"](*closure, *(getter(instance, *arguments) for getter, *arguments in self.outer))
+        outer = [getter(instance, *arguments) for getter, *arguments in self.outer]
+        function: Derive = namespace["_factory"](*closure, *outer)
         return function

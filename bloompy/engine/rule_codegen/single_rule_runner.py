@@ -79,12 +79,21 @@ class RuleRunner:
         compile: Callable[[LoweredRule, FunctionVariant], Derive],
     ) -> RuleRunner:
         """Create the runner for a lowered rule."""
-        required_names = {reference.collection: None for reference in derivation.references if reference.required}
-        body = enumerate(derivation.query.body)
-        scans = tuple((i, workspace.relations[clause.collection]) for i, clause in body if isinstance(clause, Scan))
-        expression_reads = {reference.collection: None for reference in derivation.references if not reference.scanned}
-        required = tuple(workspace.relations[name] for name in required_names)
-        return cls(derivation, workspace.relations[derivation.head], required, scans, tuple(expression_reads), workspace, compile)
+        # Each new instance calls this for every rule, and two plain loops are faster than four comprehensions.
+        relations = workspace.relations
+        required: dict[str, Relation] = {}
+        expression_reads: dict[str, None] = {}
+        for reference in derivation.references:
+            if reference.required:
+                required[reference.collection] = relations[reference.collection]
+            if not reference.scanned:
+                expression_reads[reference.collection] = None
+        scans = []
+        for position, clause in enumerate(derivation.query.body):
+            if type(clause) is Scan:
+                scans.append((position, relations[clause.collection]))
+        head = relations[derivation.head]
+        return cls(derivation, head, tuple(required.values()), tuple(scans), tuple(expression_reads), workspace, compile)
 
     def possible(self) -> bool:
         """Return whether the rule can derive anything now: all its required relations have rows."""

@@ -17,7 +17,7 @@ from itertools import islice
 from typing import Protocol
 
 from bloompy.engine.planning.rule_lowering import Component, LoweredRule
-from bloompy.engine.rows.relation import Conflict, RelationKind
+from bloompy.engine.rows.relation import Conflict, Relation, RelationKind
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.engine.rule_codegen.function_variants import FunctionVariant
 from bloompy.engine.rule_codegen.shared_closure_factories import Derive, Workspace
@@ -26,7 +26,7 @@ from bloompy.engine.views.counting import CountedView, Touch
 from bloompy.engine.views.insert_only_table_maintenance import DerivedTable
 from bloompy.engine.views.lattice_merge import LatticeView
 from bloompy.engine.views.mixed_lifetime_scratches import OverlayCopier
-from bloompy.engine.views.numpy_threshold import ColumnarBackend
+from bloompy.engine.views.numpy_threshold import BackendChoice, ColumnarBackend
 from bloompy.engine.views.recursion import RecursiveViews
 from bloompy.engine.views.top_n import TopNView
 
@@ -89,7 +89,8 @@ class ComponentFixpoint:
         lattice_relations: the relations with lattice columns.
         parts: the strategies for standing rows, other than recursion.
         recursion: the strategy for recursive standing rules. It exists even if the component has no such rules, because it also runs the
-            transient rules.
+            transient rules. Only a single transient relation lacks this attribute, `recursive` and `lattice_relations`.
+        recursive_view_rules: the standing rules that `recursion` maintains.
         backend_choice: decides whether numpy fills the views. None if numpy is never used for them.
     """
 
@@ -109,13 +110,38 @@ class ComponentFixpoint:
         self.conflict = conflict
         self.runners = [RuleRunner.of(derivation, workspace, compile) for derivation in component.derivations]
         self.transient = [runner for runner in self.runners if not runner.derivation.standing]
+        self.component = component
+        self.relations = relations
+        self.parts: list[ViewMaintainer] = []
+        self.overlays: Sequence[Relation] = ()
+        self.recursive_view_rules: Sequence[RuleRunner] = ()
+        self.backend_choice: BackendChoice | None = None
+        if self._is_single_transient():
+            # A large program has hundreds of these components. They need no strategy, so a new instance builds none.
+            self.update = self._update_single_transient  # type: ignore[method-assign]
+        else:
+            self._choose_strategies(backend)
+
+    def _is_single_transient(self) -> bool:
+        """Return whether the component is one plain transient relation, whose rules each run once and in full."""
+        head = self.relations[0]
+        if len(self.relations) > 1 or head.kind is not RelationKind.TRANSIENT or head.lattice_schema is not None:
+            return False
+        return not self.component.recursive and not any(rule.standing or rule.overlays for rule in self.component.derivations)
+
+    def _choose_strategies(self, backend: ColumnarBackend) -> None:
+        """Create the strategies for a component that is more than a single transient relation."""
+        component = self.component
+        relations = self.relations
+        touch = self.touch
+        conflict = self.conflict
         standing = [runner for runner in self.runners if runner.derivation.standing]
         self.overlays = [relation for relation in relations if relation.kind is RelationKind.OVERLAY]
 
         # The relation `name!` holds the standing rows of the overlay `name`. If `name!` belongs to an earlier component, an `OverlayCopier`
         # replaces the rule `name <= name!`.
         copied = [overlay for overlay in self.overlays if overlay.base not in relations]
-        self.parts: list[ViewMaintainer] = [OverlayCopier(overlay, touch, conflict) for overlay in copied]
+        self.parts += [OverlayCopier(overlay, touch, conflict) for overlay in copied]
         view_rules = [runner for runner in standing if runner.head not in copied]
         if view_rules and view_rules[0].derivation.top_ranks:
             self.parts.append(TopNView(relations[0], relations[1], view_rules[0], touch, conflict))
@@ -124,6 +150,7 @@ class ComponentFixpoint:
             maintainer_class = DerivedTable if relations[0].kind is RelationKind.TABLE else view_class
             self.parts.append(maintainer_class(relations[0], view_rules, touch, conflict))
         self.recursion = RecursiveViews(relations, view_rules if component.recursive else [], touch, conflict)
+        self.recursive_view_rules = self.recursion.runners
 
         # Views that always have only a few rows, and views of top rows, are never filled with numpy.
         fillable = [runner.derivation for runner in view_rules if not (runner.derivation.small_inputs == () or runner.derivation.top_ranks)]
@@ -135,21 +162,14 @@ class ComponentFixpoint:
                 part.backend_choice = self.backend_choice
 
         self.recursive = [*self.recursion.recursive, *(runner for runner in self.transient if self._reads_inside(runner))]
-        self.component = component
-        self.relations = relations
         self.lattice_relations = [relation for relation in relations if relation.lattice_schema is not None]
 
-        # For speed, in three common cases we replace `update` with a specialised method that skips the general checks.
+        # For speed, in two common cases we replace `update` with a specialised method that skips the general checks.
         if len(self.parts) == 1 and not (self.recursion.runners or self.transient or self.overlays):
-            # Most components are a single view.
+            # Most of these components are a single view.
             self.update = self.parts[0].update  # type: ignore[method-assign]
         elif self.recursion.runners and not (self.parts or self.recursion.tables or self.transient or self.overlays):
             self.update = self._update_recursion  # type: ignore[method-assign]
-        elif [relation.kind for relation in relations] == [RelationKind.TRANSIENT] and not (
-            standing or self.recursive or self.lattice_relations or any(runner.derivation.overlays for runner in self.transient)
-        ):
-            # Most other components are a single transient relation.
-            self.update = self._update_single_transient  # type: ignore[method-assign]
 
     @property
     def needs_transient_input(self) -> bool:
@@ -161,13 +181,14 @@ class ComponentFixpoint:
     @property
     def has_state(self) -> bool:
         """Whether `reset` has anything to forget. Most components are a single transient relation, and keep nothing between ticks."""
-        return bool(self.parts or self.component.recursive or self.recursion.runners) or self.backend_choice is not None
+        return bool(self.parts or self.component.recursive) or self.backend_choice is not None
 
     def reset(self) -> None:
         """Forget all state of the strategies, as in a new instance."""
         for part in self.parts:
             part.reset()
-        self.recursion.clock = 0
+        if self.component.recursive:
+            self.recursion.clock = 0
         if self.backend_choice is not None:
             self.backend_choice.reset()
 
@@ -175,7 +196,7 @@ class ComponentFixpoint:
     def upkeep(self) -> str:
         """A text for `explain()` that says how the component's standing and transient rows are computed."""
         descriptions = [part.upkeep for part in self.parts]
-        descriptions += [self.recursion.upkeep] if self.recursion.runners else []
+        descriptions += [self.recursion.upkeep] if self.recursive_view_rules else []
         descriptions += ["transient rows are derived in every tick"] if self.transient else []
         return "; ".join(dict.fromkeys(descriptions))
 
@@ -213,7 +234,7 @@ class ComponentFixpoint:
                 # It is enough to watch one gate. We choose the gate that is computed last, because it rarely has rows when the others are
                 # empty.
                 triggers[max(gates, key=lambda name: order.get(name, -1))] = None
-        if self.parts or self.recursion.runners or self.overlays or self.component.recursive:
+        if self.parts or self.overlays or self.component.recursive:
             # The component's own relations can be changed from outside, as when a caller deletes a row that a rule must restore.
             triggers |= dict.fromkeys(self.component.relations)
         return triggers
@@ -223,7 +244,7 @@ class ComponentFixpoint:
 
         `explain()` shows this.
         """
-        if runner in self.recursion.runners:
+        if runner in self.recursive_view_rules:
             return self.recursion.ranked
         fills_table = any(isinstance(part, DerivedTable) for part in self.parts)
         return fills_table and runner.derivation.standing and runner.checkable
