@@ -102,7 +102,7 @@ def writing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def file(key: bytes = b"k" * 32) -> DiskCacheEntry:
-    return DiskCacheEntry(Path(str(sys.pycache_prefix), "folder", "a.bloom"), key, {})
+    return DiskCacheEntry(Path(str(sys.pycache_prefix), "folder", "a.bloom"), key, ())
 
 
 @pytest.mark.parametrize("damage", [lambda data: b"", lambda data: data[:-7], lambda data: data[:70] + b"?" + data[71:], lambda data: b"x" * 500])
@@ -143,6 +143,13 @@ def test_what_is_kept_is_what_was_prepared(program: type[Bloom], writing: None) 
     assert read._file.found
     assert (read.lowered, read.names, read._column_types) == (made.lowered, made.names, made._column_types)
     assert {name: one.row.__name__ for name, one in read.schemas.items()} == {name: one.row.__name__ for name, one in made.schemas.items()}
+
+
+def test_the_reader_gets_its_own_parts_of_the_program(writing: None) -> None:
+    program = ReplicatedKeyValueStore.program_ir
+    parts = [program.collections[1].schema.row, program.rules[-1].query, program.rules[0].query.head[0]]
+    program_cache_entry(program, "").save(parts)
+    assert [*map(id, program_cache_entry(program, "").load())] == [*map(id, parts)]
 
 
 def test_another_program_engine_or_python_reads_nothing(writing: None, monkeypatch: pytest.MonkeyPatch) -> None:

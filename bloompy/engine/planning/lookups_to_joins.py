@@ -69,7 +69,11 @@ def desugared(query: Select, schemas: dict[str, Schema]) -> Select:
 
 def _contains_lookup(clause: Clause) -> bool:
     """Return whether a clause is a condition that contains a lookup such as `self.c[k]`."""
-    return isinstance(clause, Condition) and any(isinstance(node, Lookup) for node in walk(clause.test))
+    return isinstance(clause, Condition) and _has_lookup(clause.test)
+
+
+def _has_lookup(expression: Expression) -> bool:
+    return Lookup in map(type, walk(expression))
 
 
 class _LookupDesugarer:
@@ -113,6 +117,8 @@ class _LookupDesugarer:
 
     def _replace_lookups(self, expression: Expression) -> Expression:
         """Return the expression with its strict lookups replaced by row variables, and add the joins that bind these variables."""
+        if not _has_lookup(expression):
+            return expression
         match expression:
             case Lookup(collection, key):
                 key = self._replace_lookups(key)

@@ -378,8 +378,9 @@ class _ProgramLowerer:
         return f"{name}!" if self._is_mixed(name) else name
 
     def _read_standing_part(self, node: Any) -> Any:
-        """If a node of a query reads a mixed relation `name`, return a copy that reads `name!`. Other nodes stay the same."""
-        if hasattr(node, "collection") and not isinstance(node, Collection):
+        """If a node of a query reads a mixed relation `name`, return a copy that reads `name!`. Other nodes stay equal."""
+        # Generated code tells scans apart by their identity, so each scan becomes a new object in any case.
+        if isinstance(node, Scan) or (hasattr(node, "collection") and self._is_mixed(node.collection)):
             return attrs.evolve(node, collection=self._standing_name(node.collection))
         return node
 

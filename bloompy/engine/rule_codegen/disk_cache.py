@@ -16,7 +16,7 @@ import marshal
 import os
 import pickle
 import sys
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import cache
 from importlib.util import MAGIC_NUMBER, cache_from_source
@@ -28,7 +28,7 @@ from typing import Any
 import attrs
 
 from bloompy.base.gc_pause import gc_disabled
-from bloompy.ir.nodes import Program
+from bloompy.ir.nodes import Condition, Program
 from bloompy.schema import Schema, schema_of
 from bloompy.user_code.ownership import OUR_PACKAGES, Owner, owner_of
 
@@ -47,11 +47,11 @@ class DiskCacheEntry:
     Args:
         path: the file, or None to turn caching off.
         key: the expected key, which is `_DIGEST_BYTES` long. An empty key turns caching off.
-        parts: objects that both the writer and the reader already have, by name. The file refers to them instead of storing copies.
-            This does not apply to built-in values, such as tuples.
+        parts: objects that both the writer and the reader already have, in the same order.
+            The file has their positions instead of copies. This does not apply to built-in values, such as tuples.
     """
 
-    def __init__(self, path: Path | None, key: bytes, parts: Mapping[Any, Any]) -> None:
+    def __init__(self, path: Path | None, key: bytes, parts: Sequence[Any]) -> None:
         self.key = key
         self._path = path
         self._parts = parts
@@ -123,7 +123,7 @@ def rules_cache_entry(cls: type) -> DiskCacheEntry:
     is_fixed = "<" not in cls.__qualname__ and "__group__" not in vars(cls)
     path = _cache_path(file, f"{cls.__qualname__}.rules") if in_distribution and is_fixed else None
     key = _hash(_sources_hash() + cls.__qualname__.encode()) if path and _sources_hash() else b""
-    return DiskCacheEntry(path, key, {})
+    return DiskCacheEntry(path, key, ())
 
 
 def program_cache_entry(program: Program, variant: str) -> DiskCacheEntry:
@@ -136,7 +136,7 @@ def program_cache_entry(program: Program, variant: str) -> DiskCacheEntry:
     path = _program_cache_path(program, variant) if len(program.rules) >= MIN_CACHED_RULES else None
     key = _program_key(program, variant) if path is not None else b""
     # The entry refers to parts of the program, but not to the program itself. Otherwise the program could never be garbage collected.
-    return DiskCacheEntry(path, key, _parts(program) if key else {})
+    return DiskCacheEntry(path, key, _parts(program) if key else ())
 
 
 def _program_cache_path(program: Program, variant: str) -> Path | None:
@@ -234,36 +234,37 @@ def _reduce_schema(schema: Schema) -> tuple[Any, ...]:
 # --- pickling a cached value ------------------------------------------------------------------------------------
 
 
-def _parts(program: Program) -> Mapping[Any, Any]:
-    """Return the schemas, row classes, rules and queries of a program, by name. The cache file stores only these names."""
-    parts: dict[Any, Any] = {}
+def _parts(program: Program) -> Sequence[Any]:
+    """Return the parts of a program that its prepared form is likely to contain. The cache file stores only their positions."""
+    parts: list[Any] = []
     for collection in program.collections:
-        parts["schema", collection.name] = collection.schema
-        parts["row", collection.name] = collection.schema.row
-    for i, rule in enumerate(program.rules):
-        parts["rule", i] = rule
-        parts["query", i] = rule.query
+        parts += (collection.schema, collection.schema.row)
+    for rule in program.rules:
+        query = rule.query
+        parts += (rule, rule.span, query, *query.head)
+        for clause in query.body:
+            parts += (clause.span, clause.test if isinstance(clause, Condition) else clause)
     return parts
 
 
-def _part_of_reader(name: Any) -> Any:
+def _part_of_reader(position: int) -> Any:
     """Stand in a pickle for the lookup of an object that the reader already has. `_CacheUnpickler` replaces this function."""
-    raise pickle.UnpicklingError(f"the pickle does not contain {name}")
+    raise pickle.UnpicklingError(f"the pickle does not contain part {position}")
 
 
 class _CachePickler(pickle.Pickler):
-    """A pickler that can also store code objects and schemas. For the objects in `parts`, it stores only their names."""
+    """A pickler that can also store code objects and schemas. For the objects in `parts`, it stores only their positions."""
 
-    def __init__(self, stream: io.BytesIO, parts: Mapping[Any, Any]) -> None:
+    def __init__(self, stream: io.BytesIO, parts: Sequence[Any]) -> None:
         super().__init__(stream, 5)
-        self._names = {id(part): name for name, part in parts.items()}
+        self._positions = {id(part): position for position, part in enumerate(parts)}
         self._classes = _ReducerTable()
 
     def reducer_override(self, part: Any) -> Any:
         """Say how to pickle an object that needs special handling. Return `NotImplemented` for all other objects."""
         # `persistent_id` is meant for this, but pickle would call it for every string and number too.
-        if id(part) in self._names:
-            return _part_of_reader, (self._names[id(part)],)
+        if id(part) in self._positions:
+            return _part_of_reader, (self._positions[id(part)],)
         cls = type(part)
         if cls in self._classes:
             return self._classes[cls](part)
@@ -272,7 +273,7 @@ class _CachePickler(pickle.Pickler):
         if cls is Schema:
             # A row class is created at run time, and cannot be pickled. If the reader does not have the class already, `schema_of` creates
             # a new one.
-            reader_has_row_class = id(part.row) in self._names
+            reader_has_row_class = id(part.row) in self._positions
             return (Schema, (part.columns, part.row)) if reader_has_row_class else (schema_of, (list(part.columns),))
         if isinstance(part, type):
             # A cached value must not refer to a user-defined class, because the cache key does not change when that class changes.
@@ -283,9 +284,9 @@ class _CachePickler(pickle.Pickler):
 
 
 class _CacheUnpickler(pickle.Unpickler):
-    """Reads what `_CachePickler` has written, and looks up the names of shared objects in `parts`."""
+    """Reads what `_CachePickler` has written, and looks up the positions of shared objects in `parts`."""
 
-    def __init__(self, parts: Mapping[Any, Any], body: bytes) -> None:
+    def __init__(self, parts: Sequence[Any], body: bytes) -> None:
         super().__init__(io.BytesIO(body))
         self._parts = parts
 
@@ -295,8 +296,8 @@ class _CacheUnpickler(pickle.Unpickler):
         return self._parts.__getitem__ if definition is _part_of_reader else definition
 
 
-def _pickled(parts: Mapping[Any, Any], prepared: Any) -> bytes:
-    """Return the pickle of a value, with names in place of the objects in `parts`."""
+def _pickled(parts: Sequence[Any], prepared: Any) -> bytes:
+    """Return the pickle of a value, with positions in place of the objects in `parts`."""
     stream = io.BytesIO()
     # The pickler keeps a new tuple for each node until it ends. So a garbage collection would find nothing to free.
     with gc_disabled():
