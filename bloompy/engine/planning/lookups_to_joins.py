@@ -69,11 +69,7 @@ def desugared(query: Select, schemas: dict[str, Schema]) -> Select:
 
 def _contains_lookup(clause: Clause) -> bool:
     """Return whether a clause is a condition that contains a lookup such as `self.c[k]`."""
-    return isinstance(clause, Condition) and _has_lookup(clause.test)
-
-
-def _has_lookup(expression: Expression) -> bool:
-    return Lookup in map(type, walk(expression))
+    return isinstance(clause, Condition) and any(isinstance(node, Lookup) for node in walk(clause.test))
 
 
 class _LookupDesugarer:
@@ -117,7 +113,8 @@ class _LookupDesugarer:
 
     def _replace_lookups(self, expression: Expression) -> Expression:
         """Return the expression with its strict lookups replaced by row variables, and add the joins that bind these variables."""
-        if not _has_lookup(expression):
+        # A membership test is copied too, because localization tells the reads of a rule apart by their identity.
+        if {Lookup, Member}.isdisjoint(map(type, walk(expression))):
             return expression
         match expression:
             case Lookup(collection, key):
