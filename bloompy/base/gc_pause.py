@@ -13,7 +13,9 @@ _saw_frozen_objects = False
 def gc_disabled() -> Iterator[None]:
     """Disable the garbage collector during the block. Afterwards it runs again, unless it was disabled before."""
     was_enabled = gc.isenabled()
-    gc.disable()
+    # Another thread's block may end just now. If we then disabled the collector too, nobody would enable it again.
+    if was_enabled:
+        gc.disable()
     try:
         yield
     finally:

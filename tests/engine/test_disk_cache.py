@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import subprocess
 import sys
@@ -128,6 +129,14 @@ def test_where_nothing_can_be_read_or_written_nothing_is_kept(writing: None, mon
     file().save("kept")
     assert file().load() is None
     assert [one.name for one in folder.iterdir()] == ["a.bloom"]
+
+
+def test_the_collector_runs_again_if_another_thread_ends_its_pause_during_a_save(writing: None, monkeypatch: pytest.MonkeyPatch) -> None:
+    gc.enable()
+    with monkeypatch.context() as patch:
+        patch.setattr(gc, "isenabled", lambda: False)  # The other thread has enabled the collector just after this answer.
+        file().save("kept")
+    assert gc.isenabled()
 
 
 # --- what counts for which program
