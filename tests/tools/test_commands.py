@@ -97,6 +97,7 @@ LIGHT = """
 import json, sys
 from bloompy.tools.commands import main
 from bloompy.tools.config_file import walk_commands
+sys.modules.pop('sitecustomize', None)  # Debian's Python imports it at every start.
 counts = {}
 for name in ("fs", "paxos", "mr"):
     list(walk_commands(main.get_command(None, name)))

@@ -43,6 +43,7 @@ SERVING = {"paxos serve": ["store", "--listen", AT, "--members", AT], "fs nameno
 ARGUMENTS = {
     **SERVING,
     "explain": ["--connect", AT, "--table", "x"],
+    "fs backup": ["copy"],
     "fs chmod": ["644", "/x"],
     "fs put": ["source", "/x"],
     "fs get": ["/x", "copy"],
@@ -59,6 +60,7 @@ ARGUMENTS = {
     "mr flow": ["tests.flows.tasks:WordCount", "books=source"],
     "mr run": ["wordcount", "--input", "source", "--output", "out"],
     "mr streaming": ["-input", "source", "-output", "out", "-mapper", "cat"],
+    "paxos backup": ["copy"],
     "paxos import": ["keys.jsonl"],
     "run": ["tests.groups.served_programs:Store"],
     "top": [AT],

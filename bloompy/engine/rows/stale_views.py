@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from traceback import walk_tb
+import traceback
 
 _BOOKKEEPING_PACKAGES = ("bloompy.engine.rows.", "bloompy.engine.views.", "bloompy.engine.incremental.")
 """These packages evaluate no expression of a rule, and look up none of the user's names."""
@@ -27,7 +27,7 @@ def is_engine_bug(error: Exception) -> bool:
     A rule can raise anything. So code that tries another way after a rule has failed must catch every `Exception`.
     It must raise these errors again, or the other way would hide the bug.
     """
-    *_, (innermost_frame, _) = walk_tb(error.__traceback__)
+    *_, (innermost_frame, _) = traceback.walk_tb(error.__traceback__)
     module = str(innermost_frame.f_globals.get("__name__"))
     if isinstance(error, AssertionError):
         return module.startswith("bloompy.engine.")

@@ -7,9 +7,9 @@ When a derived row disappears, the view merges the remaining rows of that key ag
 
 from __future__ import annotations
 
+import traceback
 from collections import Counter
 from collections.abc import Iterable
-from traceback import walk_tb
 
 from bloompy.engine.rows.relation import Conflict, Relation
 from bloompy.engine.rows.stale_views import StaleViews
@@ -124,5 +124,5 @@ class LatticeView(CountedView):
 
 def _comes_from_merge(error: Exception) -> bool:
     """Return whether the `merge` of a lattice has raised an error that does not name the collection, as a `BloomError` would."""
-    is_below_merge = any(frame.f_code is Schema.merged_all.__code__ for frame, _ in walk_tb(error.__traceback__))
+    is_below_merge = any(frame.f_code is Schema.merged_all.__code__ for frame, _ in traceback.walk_tb(error.__traceback__))
     return is_below_merge and not isinstance(error, BloomError)
