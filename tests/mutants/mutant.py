@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import importlib
 from collections.abc import Callable
+from functools import lru_cache
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -84,7 +85,7 @@ class Mutant:
         Raises:
             AssertionError: for an edit whose old text does not stand exactly once in them.
         """
-        texts = {name: Path(str(importlib.import_module(name).__file__)).read_text(encoding="utf-8") for name in self.subject.modules}
+        texts = {name: _text_of(name) for name in self.subject.modules}
         for old, new in self.edits:
             places = [name for name, text in texts.items() for _ in range(text.count(old))]
             assert len(places) == 1, f"{self.subject.name}, {self.name}: {old!r} stands {len(places)} times"
@@ -95,11 +96,14 @@ class Mutant:
     def programs(self) -> Any:
         """The classes of these modules."""
         texts = self.texts()
-        namespace: dict[str, Any] = {"__name__": f"mutant_{id(self)}"}
+        sources = []
         for name, text in texts.items():
             # What the modules take from one another is in the namespace already, edited.
             kept = [line for line in text.splitlines(keepends=True) if not line.startswith(tuple(f"from {one} import " for one in texts))]
-            exec_source("".join(kept), namespace, f"<{name}, mutant: {self.name}>" if self.edits else f"<{name}, right>")
+            # An unedited module has the same file name in all mutants, so that they share the generated code of its rules.
+            file = f"<{name}, right>" if text == _text_of(name) else f"<{name}, mutant: {self.name}>"
+            sources.append((file, "".join(kept)))
+        namespace = _namespace_after(tuple(sources))
         for program in (value for value in namespace.values() if isinstance(value, type) and value.__module__ == namespace["__name__"]):
             unedited = [base for base in program.__mro__ if base.__module__ in texts]
             assert not unedited, f"{program.__name__} inherits from the unedited {unedited[0]}; the subject lacks a module in between"
@@ -109,6 +113,19 @@ class Mutant:
         """The subject's test with these programs."""
         programs = self.programs()
         return lambda sim: self.subject.test(programs, sim)
+
+
+def _text_of(module: str) -> str:
+    return Path(str(importlib.import_module(module).__file__)).read_text(encoding="utf-8")
+
+
+@lru_cache(maxsize=64)
+def _namespace_after(sources: tuple[tuple[str, str], ...]) -> dict[str, Any]:
+    """Run pairs of a file name and a text in turn, and return their globals. Mutants share the modules before their first edit."""
+    if not sources:
+        return {"__name__": "mutant"}
+    file, text = sources[-1]
+    return exec_source(text, dict(_namespace_after(sources[:-1])), file)
 
 
 def right(subject: Subject) -> Mutant:
