@@ -24,7 +24,7 @@ from bloompy.base.os_compat import cores
 from bloompy_mr.data import class_registry
 from tests.random.compare import lowered
 
-pytest_plugins = ["tests.busy_machine", "tests.campaigns.plugin", "tests.completeness"]
+pytest_plugins = ["tests.busy_machine", "tests.campaigns.plugin", "tests.completeness", "tests.pooled_simulations"]
 
 # No test fails for being slow: the machine may be busy. All draw the same in every run: a rare dear example can take minutes.
 settings.register_profile(

@@ -9,10 +9,11 @@ from bloompy.pictures.spacetime import spacetime_svg
 from bloompy.search.failure_report import report_of
 from bloompy.search.pages.what_if import WhatIfRuns
 from bloompy.search.running import run_once
-from bloompy.sim import Decision, Schedule, Simulation
+from bloompy.sim import Decision, Schedule
 from bloompy.ui import save
 from bloompy.ui.run.controls import SimulationControls
 from tests.groups.shop import SHAPES, Buyer, Shop, as_group, key_of_partition
+from tests.pooled_simulations import simulation
 
 SECOND = key_of_partition(1)
 BOTH = "replicated partitioned"
@@ -33,7 +34,7 @@ def ordered(sim, shape, is_cut=False, **options):
 @pytest.mark.parametrize("shape", SHAPES[:3])
 def test_why_has_the_same_rows_as_on_one_node(shape):
     def rows(shape):
-        sim = Simulation()
+        sim = simulation()
         ordered(sim, shape)
         answers = [sim.why("buyer", "confirmed", 1), sim.why("shop", "stock", SECOND)]
         return [[(fact.collection, fact.row) for fact in answer.facts] for answer in answers]
@@ -44,7 +45,7 @@ def test_why_has_the_same_rows_as_on_one_node(shape):
 
 @pytest.mark.parametrize("shape", SHAPES[:3])
 def test_why_not_finds_a_message_that_was_lost_on_its_way_to_any_member(shape):
-    sim = Simulation()
+    sim = simulation()
     ordered(sim, shape, is_cut=True)
     assert "and it was lost at 0.5 s: partition" in str(sim.why_not("shop", "put", (..., ..., 1, SECOND)))
     assert "and it was lost at 0.5 s: partition" in str(sim.why_not("buyer", "confirmed", 1))
@@ -53,7 +54,7 @@ def test_why_not_finds_a_message_that_was_lost_on_its_way_to_any_member(shape):
 
 
 def test_a_question_that_does_not_tell_the_partition_goes_to_all():
-    sim = Simulation()
+    sim = simulation()
     ordered(sim, "partitioned")
     with pytest.raises(UsageError, match="is there in tick"):
         sim.why_not("shop", "stock", (..., 5))
@@ -63,7 +64,7 @@ def test_a_question_that_does_not_tell_the_partition_goes_to_all():
 
 
 def test_why_goes_across_a_change_of_the_leader():
-    sim = Simulation()
+    sim = simulation()
     shop, buyer = ordered(sim, "replicated")
     old_leader = shop.leader
     old_leader.crash()
@@ -77,7 +78,7 @@ def test_why_goes_across_a_change_of_the_leader():
 @pytest.mark.slow
 @pytest.mark.parametrize("show_log", [False, True])
 def test_pictures_and_the_page_show_the_log_only_when_asked(show_log, tmp_path):
-    sim = Simulation()
+    sim = simulation()
     shop, _ = ordered(sim, BOTH, show_log=show_log)
     shop.partitions[1].leader.crash(down_s=0.1)
     sim.partition("shop.1a", for_s=0.1)
@@ -110,7 +111,7 @@ def test_the_report_names_the_lost_message_and_says_how_to_see_the_log():
 
 
 def test_the_page_isolates_and_reconnects_a_group():
-    sim = Simulation()
+    sim = simulation()
     ordered(sim, "replicated")
     controls = SimulationControls(sim)
     controls.obey("cut", {"node": "shop"})

@@ -21,6 +21,7 @@ from bloompy.tools.route_query import route_query
 from bloompy.tools.serving.local_group import LocalGroup
 from bloompy_paxos import replicated
 from tests.campaigns.seeds import Seeds
+from tests.pooled_simulations import simulation
 
 Locks = partitioned(replicated(LeaseServer), by="request.resource")
 
@@ -108,7 +109,7 @@ def hand_over(ahead_s: float, drift: float) -> tuple[float, float]:
 
     Return for how many seconds the first holder keeps the lease, and after how many the second one gets it.
     """
-    sim = Simulation(trace=False)
+    sim = simulation(trace=False)
     locks = sim.add(replicated(LeaseServer), "locks", term_s=10.0)
     leader = locks.leader
     for member in locks.members:

@@ -10,10 +10,10 @@ import pytest
 from bloompy import Bloom, Node, channel, interface, periodic, row, rule, scratch, table
 from bloompy.errors import AmbiguousReply, CallTimeout, RequestFailed
 from bloompy.runtime import Limits, call_lines
-from bloompy.sim import Simulation
 from bloompy.stages import partitioned
 from bloompy_paxos import replicated
 from bloompy_paxos.replication.leading import call_records
+from tests.pooled_simulations import simulation
 
 
 class Wire(Bloom):
@@ -60,7 +60,7 @@ class Site:
     """A simulated bank and one client."""
 
     def __init__(self, program, client=Wire, **options):
-        self.sim = Simulation(trace=False, dead_letters="allow", **options)
+        self.sim = simulation(trace=False, dead_letters="allow", **options)
         self.bank = self.sim.add(program, "bank")
         self.client = self.sim.add(client, "client")
         self.sim.run(for_s=1)

@@ -7,9 +7,8 @@ from contextlib import closing
 
 import pytest
 
-from bloompy.sim import EvaluatorPool, Simulation
-
-POOL = EvaluatorPool()
+from bloompy.sim import Simulation
+from tests.pooled_simulations import POOL
 
 
 @pytest.fixture(params=["real", "simulated"])

@@ -11,7 +11,7 @@ from bloompy.sim import SimNode, Simulation
 from bloompy_fs import Client, LocalCluster
 from bloompy_fs.chunks.checksums import PIECE_BYTES
 from bloompy_fs.chunks.file_format import ChunkReader
-from tests.stack.conftest import POOL
+from tests.pooled_simulations import POOL
 from tests.stack.file_workloads import QUICK_REPAIR, flip_a_bit
 
 OLD = Random(0).randbytes(100 * PIECE_BYTES)

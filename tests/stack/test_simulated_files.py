@@ -11,6 +11,9 @@ from bloompy.sim import Simulation
 from bloompy.testing import random_faults
 from bloompy_fs import Client, LocalCluster
 from tests.fs.extending.examples import Tags
+from tests.pooled_simulations import pooled_sim_fixture
+
+pytestmark = pooled_sim_fixture
 
 
 @pytest.mark.slow

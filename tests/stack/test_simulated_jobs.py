@@ -23,7 +23,7 @@ from bloompy_mr.errors import JobFailed
 from bloompy_mr.examples import wordcount
 from bloompy_mr.streaming.map_reduce_tasks import StreamingWork
 from tests.mr.common import counts_of
-from tests.stack.conftest import POOL
+from tests.pooled_simulations import POOL
 from tests.stack.job_workloads import SPLIT_BYTES, TEXT, WordCount, has_ended, tracker_at
 
 COUNTS = Counter(TEXT.split())

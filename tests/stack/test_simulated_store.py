@@ -16,11 +16,14 @@ from bloompy.search.running import replay, run_once
 from bloompy.search.shrinking import shrink
 from bloompy.sim import Faults, Simulation
 from bloompy_paxos import AsyncClient, LocalCluster
+from tests.pooled_simulations import POOL, pooled_sim_fixture
 from tests.stack.store_workloads import digests, writes_are_read_back
+
+pytestmark = pooled_sim_fixture
 
 
 def test_acknowledged_writes_survive_a_search():
-    result = campaign(writes_are_read_back, runs=8, faults=Faults.mix(), processes=1)
+    result = campaign(writes_are_read_back, runs=8, faults=Faults.mix(), processes=1, options={"pool": POOL})
     assert result.failure is None
     assert result.counts["crash"]
 
@@ -39,7 +42,7 @@ def no_replica_restarts(sim):
 
 
 def test_a_failure_shrinks_and_its_token_repeats_it():
-    outcomes = (run_once(no_replica_restarts, seed=seed, faults=Faults.mix(crashes=3)) for seed in range(20))
+    outcomes = (run_once(no_replica_restarts, seed=seed, faults=Faults.mix(crashes=3), options={"pool": POOL}) for seed in range(20))
     failure = next(outcome for outcome in outcomes if outcome.failed and len(outcome.schedule) > 1)
     assert replay(no_replica_restarts, failure.word).sim.trace.digest == failure.sim.trace.digest
     smallest = shrink(no_replica_restarts, failure, runs=25, time_limit_s=600).outcome

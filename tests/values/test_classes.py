@@ -21,12 +21,12 @@ from msgspec.msgpack import Ext
 from bloompy import Bloom, Node, Row, channel, frozendict, interface, lattice, rule, scratch, table
 from bloompy.errors import DoubtfulTest, GroupMismatch, RowError, StoreError, WireError
 from bloompy.schema import Column, schema_of
-from bloompy.sim import Simulation
 from bloompy.sim.exploring import Model
 from bloompy.stages import partitioned
 from bloompy.transports.row_codec import RowCodec
 from bloompy.values.partition_hash import partition_of
 from bloompy_paxos import replicated
+from tests.pooled_simulations import simulation
 
 T = TypeVar("T")
 UserId = NewType("UserId", int)
@@ -351,7 +351,7 @@ def test_a_message_with_a_wrong_field_fails_its_tick_unless_it_stays_at_the_node
 
 
 def test_a_group_commits_no_tick_with_such_a_message():
-    sim = Simulation(dead_letters="allow")
+    sim = simulation(dead_letters="allow")
     group = sim.add(replicated(Sender), "g")
     sim.add(Sender, "b")
     group.order.insert(("b", None), ("b", "x"))
@@ -371,7 +371,7 @@ def test_a_model_warns_of_such_a_message():
 @pytest.mark.parametrize("as_group", [False, True])
 @pytest.mark.parametrize(("annotation", "key"), [(Command, Put("x", math.nan)), (Any, (1, math.nan))])
 def test_no_part_of_a_stored_key_is_nan(annotation, key, as_group):
-    sim = Simulation(dead_letters="allow")
+    sim = simulation(dead_letters="allow")
     node = sim.add(replicated(keeper(annotation)) if as_group else keeper(annotation), "a")
     node.kept.insert((key, 1))
     sim.run(for_s=1)
@@ -426,7 +426,7 @@ def test_a_deleted_key_stays_deleted_after_its_class_has_changed(change, place, 
     if place == "group":
         earlier = replicated(earlier, keep=0)
         later = replicated(later, keep=0)
-    sim = Simulation(trace=False)
+    sim = simulation(trace=False)
     node = sim.add(earlier, "a")
     node.kept.insert(*[(key, 1) for key in old_keys])
     for key, expected in ((first, {first, second}), (second, {second}), (second, set())):
@@ -475,7 +475,7 @@ def seat_classes(change):
 @pytest.mark.parametrize("change", ["removed", "not compared"])
 def test_a_replica_refuses_a_class_under_which_two_keys_are_equal(change, keep):
     earlier, later = seat_classes(change)
-    sim = Simulation(trace=False)
+    sim = simulation(trace=False)
     group = sim.add(replicated(keeper(earlier), keep=keep), "g")
     for place in (1, 2):
         group.kept.insert((earlier(1, place), place))
@@ -488,7 +488,7 @@ def test_a_replica_refuses_a_class_under_which_two_keys_are_equal(change, keep):
 @pytest.mark.parametrize("change", ["removed", "not compared"])
 def test_a_replica_takes_a_changed_class_if_the_keys_stay_apart(change):
     earlier, later = seat_classes(change)
-    sim = Simulation(trace=False)
+    sim = simulation(trace=False)
     group = sim.add(replicated(keeper(earlier)), "g")
     group.kept.insert((earlier(1, 1), 1), (earlier(2, 1), 2))
     sim.run(for_s=0.5)

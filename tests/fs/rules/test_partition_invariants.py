@@ -19,6 +19,7 @@ from bloompy.sim import Simulation
 from bloompy_fs import LocalCluster
 from tests.fs.rules.bare_partitions import join, start
 from tests.fs.rules.story_runner import directory
+from tests.pooled_simulations import simulation
 
 LOCK = (1_000, 1, "mkdir", "/", ())
 """As long as "/" is locked on a partition, it may differ from the others."""
@@ -28,7 +29,7 @@ DECIDED, ABORTED = (("answered", ("transactions", 121, code, ())) for code in ("
 
 def hold(*states: tuple[str, Any]) -> None:
     """Two partitions hold these rows, and then nothing is locked."""
-    sim = Simulation(seed=1)
+    sim = simulation(seed=1)
     start(sim, 2, setup=join)
     sim.run(for_s=1)
     for address in ("p0", "p1"):

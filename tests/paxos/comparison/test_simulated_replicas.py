@@ -13,6 +13,8 @@ from bloompy_fs.replicated import ReplicatedNameNode
 from bloompy_paxos import ReplicasDiffer, ReplicatedState, SimulatedGroup
 from tests.campaigns.seeds import Seeds
 from tests.paxos.comparison.programs import Spellings, Till
+from tests.paxos.pooled_groups import pooled_group
+from tests.pooled_simulations import simulation
 
 
 class Notes(ReplicatedState, state=("note",)):
@@ -41,21 +43,21 @@ def write(group: SimulatedGroup, *commands: object) -> None:
 
 @pytest.mark.parametrize("source", ["now", "me", "rand"])
 def test_a_value_of_one_replica_in_the_state_fails_the_run(source: str) -> None:
-    group = SimulatedGroup(Notes)
+    group = pooled_group(Notes)
     write(group, "time")
     with pytest.raises(ReplicasDiffer, match=rf"(?s)rows in note after log entry \d.*note\(name='{source}'.*self\.{source}"):
         write(group, source)
 
 
 def test_a_change_without_a_log_entry_fails_the_run() -> None:
-    group = SimulatedGroup(Notes)
+    group = pooled_group(Notes)
     write(group, "time")
     with pytest.raises(ReplicasDiffer, match="has no such row"):
         group.ask("ann", "read", "news")
 
 
 def test_the_error_shows_the_rows_at_that_entry_although_the_other_replica_has_gone_on() -> None:
-    group = SimulatedGroup(Till)
+    group = pooled_group(Till)
     leader = group.elect()
     *_, slow = (replica for replica in group.replicas if replica is not leader)
     slow.discount.insert(1)
@@ -72,13 +74,13 @@ def test_the_error_shows_the_rows_at_that_entry_although_the_other_replica_has_g
 
 
 def test_an_allowed_difference_passes() -> None:
-    group = SimulatedGroup(Notes, sim=Simulation(allow="different replicas"))
+    group = SimulatedGroup(Notes, sim=simulation(allow="different replicas"))
     write(group, "me")
     assert [replica.note["me"].value for replica in group.replicas] == ["a", "b", "c"]
 
 
 def test_the_comparison_does_not_change_the_run() -> None:
-    sims = [Simulation(5, faults=Faults(drop=0.1), allow=allow) for allow in (None, "different replicas")]
+    sims = [simulation(5, faults=Faults(drop=0.1), allow=allow) for allow in (None, "different replicas")]
     for sim in sims:
         write(SimulatedGroup(Till, sim=sim), 1, 2, 3)
     assert sims[0].trace.digest == sims[1].trace.digest
@@ -86,7 +88,7 @@ def test_the_comparison_does_not_change_the_run() -> None:
 
 
 def test_a_replica_that_gets_entries_before_it_has_finished_earlier_ones_is_no_alarm() -> None:
-    group = SimulatedGroup(Notes)
+    group = pooled_group(Notes)
     group.sim["c"].pause(2)
     write(group, *range(8))
     group.sim.run(for_s=2)
@@ -94,7 +96,7 @@ def test_a_replica_that_gets_entries_before_it_has_finished_earlier_ones_is_no_a
 
 
 def test_two_groups_with_the_same_log_are_not_compared() -> None:
-    sim = Simulation()
+    sim = simulation()
     first = SimulatedGroup(Till, members="a", sim=sim, fee=1).elect()
     second = SimulatedGroup(Till, members="b", clients=(), sim=sim, fee=2).elect()
     for replica in (first, second):
@@ -105,7 +107,7 @@ def test_two_groups_with_the_same_log_are_not_compared() -> None:
 
 
 def test_rows_of_the_test_are_no_alarm_even_after_a_restart() -> None:
-    group = SimulatedGroup(Till)
+    group = pooled_group(Till)
     write(group, 1)
     group.sim["c"].total.upsert(100)
     write(group, 2)
@@ -116,7 +118,7 @@ def test_rows_of_the_test_are_no_alarm_even_after_a_restart() -> None:
 
 
 def test_replicas_that_the_test_has_given_the_same_rows_are_still_compared() -> None:
-    group = SimulatedGroup(Notes)
+    group = pooled_group(Notes)
     for replica in group.replicas:
         replica.note.insert(("seed", 1))
         group.sim.run(for_s=0.1)
@@ -125,7 +127,7 @@ def test_replicas_that_the_test_has_given_the_same_rows_are_still_compared() -> 
 
 
 def test_a_member_that_was_added_by_a_snapshot_is_compared() -> None:
-    group = SimulatedGroup(Till, keep=2)
+    group = pooled_group(Till, keep=2)
     write(group, *range(6))
     group.sim.add(Till, "d", keep=2, fee=1)
     group.ask("ann", "member", ("add-member", "d"))
@@ -159,7 +161,7 @@ def test_namenodes_are_compared_when_their_queues_are_empty() -> None:
         def sign(self):
             self.signature <+- ((a.path, self.me) for a in self.allowed(op="mkdir", path="/signed"))
 
-    sim = Simulation()
+    sim = simulation()
     replicas = [sim.add(Signing, name, members=("a", "b", "c")) for name in "abc"]
     client = sim.add(Protocol, "client")
     replicas[2].pause(3)

@@ -10,7 +10,7 @@ import pytest
 
 from bloompy import periodic, rule
 from bloompy.errors import InvariantViolation, ParameterError
-from bloompy.sim import Faults, Simulation
+from bloompy.sim import Faults
 from bloompy.transports.value_codec import encoded
 from bloompy_paxos import ExtensibleStore, ReplicatedKeyValueStore, RequestRefused, SimulatedGroup
 from bloompy_paxos.backups.log_replay import replayed
@@ -18,11 +18,13 @@ from bloompy_paxos.batches import value_of
 from bloompy_paxos.protocol import Service
 from bloompy_paxos.value_boxes import Boxes
 from tests.paxos.extending.extensions import Change, Everything, Transaction
+from tests.paxos.pooled_groups import pooled_group
+from tests.pooled_simulations import close_simulations, simulation
 
 
 @pytest.fixture
 def group() -> SimulatedGroup:
-    return SimulatedGroup(Everything, keep=4)
+    return pooled_group(Everything, keep=4)
 
 
 def replies_at_once(group: SimulatedGroup, *commands: Any) -> list[tuple[str, Any]]:
@@ -109,12 +111,13 @@ def test_a_snapshot_brings_instances_and_views_to_a_replica_that_lags(group: Sim
 @pytest.mark.campaign(size=2)
 def test_each_command_takes_effect_once_while_leaders_crash(seeds) -> None:
     for seed in seeds:
-        group = SimulatedGroup(Everything, keep=4, sim=Simulation(seed, faults=Faults(drop=0.1, duplicate=0.1)))
+        group = SimulatedGroup(Everything, keep=4, sim=simulation(seed, faults=Faults(drop=0.1, duplicate=0.1)))
         for number in range(1, 16):
             assert group.ask("ann", "write", ("add", "x", 1)) == number
             if number % 4 == 0:
                 group.elect().crash(down_s=1)
         assert len(group.ask("bob", "read", ("history", "x"))) == 15
+        close_simulations()
 
 
 def test_entries_of_the_plain_store_have_the_same_effect() -> None:

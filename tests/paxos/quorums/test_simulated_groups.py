@@ -8,18 +8,19 @@ import pytest
 
 from bloompy.errors import CallTimeout
 from bloompy.program import machine_of
-from bloompy.sim import Simulation
 from bloompy_paxos import ReplicatedKeyValueStore, RequestRefused, SimulatedGroup
 from bloompy_paxos.quorum_checks import BadQuorum, OtherQuorum
 from bloompy_paxos.quorums import Quorums
+from tests.paxos.pooled_groups import pooled_group
 from tests.paxos.quorums.flexible import Flexible, FlexibleStore
+from tests.pooled_simulations import simulation
 
 FIVE = tuple("abcde")
 
 
 def group_of_five(**parameters: Any) -> tuple[SimulatedGroup, Any, list[Any]]:
     """Return a group that has stored x=1, its leader, and its followers."""
-    group = SimulatedGroup(FlexibleStore, members=FIVE, **parameters)
+    group = pooled_group(FlexibleStore, members=FIVE, **parameters)
     group.put("ann", "x", 1)
     leader = group.elect()
     return group, leader, [node for node in group.replicas if node is not leader]
@@ -79,7 +80,7 @@ def test_an_impossible_size_is_named(size: object) -> None:
 
 @pytest.mark.parametrize(("before", "after"), [(1, 2), (2, 3), (3, 1)])
 def test_a_member_cannot_restart_with_another_size(before: int, after: int) -> None:
-    group = SimulatedGroup(FlexibleStore, write_size=before)
+    group = pooled_group(FlexibleStore, write_size=before)
     group.put("ann", "x", 1)
     leader = group.elect()
     restarted = FlexibleStore(leader.address, members=("a", "b", "c"), write_size=after)
@@ -89,7 +90,7 @@ def test_a_member_cannot_restart_with_another_size(before: int, after: int) -> N
 
 
 def test_a_new_member_with_another_size_stops() -> None:
-    sim = Simulation()
+    sim = simulation()
     for name in FIVE:
         sim.add(ReplicatedKeyValueStore if name == "e" else FlexibleStore, name, members=FIVE)
     with pytest.raises(OtherQuorum, match=r"at e has majority quorums, but its leader at . has a write quorum of 2"):
@@ -97,7 +98,7 @@ def test_a_new_member_with_another_size_stops() -> None:
 
 
 def test_members_with_different_sizes_promise_each_other_nothing() -> None:
-    sim = Simulation()
+    sim = simulation()
     nodes = [sim.add(FlexibleStore, name, members=FIVE, write_size=size) for name, size in zip(FIVE, (2, 2, 3, 3, 5), strict=True)]
     sim.run(for_s=2)
     assert all(node.log.candidacy[()].tries > 1 and not node.log.promised for node in nodes)
@@ -109,7 +110,7 @@ def test_members_with_different_sizes_promise_each_other_nothing() -> None:
     ids=["no majority", "no majority before", "no majority after", "too few after"],
 )
 def test_a_membership_change_is_rejected(members: str, change: tuple[str, str]) -> None:
-    group = SimulatedGroup(FlexibleStore, members=members)
+    group = pooled_group(FlexibleStore, members=members)
     with pytest.raises(RequestRefused, match=r"(?s)write_quorum is a majority.*make a backup"):
         group.ask("ann", "member", change)
     group.put("ann", "x", 1)
@@ -117,7 +118,7 @@ def test_a_membership_change_is_rejected(members: str, change: tuple[str, str]) 
 
 
 def test_members_change_while_the_size_is_a_majority() -> None:
-    group = SimulatedGroup(FlexibleStore)
+    group = pooled_group(FlexibleStore)
     group.ask("ann", "member", ("remove-member", "c"))
     group.sim.run(for_s=1)
     assert group.elect().log.config[()].members == ("a", "b")

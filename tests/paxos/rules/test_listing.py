@@ -13,6 +13,7 @@ from bloompy.sim import Simulation
 from bloompy_paxos import RequestRefused, SimulatedGroup
 from bloompy_paxos.key_listing_pagination import PAGE_BYTES, PAGE_KEYS, PageRequest, has_prefix, rank_of, sorted_keys
 from bloompy_paxos.rules.wings.listing import ListingStore
+from tests.paxos.pooled_groups import pooled_group
 
 SCALARS = st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False) | st.text(max_size=3) | st.binary(max_size=3)
 KEYS = st.recursive(SCALARS, lambda inner: st.lists(inner, max_size=3).map(tuple) | st.frozensets(inner, max_size=3), max_leaves=5)
@@ -91,10 +92,10 @@ def test_a_new_leader_continues_a_listing_and_leaves_out_deleted_keys(sim: Simul
 @pytest.mark.parametrize("wrong", [{"prefix": 1}, {"after": "a"}, {"after": (1, 2)}, {"limit": 0}, {"limit": 10**9}, {"name": None}])
 def test_a_malformed_listing_is_rejected(wrong: dict[str, Any]) -> None:
     with pytest.raises(RequestRefused, match="do not know this request"):
-        SimulatedGroup().ask("ann", "read", tuple(PageRequest("list", "mine", "", (), 2, True)._replace(**wrong)))
+        pooled_group().ask("ann", "read", tuple(PageRequest("list", "mine", "", (), 2, True)._replace(**wrong)))
 
 
 def test_a_listing_continues_after_the_largest_key() -> None:
-    group = SimulatedGroup(command_bytes=100)
+    group = pooled_group(command_bytes=100)
     group.put("ann", "k" * 85, 1)
     assert group.ask("ann", "read", tuple(PageRequest("list", "a long name" * 3, "", ("k" * 85,), 2, True))) == ((), (), ())
