@@ -11,7 +11,7 @@ import signal
 import tempfile
 from collections import Counter
 from collections.abc import Iterator
-from contextlib import nullcontext, suppress
+from contextlib import suppress
 from itertools import chain
 from pathlib import Path
 from typing import Any
@@ -19,12 +19,11 @@ from typing import Any
 import pytest
 from hypothesis import HealthCheck, Phase, settings
 
-from bloompy.base.gc_pause import gc_slowed
 from bloompy.base.os_compat import cores
 from bloompy_mr.data import class_registry
 from tests.random.compare import lowered
 
-pytest_plugins = ["tests.busy_machine", "tests.campaigns.plugin", "tests.completeness", "tests.pooled_simulations"]
+pytest_plugins = ["tests.busy_machine", "tests.campaigns.plugin", "tests.completeness", "tests.garbage_collection", "tests.pooled_simulations"]
 
 # No test fails for being slow: the machine may be busy. All draw the same in every run: a rare dear example can take minutes.
 settings.register_profile(
@@ -143,19 +142,6 @@ def way(request: pytest.FixtureRequest) -> Iterator[str]:
         return
     with lowered("columns"):
         yield "codegen"
-
-
-@pytest.fixture(autouse=True, scope="module")
-def rare_garbage_collections(request: pytest.FixtureRequest) -> Iterator[None]:
-    """Keep the garbage collector from scanning the same compiled programs again and again, which would take a sixth of the time.
-
-    A file that imports `gc` may test what happens during a collection, so it keeps Python's own pace.
-    Most objects that survive the tests of a file stay until the end, so later collections skip them.
-    """
-    with nullcontext() if hasattr(request.module, "gc") else gc_slowed():
-        yield
-    gc.collect()
-    gc.freeze()
 
 
 @pytest.fixture(autouse=True)
