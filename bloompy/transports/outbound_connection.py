@@ -73,7 +73,7 @@ class OutboundConnection(asyncio.Protocol):
         self._owner = owner
         self.address = address
         self._is_client = owner_of(address) is not None  # whether the peer is a client with a certificate
-        self.trouble = owner.given_up.pop(address, "")
+        self.trouble = owner.given_up.get(address, "")
         self.greeting: Greeting | None = None
         self.peer_is_back = asyncio.Event()
         self._transport: asyncio.Transport | None = None
@@ -152,6 +152,7 @@ class OutboundConnection(asyncio.Protocol):
             try:
                 await self.connect_once()
                 self.trouble = ""
+                self._owner.given_up.pop(self.address, None)
                 self._owner.rejections.pop(self.address, None)
                 return
             except BloomError as error:
@@ -171,8 +172,9 @@ class OutboundConnection(asyncio.Protocol):
                 _LOG.exception("an unexpected error has ended an attempt to connect to %s", self.address)
             self._failures += 1
             if loop.time() + delay_s > deadline:
-                self._owner.forget(self.address, self)
+                # In this order, another thread that asks for the trouble always finds it in one of the two places.
                 self._owner.give_up(self.address, self.trouble)
+                self._owner.forget(self.address, self)
                 self._owner.drop(self.address, len(self._queued), "it cannot be reached")
                 return
             with suppress(TimeoutError):

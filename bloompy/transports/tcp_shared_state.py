@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from collections import OrderedDict
 from collections.abc import Callable
 from typing import Any
 
@@ -44,7 +45,7 @@ class TcpTransportBase:
         paused: whether reading from all peers is paused.
         incoming: the open `InboundConnection`s, as the keys of a dict.
         outgoing: the `OutboundConnection`s, by address.
-        given_up: for each address that we stopped trying to reach, the last error. The entry is removed when a new attempt begins.
+        given_up: for each address that we stopped trying to reach, the last error. The entry is removed when a later attempt succeeds.
         rejections: the errors of those addresses whose last handshake has failed because of credentials or versions.
         return_paths: the ways back to peers that have connected to this node.
         transfers: what the node knows about its slow transfers, or None if nobody watches them.
@@ -75,7 +76,7 @@ class TcpTransportBase:
         self.on_hang_up: Callable[[str], object] = ignore
         self.incoming: dict[Any, None] = {}
         self.outgoing: dict[str, Any] = {}
-        self.given_up: dict[str, str] = {}
+        self.given_up: OrderedDict[str, str] = OrderedDict()
         self.rejections: dict[str, BloomError] = {}
         self.return_paths = ReturnPaths(self.limits, self.drop)
         self.transfers: TransferTracker | None = None
@@ -176,6 +177,7 @@ class TcpTransportBase:
         Most unreachable peers are clients that have gone, so only the latest errors are kept.
         """
         self.given_up[address] = trouble
+        self.given_up.move_to_end(address)
         if len(self.given_up) > _MAX_GIVEN_UP:
             oldest = next(iter(self.given_up))
             del self.given_up[oldest]

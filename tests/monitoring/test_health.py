@@ -24,6 +24,7 @@ from bloompy.stores.embedded import EmbeddedStore
 from bloompy.tools.serving.launchers import free_addresses
 from bloompy.transports.credentials import Secret, credentials_of
 from bloompy.transports.greeting import Greeting
+from bloompy.transports.outbound_connection import OutboundConnection
 from bloompy.transports.tcp import TcpTransport
 from bloompy.ui.cluster.site import cluster_site
 from bloompy_fs.chunks.store import ChunkStore, DataNodeIdentity
@@ -147,6 +148,26 @@ def test_the_trouble_with_a_peer_outlasts_the_try_to_reach_it() -> None:
         node.program.other.insert((nobody,))
         until_sync(lambda: node.dropped > 0)
         assert {node.trouble(nobody) for _ in range(10_000)} == {"Connection refused"}
+
+
+@pytest.mark.parametrize(("cls", "method"), [(OutboundConnection, "__init__"), (TcpTransport, "forget")])
+def test_the_trouble_is_known_while_a_try_begins_or_ends(cls: type, method: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Another thread may ask at these moments, at which the transport has no connection for the peer."""
+    [nobody] = free_addresses(1)
+    original = getattr(cls, method)
+    troubles: list[str] = []
+
+    def call_and_ask(instance: object, *arguments: object) -> None:
+        original(instance, *arguments)
+        if nobody in arguments:
+            troubles.append(node.trouble(nobody))
+
+    with Node(Porter(), "127.0.0.1:0", limits=Limits(reach_s=0.01)) as node:
+        node.program.other.insert((nobody,))
+        until_sync(lambda: node.dropped > 0)
+        monkeypatch.setattr(cls, method, call_and_ask)
+        until_sync(lambda: len(troubles) > 0)
+    assert troubles[0] == "Connection refused"
 
 
 def test_a_replica_with_another_window_says_so(replicas: Replicas) -> None:
