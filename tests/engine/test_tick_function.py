@@ -204,3 +204,30 @@ def test_the_changes_of_some_collections_are_those_of_the_whole_tick(at_once: No
             assert tick.changes_of({name}) == expected
             compared += 1
     assert compared > 100
+
+
+class ReachingOverEvenNodes(Bloom):
+    """One recursion reads another, whose two scratches cannot be variables of the tick function."""
+
+    begin = interface.input("node: int")
+    even = scratch("node")
+    odd = scratch("node")
+    reached = scratch("node")
+
+    @rule
+    def follow(self) -> None:
+        self.even <= self.begin
+        self.odd <= (e.node + 1 for e in self.even if e.node < 4)
+        self.even <= (o.node + 1 for o in self.odd)
+        self.reached <= self.begin
+        self.reached <= (e.node for r in self.reached for e in self.even if e.node == r.node + 2)
+
+
+def test_a_recursion_reads_the_rows_of_a_mutual_recursion(at_once: None) -> None:
+    program = ReachingOverEvenNodes()
+    for _ in range(5):
+        program.begin.insert(0)
+        program.tick()
+        assert {reached.node for reached in program.reached} == {0, 2, 4}
+    evaluator: Any = machine_of(program).evaluator
+    assert evaluator.fallbacks == 0

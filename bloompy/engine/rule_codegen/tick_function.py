@@ -341,7 +341,8 @@ class TickFunctionWriter:
         common = [condition for condition in conditions_by_rule[0] if all(condition in others for others in conditions_by_rule)]
         for derivation, conditions in zip(derivations, conditions_by_rule, strict=True):
             inputs = [self._rows(relation) for relation in taken(derivation, lambda name: self.relations[name].kind)]
-            copies |= {rows: f"_{rows}" for rows in inputs if rows != variable}
+            # The copy of `r3` is called `_r3`, and that of `t4.rows` is called `_t4`.
+            copies |= {rows: f"_{rows.removesuffix('.rows')}" for rows in inputs if rows != variable}
             reads |= {reference.collection for reference in derivation.references}
             arguments = ["_found", *(copies.get(rows, "_fresh") for rows in inputs)]
             call = f"_rule{self.rule_numbers[id(derivation)]}({', '.join(arguments)})"
