@@ -181,13 +181,29 @@ class ClusterPoller:
             params = {**params, "at": repr((number(params, "moment") + 1 - contact.shift) * HALF_S)}
         row = (address, self._peer.address, next(self._numbers), question, tuple(params.items()))
         try:
-            answer = await self._peer.call(ASK, row, reply=ANSWER, timeout_s=timeout_s)
+            answer = await self._call(address, row, timeout_s)
         except CallTimeout:
             raise CallTimeout(f"{address} does not answer", hint=self._transport.trouble(address) or None) from None
         decoded = json.loads(answer.answer)
         if isinstance(decoded, dict) and "error" in decoded:
             raise UsageError(decoded["error"], hint=decoded.get("hint"))
         return decoded
+
+    async def _call(self, address: str, row: tuple[Any, ...], timeout_s: float) -> Any:
+        """Return a node's answer to a row, or raise CallTimeout.
+
+        A long timeout is for a node that works on the question. A node whose port is closed gets only the ordinary one.
+        """
+        call = asyncio.ensure_future(self._peer.call(ASK, row, reply=ANSWER, timeout_s=timeout_s))
+        try:
+            while True:
+                await asyncio.wait([call], timeout=_ANSWER_S)
+                if call.done():
+                    return call.result()
+                if self._transport.trouble(address) == REFUSED:
+                    raise CallTimeout(f"{address} is not running")
+        finally:
+            call.cancel()
 
     async def has_view(self, name: str) -> bool:
         """Return whether the program of any known server declares this view."""
