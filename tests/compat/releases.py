@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import fcntl
 import io
 import os
 import subprocess
@@ -14,8 +15,23 @@ import pytest
 ROOT = Path(__file__).parents[2]
 
 
-def sources_of(release: str, directory: Path) -> Path:
-    """Put the packages of a commit into a directory, and return it. Skips the test if git does not have the commit."""
+def sources_of(release: str, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Return a directory with the packages of a commit. Skip the test if git does not have the commit.
+
+    All tests of a run share this directory, so that each release is compiled only once. A test must keep its own files elsewhere.
+    """
+    of_process = tmp_path_factory.getbasetemp()
+    of_run = of_process.parent if of_process.name.startswith("popen-") else of_process  # xdist gives each worker a folder in the run's.
+    sources = of_run / f"release-{release}"
+    with sources.with_suffix(".lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not sources.exists():
+            _unpacked(release, tmp_path_factory.mktemp("unpacked")).rename(sources)
+    return sources
+
+
+def _unpacked(release: str, directory: Path) -> Path:
+    """Put the packages of a commit into a directory, and return it."""
     packages = ["bloompy", "bloompy_fs", "bloompy_paxos", "bloompy_mr"]
     archive = subprocess.run(["git", "archive", release, *packages], cwd=ROOT, capture_output=True, check=False)
     if archive.returncode:
@@ -28,6 +44,6 @@ def sources_of(release: str, directory: Path) -> Path:
     return directory
 
 
-def running(sources: Path) -> dict:
-    """The arguments of `subprocess` for a Python that imports bloompy from these sources."""
-    return {"env": {**os.environ, "PYTHONPATH": str(sources)}, "cwd": sources, "stdout": subprocess.PIPE, "text": True}
+def running(sources: Path, directory: Path | None = None) -> dict:
+    """The arguments of `subprocess` for a Python that imports bloompy from these sources. It runs in `directory`, or else among them."""
+    return {"env": {**os.environ, "PYTHONPATH": str(sources)}, "cwd": directory or sources, "stdout": subprocess.PIPE, "text": True}

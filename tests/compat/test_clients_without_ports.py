@@ -38,7 +38,7 @@ def test_an_earlier_node_answers(release, certificate, tmp_path, tmp_path_factor
     (tmp_path / "server.py").write_text(SERVER)
     command = [sys.executable, tmp_path / "server.py", tmp_path / "h" if certificate else ""]
     with (
-        subprocess.Popen(command, stdin=subprocess.PIPE, **running(sources_of(release, tmp_path_factory.mktemp(release)))) as server,
+        subprocess.Popen(command, stdin=subprocess.PIPE, **running(sources_of(release, tmp_path_factory))) as server,
         Node(ShopMessages(), secret="ours", tls=certificate and tmp_path / certificate) as client,
     ):
         request = (server.stdout.readline().strip(), client.address, 1, "tea")

@@ -47,7 +47,7 @@ class Sender(Bloom):
 
     @rule
     def send(self):
-        self.pay <~ (("b", "ann", f"bob {n:02}", n) for g in self.go for n in range(g.count))
+        self.pay < ~(("b", "ann", f"bob {n:02}", n) for g in self.go for n in range(g.count))
 
 
 CODEC = FrameCodec(Sender.program_ir, 1000)
@@ -104,7 +104,7 @@ def test_the_simulator_splits_rows_into_the_same_frames(frame_bytes, rows):
 @pytest.fixture(scope="module")
 def earlier(tmp_path_factory):
     """A directory with the sources of the release."""
-    return sources_of(RELEASE, tmp_path_factory.mktemp(RELEASE))
+    return sources_of(RELEASE, tmp_path_factory)
 
 
 @pytest.mark.slow

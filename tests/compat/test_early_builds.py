@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 
@@ -20,10 +19,12 @@ from tests.compat.releases import ROOT, running, sources_of
     ],
     ids=["0.1.0", "0.2.0"],
 )
-def test_only_the_help_of_the_late_build_has_the_sign(early: str, late: str, signs: dict[str, str], tmp_path: Path) -> None:
+def test_only_the_help_of_the_late_build_has_the_sign(
+    early: str, late: str, signs: dict[str, str], tmp_path_factory: pytest.TempPathFactory
+) -> None:
     page = (ROOT / "docs" / "recovery.md").read_text(encoding="utf-8")
     for release in (early, late):
-        sources = sources_of(release, tmp_path / release)
+        sources = sources_of(release, tmp_path_factory)
         for command, sign in signs.items():
             assert f"`bloompy {command} --help`" in page
             # An unknown command prints only to standard error.

@@ -62,14 +62,15 @@ DEARER = ("len(bytes(value))", "2 * value")
 
 @pytest.fixture(scope="module")
 def earlier(tmp_path_factory):
-    sources = sources_of("b20e3aaa", tmp_path_factory.mktemp("earlier"))
-    (sources / "shop.py").write_text(SHOP)
-    return sources
+    """The arguments of `subprocess` for a Python that has the earlier release and the shop."""
+    directory = tmp_path_factory.mktemp("earlier")
+    (directory / "shop.py").write_text(SHOP)
+    return running(sources_of("b20e3aaa", tmp_path_factory), directory)
 
 
 def earlier_member(earlier, group, member):
     words = ["run", "shop.py:Shops", "--group", group.address, "--listen", member, "--store", group.store_of(member)]
-    return subprocess.Popen([sys.executable, "-u", "-m", "bloompy", *words], stderr=subprocess.STDOUT, **running(earlier))
+    return subprocess.Popen([sys.executable, "-u", "-m", "bloompy", *words], stderr=subprocess.STDOUT, **earlier)
 
 
 @contextmanager
@@ -116,11 +117,11 @@ def test_an_unsealed_group_is_converted_once_and_serves_old_clients(earlier, gro
     assert group.items() == ITEMS
     group.wait_until_copied()
     assert "has computed rows again" in caplog.text
-    assert subprocess.run([sys.executable, "-c", OLD_CLIENT, group.address], check=True, **running(earlier)).stdout == "5\n"
+    assert subprocess.run([sys.executable, "-c", OLD_CLIENT, group.address], check=True, **earlier).stdout == "5\n"
     status = [sys.executable, "-m", "bloompy", "group", "status", "--group", group.address]
 
     def shows_leader():
-        result = subprocess.run(status, check=False, **running(earlier))
+        result = subprocess.run(status, check=False, **earlier)
         return result.returncode == 0 and "leader" in result.stdout
 
     wait_for(shows_leader, "all members to answer the earlier command in time")

@@ -84,12 +84,12 @@ print(json.dumps([received == rows[:1], [codec.encode([row]).hex() for row in ro
 
 
 @pytest.mark.slow
-def test_an_earlier_peer_rejects_only_tagged_rows_and_its_own_rows_arrive_whole(tmp_path):
-    sources = sources_of("91beeea6", tmp_path)
-    shutil.copy(kept_values.__file__, sources)
+def test_an_earlier_peer_rejects_only_tagged_rows_and_its_own_rows_arrive_whole(tmp_path, tmp_path_factory):
+    sources = sources_of("91beeea6", tmp_path_factory)
+    shutil.copy(kept_values.__file__, tmp_path)
     codec = RowCodec("request", Values.program_ir.schemas["request"], guarded=True)
     rows = [("a", 1, Command("x"), FITTING_VIEW), ("a", 2, Put("x", 1), FITTING_VIEW), ("a", 3, Command("x"), View(1))]
-    peer = subprocess.run([sys.executable, "-c", EARLIER_PEER, codec.encode(rows).hex()], check=True, **running(sources))
+    peer = subprocess.run([sys.executable, "-c", EARLIER_PEER, codec.encode(rows).hex()], check=True, **running(sources, tmp_path))
     got_only_the_first_row, sent = json.loads(peer.stdout)
     assert got_only_the_first_row
     assert sent[0] == codec.encode(rows[:1]).hex()

@@ -29,9 +29,10 @@ LISTING = ["ls /", "du", "find /", "fsck --chunks", "stat /f", "cat /f"]
 @pytest.fixture(scope="module", params=["2ff4188", "681e0285"])
 def namenode(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
     """The address of an earlier NameNode. It has one DataNode of its own release, one of today, and the empty file /f."""
-    directory = sources_of(request.param, tmp_path_factory.mktemp("earlier"))
+    sources = sources_of(request.param, tmp_path_factory)
+    directory = tmp_path_factory.mktemp("earlier")
     [address] = free_addresses(1)
-    environment = os.environ | {"PYTHONPATH": str(directory), "BLOOMPY_SECRET": SECRET}
+    environment = os.environ | {"PYTHONPATH": str(sources), "BLOOMPY_SECRET": SECRET}
     with ExitStack() as stack:
         for words in (f"namenode --listen {address} --store names.db", f"datanode --namenode {address} --data-dir chunks"):
             server = subprocess.Popen([sys.executable, "-m", "bloompy_fs", *words.split()], cwd=directory, env=environment)

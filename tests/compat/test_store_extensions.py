@@ -30,9 +30,8 @@ DEPOSIT = Deposit("é", Decimal("2.50"))
 
 
 @pytest.mark.slow
-def test_replicas_of_an_earlier_release_take_a_class_under_load(tmp_path: Path) -> None:
-    (tmp_path / "old").mkdir()
-    old = sources_of("91beeea6", tmp_path / "old")
+def test_replicas_of_an_earlier_release_take_a_class_under_load(tmp_path: Path, tmp_path_factory: pytest.TempPathFactory) -> None:
+    old = sources_of("91beeea6", tmp_path_factory)
     members = free_addresses(3)
     everyone = ",".join(members)
     with closing(Servers(tmp_path)) as servers, Client(members, SECRET, classes=[Change]) as store:
@@ -40,7 +39,7 @@ def test_replicas_of_an_earlier_release_take_a_class_under_load(tmp_path: Path) 
             servers.add(address, old, "paxos", "serve", tmp_path / address, "--listen", address, "--members", everyone, *SHORT_LOG)
         group = Group(servers, members, store.status)
         group.settle()
-        with under_load([(old, ["keys", "old", everyone])]):
+        with under_load(servers, [(old, ["keys", "old", everyone])]):
             for number, address in enumerate(members):
                 store.put("x", number)
                 with pytest.raises(RequestRefused):

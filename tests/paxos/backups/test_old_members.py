@@ -124,7 +124,7 @@ CASES = [
 def test_old_members_and_a_restored_group_never_mix(seeds: Seeds, tmp_path_factory: pytest.TempPathFactory) -> None:
     for story, release in seeds.cases(CASES):
         print(story.__name__, release)
-        old_sources = ROOT if release == "today" else sources_of(release, tmp_path_factory.mktemp("sources"))
+        old_sources = ROOT if release == "today" else sources_of(release, tmp_path_factory)
         directory = tmp_path_factory.mktemp("groups")
         with replicas(directory) as start:
             story(old_sources, start, directory)
