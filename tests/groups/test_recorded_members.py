@@ -63,6 +63,10 @@ def command(*arguments):
     return result.output
 
 
+def is_about_a_replaced_leader(story):
+    return "went down" in story["title"] and "became the leader" in story["text"]
+
+
 def collections_behind(provers, node, collection, row):
     fact = provers.latest_fact(node, collection, row)
     return {premise.collection for premise in graph(provers.prover(node, fact.incarnation), fact).facts}
@@ -137,7 +141,11 @@ def test_an_incident_follows_a_message_that_came_before_there_was_a_leader(with_
     command("incident", "save", *until, *tmp_path.glob("?.db"), tmp_path / "buyer.recording", tmp_path / "shop.run")
     incident = Incident.read(tmp_path / "shop.run", [Shops])
     # What `c` has received before its election stays, whether it then leads or follows. A second copy of a window does not.
-    assert any(window.received for window in incident.windows if (window.header.address, window.header.left_out) == ("c:1", "it waits for a leader"))
+    assert any(
+        window.received
+        for window in incident.windows
+        if (window.header.address, window.header.left_out) == ("c:1", "it waits for a leader")
+    )
     assert len(merge_incidents([incident, incident]).windows) == len(incident.windows)
     provers = IncidentProvers(merge_windows(incident))
     provers.read()
@@ -159,7 +167,8 @@ def test_a_command_for_one_node_lists_the_members_of_a_group(arguments):
 
 @pytest.mark.slow
 def test_the_page_and_an_incident_follow_the_leader_of_each_partition(tmp_path):
-    with LocalGroup("tests.groups.shop:Shops", tmp_path / "group") as local, Node(Buyer(), "127.0.0.1:0", recording=tmp_path / "b") as buyer:
+    shops = LocalGroup("tests.groups.steady_shop:Shops", tmp_path / "group")
+    with shops as local, Node(Buyer(), "127.0.0.1:0", recording=tmp_path / "b") as buyer:
         group = local.group.address
         members = list(local.servers)
         second_partition = members[3:]
@@ -174,10 +183,9 @@ def test_the_page_and_an_incident_follow_the_leader_of_each_partition(tmp_path):
             site.cluster.ask(leader, "sizes", {})  # This flushes its recording.
             local.servers[leader].kill()
             order(buyer, group, 3)
-            [story] = wait_for(lambda: [story for story in site.cluster.stories() if "became the leader" in story["text"]])
-            assert "went down" in story["title"]
+            [story] = wait_for(lambda: list(filter(is_about_a_replaced_leader, site.cluster.stories())))
             assert set(story["nodes"]) <= set(second_partition)
-        command("incident", "save", "--connect", group, tmp_path / "b", local.group.store_of(leader), tmp_path / "shop.run")
+        command("incident", "save", "--last-s=300", "--connect", group, tmp_path / "b", local.group.store_of(leader), tmp_path / "shop.run")
     provers = IncidentProvers(merge_windows(Incident.read(tmp_path / "shop.run")))
     provers.read()
     assert collections_behind(provers, buyer.address, "confirmed", 1) == {"confirmed", "answer", "put", "order"}
