@@ -9,7 +9,19 @@ from pathlib import Path
 from bloompy.base.markup import theme
 from bloompy.ui.page import page
 from docs.playground.examples import EXAMPLES, write_examples
-from docs.playground.toolchain import HERE, NODE_MODULES, ROOT, TOOLS, WHEELS, BuildError, fetch_tools, is_current, remaking, run_tool
+from docs.playground.toolchain import (
+    HERE,
+    NODE_MODULES,
+    ROOT,
+    TOOLS,
+    WHEELS,
+    BuildError,
+    fetch_tools,
+    is_current,
+    remaking,
+    run_pyodide_script,
+    run_tool,
+)
 
 SITE = TOOLS.parent / "site"
 
@@ -79,7 +91,7 @@ def _write_python() -> None:
     python.mkdir()
     for name, new_name in _PYODIDE_FILES.items():
         shutil.copyfile(NODE_MODULES / "pyodide" / name, python / new_name)
-    run_tool("node", HERE / "compile.js", NODE_MODULES / "pyodide" / "pyodide.mjs", ROOT, WHEELS, python)
+    run_pyodide_script("compile.js", NODE_MODULES / "pyodide" / "pyodide.mjs", ROOT, WHEELS, python)
 
 
 def _write_licenses() -> None:

@@ -14,6 +14,7 @@ To keep the download small, the bytecode has no docstrings, and knows only the l
 from __future__ import annotations
 
 import ast
+import gc
 import gzip
 import marshal
 import sys
@@ -50,6 +51,7 @@ Members = Iterator[tuple[str, bytes]]
 def main() -> None:
     """Write the three archives."""
     sys.dont_write_bytecode = True
+    gc.disable()  # Syntax trees have many objects, but no cycles.
     library = _SITE_PACKAGES / "bloompy.zip"
     _write_zip(library, _library_members(library), ZIP_STORED)
     (_OUTPUT / "bloompy.zip.gz").write_bytes(gzip.compress(library.read_bytes(), mtime=0))
@@ -104,11 +106,14 @@ def _compiled(folder: Path, name: str, source: bytes) -> tuple[str, bytes]:
     return f"{name}c", _UNCHECKED_HEADER + marshal.dumps(code)
 
 
-def _empty_docstrings(tree: ast.Module) -> None:
+def _empty_docstrings(node: ast.AST) -> None:
     """Make every docstring empty. Python's option -OO would remove them, but also every `assert`."""
-    for node in ast.walk(tree):
-        if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant) and isinstance(node.value.value, str):
-            node.value.value = ""
+    if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant) and isinstance(node.value.value, str):
+        node.value.value = ""
+    # Only these fields lead to statements. Most nodes are in expressions, and visiting them would take longer than compiling.
+    for field in ("body", "orelse", "finalbody", "handlers", "cases"):
+        for child in getattr(node, field, ()):
+            _empty_docstrings(child)
 
 
 def _write_zip(path: Path, members: Members, compression: int) -> None:

@@ -4,19 +4,9 @@
  * Usage: node headless.js SITE
  */
 
-import { existsSync, readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { text } from "node:stream/consumers";
 import { pathToFileURL } from "node:url";
-
-const SCHEDULER_STATISTICS = "/proc/thread-self/schedstat";
-
-/** Return the CPU seconds that this thread and the whole process have used. */
-function cpuTimes() {
-  const { user, system } = process.cpuUsage();
-  const threadNanoseconds = existsSync(SCHEDULER_STATISTICS) ? parseInt(readFileSync(SCHEDULER_STATISTICS, "ascii")) : null;
-  return { thread_cpu_s: threadNanoseconds && threadNanoseconds / 1e9, process_cpu_s: (user + system) / 1e6 };
-}
 
 /** Run all requests, and print their results. */
 async function main() {
@@ -34,7 +24,7 @@ async function main() {
     printed = "";
     const result = interpreter.run(request);
     const story = result.has_page ? interpreter.answer({ place: "run/story" }).body : null;
-    return { result, story, printed, ...cpuTimes() };
+    return { result, story, printed };
   });
   console.log(JSON.stringify(runs));
 }

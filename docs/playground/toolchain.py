@@ -63,6 +63,16 @@ def run_tool(*command: str | Path, stdin: str = "") -> str:
     return done.stdout
 
 
+def run_pyodide_script(script: str, *arguments: str | Path, stdin: str = "") -> str:
+    """Run a script of this folder with Node.js, and return what it prints.
+
+    Raises:
+        BuildError: the script fails.
+    """
+    # Pyodide lives for a few seconds here, so optimising pays only for its hottest functions.
+    return run_tool("node", "--wasm-tiering-budget=200000000", HERE / script, *arguments, stdin=stdin)
+
+
 def is_current(folder: Path, sources: Iterable[Path]) -> bool:
     """Return whether `remaking` has completed this folder from files with the same content."""
     stamp = folder / _STAMP

@@ -17,7 +17,7 @@ from docs.playground.build import build
 from docs.playground.examples import EXAMPLES
 from docs.playground.static_server import static_server
 from docs.playground.toolchain import has_node
-from tests.ui.browser import Page, browser
+from tests.ui.browser import Browser, Page, chromium, new_page
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not has_node(), reason="Node.js is not installed")]
 
@@ -34,10 +34,17 @@ def url() -> Iterator[str]:
         server.shutdown()
 
 
+@pytest.fixture(scope="module")
+def browser(url: str) -> Iterator[Browser]:
+    """The browser starts after the build, whose examples should not run inside Playwright's event loop."""
+    with chromium() as started:
+        yield started
+
+
 @pytest.fixture
-def page(url: str) -> Iterator[Page]:
+def page(browser: Browser, url: str) -> Iterator[Page]:
     """A page that must load nothing from outside the playground's folder."""
-    with browser() as page:
+    with new_page(browser) as page:
         page.set_default_timeout(PATIENCE_MS)
         requested: list[str] = []
         page.context.on("request", lambda request: requested.append(request.url))
@@ -166,7 +173,7 @@ def test_stop_ends_an_endless_loop(page: Page, url: str) -> None:
     assert run(page).endswith("alive\n")
 
 
-def test_python_reaches_only_the_origin_of_the_page(url: str) -> None:
+def test_python_reaches_only_the_origin_of_the_page(browser: Browser, url: str) -> None:
     source = """
 import js
 for address in {addresses}:
@@ -179,7 +186,7 @@ for address in {addresses}:
     print("status", request.status)
 """
     # The other origin is a socket of this test.
-    with socket.create_server(("127.0.0.1", 0)) as other, browser(expected_error="Content Security Policy") as page:
+    with socket.create_server(("127.0.0.1", 0)) as other, new_page(browser, expected_error="Content Security Policy") as page:
         page.set_default_timeout(PATIENCE_MS)
         page.goto(link(url, source.format(addresses=[f"{url}examples.json", f"http://127.0.0.1:{other.getsockname()[1]}/"])))
         wait_for(page, "#summary", "It has not run")
