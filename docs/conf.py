@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import sys
 from importlib.metadata import version as version_of
 from pathlib import Path
@@ -12,6 +13,9 @@ sys.path.insert(0, str(Path(__file__).parents[1]))
 
 from bloompy.base.markup import theme  # noqa: E402
 from docs.making import commands, docstrings, errors, names, playground_links, programs, public_paths  # noqa: E402
+
+# The trees of all pages stay until the end. At its usual pace, the garbage collector would scan them again and again.
+gc.set_threshold(200_000)
 
 project = "bloompy"
 author = "the bloompy authors"

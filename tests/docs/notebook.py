@@ -5,6 +5,7 @@ what is shown now. The tests compare it, but for cells with the tag "varies".
 from __future__ import annotations
 
 import contextlib
+import gc
 import io
 import json
 import os
@@ -131,7 +132,9 @@ def _short(traceback: list[str]) -> list[str]:
 def main() -> None:
     """Run the notebooks named, and keep what they show; with --show print it instead, as JSON."""
     if sys.argv[1] == "--show":
+        gc.set_threshold(100_000)  # Most objects are parts of programs, which stay until the end.
         print(json.dumps(_run(Path(sys.argv[2]))))
+        gc.freeze()  # At the exit, IPython and Python would scan all objects several times.
         return
     for path in map(Path, sys.argv[1:]):
         notebook = json.loads(path.read_text(encoding="utf-8"))
