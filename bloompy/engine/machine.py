@@ -96,10 +96,10 @@ class Machine:
     # Python is slower with an object that has more than 30 attributes outside of slots. A new attribute also works without a slot.
     __slots__ = (
         "__dict__", "__weakref__", "_counting", "_dead_letter_count", "_environment", "_evaluator", "_events", "_fired_counts",
-        "_given_now", "_has_soft_tables", "_lifetimes", "_listeners", "_make_evaluator", "_periodic", "_questions", "_random",
-        "_retired_by", "_seed", "_staged", "_timers", "_unreported", "_withheld", "awaited", "before_stage", "clock", "committed",
-        "given_params", "intercept", "lock", "me", "member", "now", "on_insert_staged", "on_stage", "on_tick", "program", "resent_channels",
-        "step", "transfer_inputs",
+        "_given_now", "_has_soft_tables", "_lifetimes", "_listeners", "_lost_evaluator", "_make_evaluator", "_periodic", "_questions",
+        "_random", "_retired_by", "_seed", "_staged", "_timers", "_unreported", "_withheld", "awaited", "before_stage", "clock",
+        "committed", "given_params", "intercept", "lock", "me", "member", "now", "on_insert_staged", "on_stage", "on_tick", "program",
+        "resent_channels", "step", "transfer_inputs",
     )  # fmt: skip
 
     def __init__(
@@ -152,6 +152,7 @@ class Machine:
         self._questions: dict[str, list[Collection]] | None = None
         self._unreported: dict[str, list[PlainRow]] = {}  # the messages that ticks of `ask` have sent since the last `tick_by_hand`
         self._retired_by: Callable[[], BaseException] | None = None  # the argument of `retire`
+        self._lost_evaluator: Evaluator | None = None  # hidden by `lose`; only `release` returns it, so that a simulation can reuse it
         self._given_now: float | None = None  # the time that the caller passed to the last `tick_by_hand`, if any
 
     def make_with(self, make: Callable[[Callable[[Program, Environment], Evaluator], Program, Environment], Evaluator]) -> None:
@@ -163,7 +164,8 @@ class Machine:
 
     def release(self, cause: Callable[[], BaseException]) -> Evaluator | None:
         """Detach the evaluator and return it, or None if there is none yet. From now on, reads and ticks raise `cause()`."""
-        evaluator, self._evaluator = self._evaluator, None
+        evaluator = self._evaluator or self._lost_evaluator
+        self._evaluator = self._lost_evaluator = None
         self.committed = None
 
         def released(program: Program, environment: Environment) -> Evaluator:
@@ -602,11 +604,12 @@ class Machine:
             raise errors[0]
 
     def lose(self, cause: BaseException) -> None:
-        """Discard the evaluator after the store has failed. The last ticks may not be durable, so all later reads raise StoreError."""
+        """Hide the evaluator after the store has failed. The last ticks may not be durable, so all later reads raise StoreError."""
 
         def lost(program: Program, environment: Environment) -> Evaluator:
             raise StoreError("the node's store failed, so its last ticks may not be durable", hint="start it again") from cause
 
+        self._lost_evaluator = self._evaluator or self._lost_evaluator
         self._evaluator = None
         self._make_evaluator = lost
 

@@ -13,7 +13,7 @@ from bloompy import Bloom, channel, interface, invariant, lattice, param, rule, 
 from bloompy.engine.incremental.evaluator import WARM
 from bloompy.errors import InvariantViolation, NodeStopped
 from bloompy.program import machine_of
-from bloompy.sim import EvaluatorPool, Faults, Simulation
+from bloompy.sim import Decision, EvaluatorPool, Faults, Schedule, Simulation
 from tests.campaigns.seeds import Seeds
 from tests.sim.programs import Broadcast, Journal
 
@@ -51,6 +51,23 @@ def test_nodes_of_a_closed_simulation_cannot_be_looked_at() -> None:
     sim.close()
     with pytest.raises(NodeStopped, match="a is in a simulation that was closed"):
         len(sim["a"].kept)
+
+
+@pytest.mark.parametrize("point", ["before_sync", "in_sync", "after_sync"])
+def test_a_node_that_crashes_at_an_fsync_gets_its_evaluator_again(point: str) -> None:
+    traces = []
+    for pool in (None, EvaluatorPool()):
+        sim = Simulation(schedule=Schedule([Decision("crash", ("a", point, 2), [0.01, "power"])]), pool=pool)
+        node = sim.add(Journal, "a", peer="b")
+        sim.add(Journal, "b", peer="a")
+        evaluator = machine_of(node.program).evaluator
+        for number in range(4):
+            node.put.insert((f"entry {number}",))
+            sim.run(for_s=0.2)
+        assert node.incarnation == 2
+        assert (machine_of(node.program).evaluator is evaluator) == (pool is not None)
+        traces.append(sim.trace)
+    assert traces[0].difference(traces[1]) is None
 
 
 class Member(Bloom):
