@@ -12,8 +12,9 @@ from __future__ import annotations
 
 import math
 import weakref
-from collections.abc import Hashable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from itertools import filterfalse
+from operator import itemgetter
 from typing import Any, TypeAlias, cast
 
 from attrs import evolve
@@ -253,7 +254,7 @@ class _SoftTable:
     def __init__(self, declared: Collection, ttl_s: float) -> None:
         self.ttl_s = ttl_s
         self.refreshes = refreshes(declared.name)
-        self.key_of = _refresh_schema(declared.schema).key_of
+        self.key_of = _refresh_key_getter(len(declared.schema.key_indexes))
         self.coming: frozenset[Key] = frozenset()
         self.dues: dict[Key, float] = {}
         self.deadlines: Deadlines[float] = Deadlines(self.dues, lambda due: due)
@@ -382,6 +383,11 @@ def _refresh_schema(schema: Schema) -> Schema:
     The last column says whether the row arrives only in the next tick, by `<+` or `<+-`.
     """
     return schema_of([*(Column(schema.columns[i].name) for i in schema.key_indexes), Column("\u00b7later", key=False)])
+
+
+def _refresh_key_getter(key_count: int) -> Callable[[PlainRow], Key]:
+    """Return the `key_of` of a refresh schema with so many key columns. The schema itself would cost each instance a new class."""
+    return itemgetter(0 if key_count == 1 else slice(key_count))
 
 
 def _refresh_rule(rule: Rule, schema: Schema) -> Rule:
