@@ -43,13 +43,14 @@ class PartitionReplica(ReplicatedPartition, WatchedShares):
 
 def tree(nodes: list[SimNode]) -> dict[str, Any]:
     """Every path with what nodes of all partitions say of it together, as `Model.tree`."""
-    directories = [{(row.path, row.fid) for row in node.fqpath if row.is_dir} for node in nodes]
+    paths = {node.address: list(node.fqpath) for node in nodes}  # Each read computes them anew.
+    directories = [{(row.path, row.fid) for row in rows if row.is_dir} for rows in paths.values()]
     assert all(one == directories[0] for one in directories), directories
     found: dict[str, Any] = {}
     for node in nodes:
         replication = {row.fid: row.replication for row in node.inode}
         chunks = {fid: tuple((row.chunk, row.length) for row in rows) for fid, rows in itertools.groupby(sorted(node.fchunk), lambda row: row.fid)}
-        for row in node.fqpath:
+        for row in paths[node.address]:
             assert row.is_dir or row.path not in found, f"{row.path} is twice"
             found[row.path] = (row.is_dir, replication.get(row.fid, 0), chunks.get(row.fid, ()))
     return found

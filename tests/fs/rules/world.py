@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 from operator import attrgetter
 from typing import Any
 
+from bloompy.program import machine_of
 from bloompy.sim import SimNode, Simulation
 from bloompy_fs.chunks.file_format import data_offset
 from bloompy_fs.chunks.open_replicas import ReplicaState
@@ -41,6 +42,7 @@ class World(InspectedCluster):
         self._wrong_deletions: list[str] = []
         self._states: dict[tuple[int, int], tuple[str, Any]] = {}
         self._looked: dict[str, int] = {}
+        self._seen_ticks: dict[str, tuple[int, int]] = {}
         self._stored: dict[str, tuple[str, dict[str, Any]]] = {}
         program = Replica if members > 1 else Watched
         if members > 1:
@@ -116,6 +118,11 @@ class World(InspectedCluster):
         found = []
         for i in range(len(self.groups)):
             for node in self.running(i):
+                # This runs after each tick of any node, but only a replica's own ticks change its rows.
+                tick = node.incarnation, machine_of(node.program).step
+                if self._seen_ticks.get(node.address) == tick:
+                    continue
+                self._seen_ticks[node.address] = tick
                 index = max((row.index for row in node.reached), default=0)
                 if index % 4 or self._looked.get(node.address) == index or len(node.waiting):
                     continue
