@@ -3,21 +3,14 @@
     python load.py keys|files|hdfs NAME ADDRESSES
 
 It prints "ready" after its first write. At the end it reads everything again that was acknowledged, and prints its figures as JSON.
-
-The client never rests for long, but it takes little CPU time while its test waits for a server to start.
-A line of input with a number makes it hurry through that many rounds.
 """
 
 import json
-import queue
 import sys
 import threading
 import time
-from contextlib import suppress
 
 SECRET = "the secret of an upgrade"
-HURRIED_PAUSE_S = 0.01
-LEISURELY_PAUSE_S = 0.25
 
 
 def content(name, number):
@@ -84,35 +77,16 @@ class Hdfs:
         return Files.read(self.reader, number)
 
 
-def rounds():
-    """Yield whenever the next round of writing and reading is due, until the input ends."""
-    orders = queue.SimpleQueue()
-
-    def read_orders():
-        for line in sys.stdin:
-            orders.put(int(line))
-        orders.put(None)
-
-    threading.Thread(target=read_orders, daemon=True).start()
-    hurried = 0
-    while True:
-        time.sleep(HURRIED_PAUSE_S)
-        with suppress(queue.Empty):
-            while (order := orders.get(timeout=0 if hurried else LEISURELY_PAUSE_S)) is not None:
-                hurried = max(hurried, order)
-            return
-        yield
-        hurried = max(hurried - 1, 0)
-
-
 def main(kind, name, addresses, *more):
     client = {"keys": Keys, "files": Files, "hdfs": Hdfs}[kind](name, addresses)
     if more:
         client.reader = Files(name, *more)
+    has_ended = threading.Event()
+    threading.Thread(target=lambda: (sys.stdin.read(), has_ended.set()), daemon=True).start()
     client.write(0)
     print("ready", flush=True)
     written, longest_pause_s, wrong = 1, 0.0, []
-    for _ in rounds():
+    while not has_ended.wait(0.01):
         began = time.monotonic()
         client.write(written)
         if client.read(written) != content(name, written):

@@ -47,7 +47,7 @@ class Sender(Bloom):
 
     @rule
     def send(self):
-        self.pay < ~(("b", "ann", f"bob {n:02}", n) for g in self.go for n in range(g.count))
+        self.pay <~ (("b", "ann", f"bob {n:02}", n) for g in self.go for n in range(g.count))
 
 
 CODEC = FrameCodec(Sender.program_ir, 1000)

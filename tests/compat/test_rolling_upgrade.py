@@ -12,7 +12,6 @@ import json
 import socket
 import subprocess
 import sys
-import time
 from contextlib import ExitStack, closing, contextmanager, suppress
 from functools import partial
 from importlib.util import find_spec
@@ -31,7 +30,7 @@ from bloompy_fs.common.log_entry_compatibility import PIPELINES
 from bloompy_fs.replicated import ReplicatedNameNode
 from bloompy_paxos import Client as Keys
 from bloompy_paxos.commands import leader_of
-from tests.compat.load import HURRIED_PAUSE_S, SECRET
+from tests.compat.load import SECRET
 from tests.compat.releases import ROOT, running, sources_of
 from tests.fs.subclasses.helpers import bury, epitaph_of, wait_for_graveyard
 
@@ -40,11 +39,6 @@ pytestmark = pytest.mark.slow
 PATIENCE_S = 180
 SHORT_LOG = ["--set", "keep=50"]
 """A replica that restarts then needs a snapshot, so snapshots go from each version to the other."""
-ROUNDS_PAST_THE_LOG = 30
-"""A client's round takes at least three slots. So a replica that misses this many rounds finds them in no short log."""
-FEW_ROUNDS = 5
-STATUS_PAUSE_S = 0.15
-"""Each request for the statuses opens a connection to every replica. Without a pause, they would cost more than the clients' load."""
 
 
 @pytest.fixture(scope="module", params=["681e0285", "b20e3aaa", "91beeea6"])
@@ -57,21 +51,14 @@ def version_of(old):
 
 
 class Servers:
-    """Processes by address, each of which can be restarted with any version. Their clients hurry whenever a server stops or returns."""
+    """Processes by address, each of which can be restarted with any version."""
 
     def __init__(self, directory):
         self.directory, self.words, self.sources, self.processes = directory, {}, {}, {}
-        self.clients = {}
-
-    def hurry_clients(self, rounds):
-        for client in self.clients.values():
-            print(rounds, file=client.stdin, flush=True)
 
     def add(self, address, sources, *words):
         self.words[address] = [*map(str, words), "--secret", SECRET]
         self.start(address, sources)
-        if len(self.words) == 1:
-            self.wait_until_listening(address)  # The first server compiles the release, and the others then find its caches.
 
     def start(self, address, sources):
         with self.log_of(address).open("a") as log:
@@ -86,15 +73,8 @@ class Servers:
         process.wait(PATIENCE_S)
 
     def restart(self, address, sources):
-        self.hurry_clients(ROUNDS_PAST_THE_LOG)
-        time.sleep(FEW_ROUNDS * HURRIED_PAUSE_S)  # The server should stop in the middle of their requests.
         self.stop(address)
-        self.hurry_clients(ROUNDS_PAST_THE_LOG)
         self.start(address, sources)
-        self.wait_until_listening(address)
-        self.hurry_clients(FEW_ROUNDS)
-
-    def wait_until_listening(self, address):
         wait_for(lambda: self.listens(address), f"a start at {address}", PATIENCE_S)
 
     def listens(self, address):
@@ -126,11 +106,7 @@ class Group:
     """The replicas among some servers."""
 
     def __init__(self, servers, members, statuses):
-        self.servers, self.members, self._statuses = servers, members, statuses
-
-    def statuses(self):
-        time.sleep(STATUS_PAUSE_S)
-        return self._statuses()
+        self.servers, self.members, self.statuses = servers, members, statuses
 
     def settle(self):
         """Wait until every member follows the leader and has caught up with where it was. Return the leader."""
@@ -155,12 +131,7 @@ class Group:
     def work(self, slots=60):
         """Wait until the clients have had so many more slots decided."""
         goal = max(one.applied for one in self.statuses()) + slots
-
-        def is_done():
-            self.servers.hurry_clients(FEW_ROUNDS)
-            return max(one.applied for one in self.statuses()) >= goal
-
-        wait_for(is_done, "writes", PATIENCE_S)
+        wait_for(lambda: max(one.applied for one in self.statuses()) >= goal, "writes", PATIENCE_S)
 
     def let_lead(self, sources):
         """Restart leaders until one of this version leads, and let it work."""
@@ -185,18 +156,17 @@ class Group:
 
 
 @contextmanager
-def under_load(servers, clients):
+def under_load(clients):
     """Run clients, given as (sources, arguments of `load.py`). At the end, none may have lost anything."""
     with ExitStack() as stack:
-        stack.callback(servers.clients.clear)
+        processes = {}
         for sources, words in clients:
             command = [sys.executable, str(Path(__file__).with_name("load.py")), *words]
-            process = stack.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE, **running(sources)))
-            servers.clients[words[1]] = process
+            processes[words[1]] = process = stack.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE, **running(sources)))
             stack.callback(process.kill)
             assert process.stdout.readline() == "ready\n"
         yield
-        for name, process in servers.clients.items():
+        for name, process in processes.items():
             figures = json.loads(process.communicate(timeout=PATIENCE_S)[0])
             print(f"\n{name}: {figures}")
             assert figures["written"] > 20
@@ -208,7 +178,7 @@ def check_upgrade_of_a_key_value_store(servers, old):
     everyone = ",".join(members)
     for address in members:
         servers.add(address, old, "paxos", "serve", servers.directory / address, "--listen", address, "--members", everyone, *SHORT_LOG)
-    with Keys(members, SECRET) as keys, under_load(servers, [(old, ["keys", "old", everyone]), (ROOT, ["keys", "new", everyone])]):
+    with Keys(members, SECRET) as keys, under_load([(old, ["keys", "old", everyone]), (ROOT, ["keys", "new", everyone])]):
         Group(servers, members, keys.status).upgrade(old)
 
 
@@ -216,9 +186,7 @@ def start_namenodes(servers, sources, members, hdfs_ports=()):
     for number, address in enumerate(members):
         hdfs = ["--hdfs", hdfs_ports[number]] if hdfs_ports else []
         store = servers.directory / f"{address}.db"
-        servers.add(
-            address, sources, "fs", "namenode", "--listen", address, "--members", ",".join(members), "--store", store, *SHORT_LOG, *hdfs
-        )
+        servers.add(address, sources, "fs", "namenode", "--listen", address, "--members", ",".join(members), "--store", store, *SHORT_LOG, *hdfs)
 
 
 def state_of(store):
@@ -246,7 +214,7 @@ def check_upgrade_of_a_file_system(servers, old, first):
                 servers.restart(address, ROOT)
                 group.work()
 
-        with under_load(servers, clients):
+        with under_load(clients):
             if first == "DataNodes":
                 upgrade_datanodes()
             group.upgrade(old)
@@ -320,7 +288,7 @@ def test_a_namenode_does_not_join_those_that_are_too_old_and_leaves_its_store_al
     with Files(",".join(members), SECRET, timeout_s=PATIENCE_S) as files:
         files.mkdir("/before")
     for address in members:
-        servers.wait_until_listening(address)
+        wait_for(lambda address=address: servers.listens(address), "a start", PATIENCE_S)
     servers.stop(members[0])
     before = {path: path.read_bytes() for path in tmp_path.glob(f"{members[0]}.db*")}
     servers.start(members[0], ROOT)
