@@ -197,8 +197,26 @@ PLACES = {
 }
 
 
-@both_paths
-@pytest.mark.parametrize("error", [AssertionError, KeyError, IndexError, AttributeError])
+SLIPS = [KeyError, IndexError, AttributeError, NameError]
+
+
+@pytest.mark.parametrize("error", SLIPS)
+@pytest.mark.parametrize("place", PLACES)
+def test_a_bug_of_the_fast_path_warns_and_loses_nothing(place: str, error: type[Exception], monkeypatch: pytest.MonkeyPatch) -> None:
+    rules, owner, method = PLACES[place]
+    program = started(rules, fast=True)
+    sound = started(rules)
+    sound.item.delete((1, 1))
+    sound.tick()
+    plant_bug(monkeypatch, owner, method, error)
+    program.item.delete((1, 1))
+    with pytest.warns(RuntimeWarning, match=f"fast path .{error.__name__}"):
+        program.tick()
+    assert program.view.rows() == sound.view.rows()
+    assert evaluator_of(program).stale_view_retries == 0
+
+
+@pytest.mark.parametrize(("error", "fast"), [(AssertionError, True), (AssertionError, False), *((error, False) for error in SLIPS)])
 @pytest.mark.parametrize("place", PLACES)
 def test_a_bug_of_the_engine_fails_the_tick(place: str, error: type[Exception], fast: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     rules, owner, method = PLACES[place]

@@ -6,6 +6,7 @@ That function keeps most transient rows (rows that last for one tick) in local v
 from __future__ import annotations
 
 import math
+import warnings
 from collections.abc import Callable
 
 from bloompy.engine.incremental.carried_changes import RawPending
@@ -169,8 +170,10 @@ class FastPath:
             by_target = carried.resolve(batch, moves) if carried.by_target or carried.collected else {}
         except BaseException as error:
             transaction.roll_back()
-            if not isinstance(error, Exception) or isinstance(error, SlowPathNeeded | StaleViews) or is_engine_bug(error):
+            if not isinstance(error, Exception) or isinstance(error, SlowPathNeeded | StaleViews):
                 raise
+            if is_engine_bug(error):
+                _report_engine_bug(error)
             # If the error is real, the general path raises it again, and names the rule and the row.
             raise SlowPathNeeded from error
         # The commit has a `try` of its own, because an error of the store must reach the caller, and not cause a second attempt.
@@ -200,3 +203,16 @@ class FastPath:
             transaction.store_variable_rows()
         if transaction.carried.raw:
             transaction.carried.convert_raw()
+
+
+def _report_engine_bug(error: Exception) -> None:
+    """Raise a failed assertion again, because the state may be wrong. Warn of any other bug.
+
+    Each program has its own tick function, and no test has run that of a user's program. A mistake in it must not cost a node a message
+    that the general path can handle. If that path has the bug too, it fails the tick.
+    """
+    if isinstance(error, AssertionError):
+        raise error
+    # The text has no values, so Python shows it only once.
+    message = f"bloompy failed to run a tick on its fast path ({type(error).__name__}) and repeats it more slowly; please report this"
+    warnings.warn(message, RuntimeWarning, stacklevel=1)

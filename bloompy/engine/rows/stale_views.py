@@ -25,7 +25,7 @@ def is_engine_bug(error: Exception) -> bool:
     """Return whether an error was raised by the engine's own code, and no rule or value of the user explains it.
 
     A rule can raise anything. So code that tries another way after a rule has failed must catch every `Exception`.
-    It must raise these errors again, or the other way would hide the bug.
+    It must raise these errors again or warn of them. Otherwise the other way would hide the bug.
     """
     *_, (innermost_frame, _) = traceback.walk_tb(error.__traceback__)
     module = str(innermost_frame.f_globals.get("__name__"))
