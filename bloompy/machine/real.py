@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable, Coroutine, Iterable, Iterator
 from contextlib import suppress
 from queue import SimpleQueue
-from typing import TYPE_CHECKING, Any, NoReturn, TypeVar, cast
+from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 
 from bloompy.base import os_compat
 from bloompy.machine.files import Files
@@ -37,7 +37,9 @@ class RealMachine(Machine):
     def __init__(self) -> None:
         super().__init__()
         self.files = Files()
-        self.random = cast(random.Random, random)  # The module has the same functions, and gets a new seed after a fork.
+        self.random = random.Random()  # The global generator belongs to the user, who may have seeded it.
+        if hasattr(os, "register_at_fork"):  # Pyodide has no processes.
+            os.register_at_fork(after_in_child=self.random.seed)
         self.owns_interpreter = True
 
     def __reduce__(self) -> str:

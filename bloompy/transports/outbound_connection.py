@@ -49,6 +49,8 @@ from bloompy.transports.transfer_progress import BULK_BYTES, CONFIRMED_BYTES, SU
 _LOG = traceback_logger("bloompy.transports")
 _FIRST_DELAY_S = 0.02
 _LONGEST_DELAY_S = 1.0
+_JITTER = random.SystemRandom()
+"""Spreads the attempts to connect. Drawing from the global generator would change the numbers of a program that has seeded it."""
 
 
 class OutboundConnection(asyncio.Protocol):
@@ -179,7 +181,7 @@ class OutboundConnection(asyncio.Protocol):
                 return
             with suppress(TimeoutError):
                 # The jitter keeps the nodes of a cluster from retrying in step.
-                async with asyncio.timeout(delay_s * random.uniform(0.5, 1.0)):
+                async with asyncio.timeout(delay_s * _JITTER.uniform(0.5, 1.0)):
                     await self.peer_is_back.wait()
             self.peer_is_back.clear()
             delay_s = min(2 * delay_s, _LONGEST_DELAY_S)

@@ -24,6 +24,7 @@ from bloompy_fs.webhdfs.datanode_operations import BYTES, JSON, size_from
 from bloompy_fs.webhdfs.group_commit import WebGroupCommit
 from bloompy_fs.webhdfs.operation_table import parse_request
 
+_RANDOM = random.SystemRandom()  # The global generator belongs to the user, who may have seeded it.
 _PRINTABLE = "".join(map(chr, range(33, 127)))
 """The printable ASCII characters, except the space. A redirect leaves them unchanged, so the client's own escapes stay intact."""
 
@@ -106,7 +107,7 @@ class NameNodeWebHandler(UserClientPool):
             if not candidates and len(self._program.whereabouts):
                 raise RemoteException("IOException", "No DataNode serves HTTP. Start the DataNodes with --web.")
             on_client_host = {datanode.node for datanode in candidates if datanode.web.rpartition(":")[0].strip("[]") == request.client}
-            candidates.sort(key=lambda datanode: (datanode.node not in holders, datanode.node not in on_client_host, random.random()))
+            candidates.sort(key=lambda datanode: (datanode.node not in holders, datanode.node not in on_client_host, _RANDOM.random()))
             # Probe each DataNode first, because HDFS clients give up if the target of a redirect does not respond.
             for datanode in candidates:
                 if await accepts_connections(datanode.web):

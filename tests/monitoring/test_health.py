@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import random
 import subprocess
 import sys
 import threading
@@ -140,6 +141,17 @@ def test_other_machines_need_the_password_to_see_addresses(replicas: Replicas, m
     says(url, f"cannot reach {replicas.at[1]} and", password="s")
     for password in ("", "wrong"):
         says(url, "cannot reach HOST:PORT and HOST:PORT (Connection refused)", password=password)
+
+
+def test_attempts_to_connect_leave_the_global_random_generator_alone() -> None:
+    [nobody] = free_addresses(1)
+    state = random.getstate()
+    with Node(Porter(), "127.0.0.1:0", limits=Limits(reach_s=0.2)) as node:
+        node.program.other.insert((nobody,))
+        until_sync(lambda: node.dropped > 0)
+    with pytest.raises(BloomError), Client([nobody, *free_addresses(1)], timeout_s=0.1) as store:
+        store.get("x")
+    assert random.getstate() == state
 
 
 def test_the_trouble_with_a_peer_outlasts_the_try_to_reach_it() -> None:
