@@ -90,8 +90,9 @@ def test_a_file_is_known_by_what_fsspec_calls_it(fs: BloompyFileSystem) -> None:
 
 
 def test_silence_is_not_absence_and_another_file_system_not_this_one(fs: BloompyFileSystem) -> None:
-    with pytest.raises(TimeoutError):
-        BloompyFileSystem(free_addresses(1)[0], timeout_s=0.1).exists("/errors")
+    silent = BloompyFileSystem(free_addresses(1)[0], timeout_s=0.1, skip_instance_cache=True)
+    with silent.client, pytest.raises(TimeoutError):  # An open client would go on connecting, and would log during later tests.
+        silent.exists("/errors")
     with pytest.raises(UsageError, match=r"bloompy://h1:8001/a is not in the file system at"):
         fs.open("bloompy://h1:8001/a")
     with pytest.raises(UsageError, match="replicatoin is not a storage option"):
