@@ -39,7 +39,7 @@ def test_replicas_of_an_earlier_release_take_a_class_under_load(tmp_path: Path, 
             servers.add(address, old, "paxos", "serve", tmp_path / address, "--listen", address, "--members", everyone, *SHORT_LOG)
         group = Group(servers, members, store.status)
         group.settle()
-        with under_load(servers, [(old, ["keys", "old", everyone])]):
+        with under_load([(old, ["keys", "old", everyone])]):
             for number, address in enumerate(members):
                 store.put("x", number)
                 with pytest.raises(RequestRefused):
