@@ -6,6 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from bloompy.base.markup.value_format import cut, display_width, number, one_line, row_text, rows_text, value_text
+from tests.texts import any_text
 
 
 class Broken:
@@ -44,7 +45,7 @@ def test_counts_have_their_noun() -> None:
     assert (number(1, "event"), number(2_000, "event")) == ("1 event", "2,000 events")
 
 
-@given(st.text(), st.integers(0, 20))
+@given(any_text(), st.integers(0, 20))
 def test_a_cut_text_fits_and_is_printable(text: str, columns: int) -> None:
     assert display_width(cut(text, columns)) <= columns
     assert one_line(text).isprintable()

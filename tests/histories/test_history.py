@@ -13,12 +13,13 @@ from bloompy.histories import models
 from bloompy.testing.histories import Event, History, HistoryError, HistoryViolation, Operation, Recorder, check_counter, linearizable
 from tests.histories import small_histories
 from tests.pictures.geometry import faults, labels
+from tests.texts import any_text
 
 ALL = {**small_histories.KEY_VALUE, **small_histories.LOCK, **small_histories.COUNTER, **small_histories.APPEND_LIST, **small_histories.WHOLE_SET}
 
 values = st.recursive(
-    st.none() | st.booleans() | st.integers() | st.text() | st.floats(allow_nan=False, allow_infinity=False) | st.binary(),
-    lambda inner: st.lists(inner, max_size=3) | st.sets(st.integers() | st.text(), max_size=3),
+    st.none() | st.booleans() | st.integers() | any_text() | st.floats(allow_nan=False, allow_infinity=False) | st.binary(),
+    lambda inner: st.lists(inner, max_size=3) | st.sets(st.integers() | any_text(), max_size=3),
     max_leaves=6,
 )
 
@@ -30,7 +31,7 @@ def test_events_and_operations_are_the_same_history(history):
 
 
 @settings(max_examples=15)  # `test_literals.py` has a thousand values as text
-@given(st.text(min_size=1) | st.integers(), st.text(min_size=1), values, values)
+@given(any_text(min_size=1) | st.integers(), any_text(min_size=1), values, values)
 def test_text_and_json_lines_give_the_history_back(process, function, argument, result):
     events = [Event("invoke", process, function, argument, 0.25), Event("ok", process, function, result, 1.5), Event("invoke", f"{process} too", "f")]
     history = History.of_events(events)
@@ -47,7 +48,7 @@ def types(history):
     return [(type(each.argument), type(each.result), type(each.process)) for each in history]
 
 
-@given(st.text(max_size=30))
+@given(any_text(max_size=30))
 def test_any_text_is_a_history_or_refused_with_its_line(text):
     for parse in (History.parse, History.parse_json_lines):
         try:

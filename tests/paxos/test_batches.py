@@ -13,9 +13,10 @@ from bloompy.lattices import Map
 from bloompy.transports.value_codec import NESTING_LIMIT, encoded
 from bloompy_paxos.batches import NO_OP, batch_of, commands_of, value_of
 from bloompy_paxos.entry_sizes import request_fault
+from tests.texts import any_text
 
 scalars = st.none() | st.booleans() | st.integers(-(2**70), 2**70) | st.floats(allow_nan=False)
-scalars |= st.text(max_size=3) | st.binary(max_size=3)
+scalars |= any_text(max_size=3) | st.binary(max_size=3)
 commands = st.recursive(
     scalars, lambda inner: st.lists(inner, max_size=3).map(tuple) | st.frozensets(inner, max_size=2), max_leaves=8
 )

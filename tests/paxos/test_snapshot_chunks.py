@@ -10,8 +10,9 @@ from hypothesis import strategies as st
 
 from bloompy.lattices import Map
 from bloompy_paxos.snapshot_chunks import State, piece_of, rows_of
+from tests.texts import any_text
 
-VALUES = st.none() | st.integers() | st.text(max_size=20) | st.binary(max_size=20) | st.tuples(st.integers(), st.text(max_size=3))
+VALUES = st.none() | st.integers() | any_text(max_size=20) | st.binary(max_size=20) | st.tuples(st.integers(), any_text(max_size=3))
 ROWS = st.frozensets(st.tuples(st.integers(), VALUES), max_size=12)
 
 

@@ -19,9 +19,10 @@ from bloompy.errors import UsageError
 from bloompy.std import HashRing, stable_hash
 from bloompy.std.ring import owners
 from tests.std.stepping import Stepped
+from tests.texts import any_text
 
 VALUES = st.recursive(
-    st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False) | st.text() | st.binary(),
+    st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False) | any_text() | st.binary(),
     lambda inner: st.tuples(inner, inner) | st.frozensets(inner, max_size=3),
     max_leaves=5,
 )

@@ -8,6 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from bloompy.std.retry import Retry, backoff_s, spread
+from tests.texts import any_text
 
 
 def attempts(retry: Retry, seconds: float, step_s: float = 0.05) -> list[tuple[float, int]]:
@@ -62,6 +63,6 @@ def test_gaps_are_bounded_and_never_shrink(attempt: int, first_s: float, factor:
     assert gap <= backoff_s(attempt + 1, first_s, factor, most_s) + 1e-9
 
 
-@given(st.floats(0, 1, exclude_max=True), st.text())
+@given(st.floats(0, 1, exclude_max=True), any_text())
 def test_a_spread_is_a_share(draw: float, key: str) -> None:
     assert 0 <= spread(draw, key) < 1

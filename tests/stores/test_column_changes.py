@@ -25,6 +25,7 @@ from bloompy.stores.migration.type_widening import can_hold
 from bloompy.transports.row_codec import RowCodec
 from tests.stores.files import to_former
 from tests.stores.lives import life
+from tests.texts import any_text
 
 
 class Colour(enum.Enum):
@@ -181,7 +182,7 @@ SCOPE = {"Colour": Colour, "Size": Size, "date": date, "datetime": datetime, "De
 ATOMS: dict[str, st.SearchStrategy[Any]] = {
     "int": st.integers(),
     "float": st.floats(allow_nan=False),
-    "str": st.text(max_size=3),
+    "str": any_text(max_size=3),
     "bytes": st.binary(max_size=3),
     "bool": st.booleans(),
     "None": st.none(),
@@ -193,8 +194,8 @@ ATOMS: dict[str, st.SearchStrategy[Any]] = {
     "datetime": st.datetimes(),
     "Decimal": st.decimals(allow_nan=False),
     "UUID": st.uuids(),
-    "tuple": st.lists(st.integers() | st.text(max_size=2), max_size=2).map(tuple),
-    "frozenset": st.frozensets(st.integers() | st.text(max_size=2), max_size=2),
+    "tuple": st.lists(st.integers() | any_text(max_size=2), max_size=2).map(tuple),
+    "frozenset": st.frozensets(st.integers() | any_text(max_size=2), max_size=2),
 }
 Typed = tuple[str, st.SearchStrategy[Any]]
 

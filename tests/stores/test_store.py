@@ -26,6 +26,7 @@ from bloompy.schema import Schema, parse_schema
 from bloompy.stores import EmbeddedStore, MemoryStore, embedded, main_file
 from bloompy.stores.main_file_creation import create_main_file
 from tests.stores.files import commit, left, opened, rows_in, to_former
+from tests.texts import any_text
 
 
 class Colour(enum.Enum):
@@ -80,7 +81,7 @@ def test_a_store_has_what_was_synchronised_for_one_node_at_a_time(stores: tuple[
     second.close()
 
 
-ANY = st.none() | st.booleans() | st.integers(-3, 3) | st.integers() | st.floats(allow_nan=False) | st.text(max_size=2) | st.binary()
+ANY = st.none() | st.booleans() | st.integers(-3, 3) | st.integers() | st.floats(allow_nan=False) | any_text(max_size=2) | st.binary()
 KEYS = st.recursive(ANY, lambda inner: st.lists(inner, max_size=3).map(tuple) | st.frozensets(inner, max_size=3), max_leaves=5)
 KEYED = {"data": schema("key -> value"), "many": schema("a, b, c -> value"), "whole": schema("a, b"), "exact": schema("key: Decimal -> n")}
 STEPS = st.tuples(st.sampled_from(["put", "put", "delete", "again", "other", "crash"]), st.lists(st.integers(0, 5) | KEYS, min_size=1, max_size=3))

@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 from bloompy import lattice
 from bloompy.errors import DoubtfulTest, NothingChecked, UsageError
 from bloompy.testing import laws
+from tests.texts import any_text
 
 FEW = 8
 """Examples of what is known to hold, which are tried in every run of the tests."""
@@ -45,7 +46,7 @@ def test_the_lattices_keep_the_laws(kind):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", [lattice.lmax, lattice.lmin], ids=lambda kind: kind.__name__)
-@pytest.mark.parametrize("values", [st.text(), st.floats(allow_nan=False), st.tuples(st.text(), st.integers()), st.binary(), st.booleans()])
+@pytest.mark.parametrize("values", [any_text(), st.floats(allow_nan=False), st.tuples(any_text(), st.integers()), st.binary(), st.booleans()])
 def test_lmax_and_lmin_of_anything_with_an_order(kind, values):
     class of_values(kind):
         numbers = False

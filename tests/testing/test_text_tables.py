@@ -9,6 +9,7 @@ from hypothesis import strategies as st
 from bloompy import Bloom, Row, key, rule, scratch, table
 from bloompy.errors import RowError, UsageError
 from bloompy.testing.text_tables import assert_rows, rows_of, table_text
+from tests.texts import any_text
 
 
 class Link(Row):
@@ -100,7 +101,7 @@ def test_rows_without_names_are_numbered_and_mixed_types_have_an_order():
 
 
 VALUES = st.recursive(
-    st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False, allow_infinity=False) | st.text(max_size=6) | st.binary(max_size=3),
+    st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False, allow_infinity=False) | any_text(max_size=6) | st.binary(max_size=3),
     lambda inner: st.lists(inner, max_size=3).map(tuple) | st.frozensets(inner, max_size=3),
     max_leaves=4,
 )

@@ -21,6 +21,7 @@ from bloompy.transports import MemoryNetwork, TcpTransport
 from bloompy.transports.column_names import attach, detach
 from bloompy.transports.frame_codec import FrameCodec
 from tests.runtime.waiting import PATIENCE_S, until
+from tests.texts import any_text
 from tests.transports.test_transports import joining
 
 pytestmark = pytest.mark.anyio
@@ -201,7 +202,7 @@ def test_what_is_not_a_row_is_refused_and_the_others_are_reordered():
     assert (rows, [one.partition(":")[0] for one in refused]) == ({"pay": [("b", "bob", "ann")]}, ["unfit"] * 5)
 
 
-@given(st.binary(max_size=40), st.text(min_size=1, max_size=20))
+@given(st.binary(max_size=40), any_text(min_size=1, max_size=20))
 def test_transports_can_take_the_names_out_of_any_bytes(data, text):
     (frame,) = frames_of(PAYER, pay=[("b", "ann", "bob")], ping=[("b", 1)])
     assert attach(*detach(frame)) == frame

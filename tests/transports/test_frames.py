@@ -18,6 +18,7 @@ from bloompy.transports.decode_limits import has_too_many_parts
 from bloompy.transports.frame_codec import FrameCodec
 from bloompy.transports.stream_framing import FrameReader, with_length_prefix
 from bloompy.transports.value_codec import encoded
+from tests.texts import any_text
 
 
 class Mail(Bloom):
@@ -64,7 +65,7 @@ def sent(letters: Letters, frame_bytes: int = 16 * 2**20, codec: FrameCodec = LA
     return arrived
 
 
-@given(st.lists(st.text(max_size=10), max_size=120), st.lists(st.integers(), max_size=20), st.sampled_from([120, 400, 10_000]))
+@given(st.lists(any_text(max_size=10), max_size=120), st.lists(st.integers(), max_size=20), st.sampled_from([120, 400, 10_000]))
 def test_all_rows_arrive_in_frames_that_fit(texts: list[str], numbers: list[int], frame_bytes: int) -> None:
     letters: Letters = {"note": [("b", i, text) for i, text in enumerate(texts)], "loose": [("b", number) for number in numbers]}
     assert sent(letters, frame_bytes, CODEC) == letters
@@ -132,7 +133,7 @@ PRIME = 2**61 - 1
 """Integers have their remainder by it as their hash."""
 SAME = [number * PRIME + 7 for number in range(1, 3_000)]
 VALUES = st.recursive(
-    st.none() | st.booleans() | st.integers(-(2**80), 2**80) | st.floats(allow_nan=False) | st.text(max_size=40) | st.binary(max_size=300),
+    st.none() | st.booleans() | st.integers(-(2**80), 2**80) | st.floats(allow_nan=False) | any_text(max_size=40) | st.binary(max_size=300),
     lambda inner: st.lists(inner, max_size=20).map(tuple) | st.frozensets(inner, max_size=5),
     max_leaves=50,
 )

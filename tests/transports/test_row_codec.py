@@ -23,6 +23,7 @@ from bloompy.lattices import GREATEST, LEAST, Bag, Map
 from bloompy.schema import Schema, parse_schema
 from bloompy.transports.row_codec import RowCodec
 from bloompy.transports.value_codec import ENCODER, NESTING_LIMIT, pack, unpack
+from tests.texts import any_text
 
 # --- values of columns without a type ---------------------------------------------------------------------------
 
@@ -38,7 +39,7 @@ def shape(value: Any) -> Any:
     return type(value), repr(value)
 
 
-SCALARS = st.none() | st.booleans() | st.integers() | st.integers(-(2**200), 2**200) | st.floats(allow_nan=False) | st.text() | st.binary()
+SCALARS = st.none() | st.booleans() | st.integers() | st.integers(-(2**200), 2**200) | st.floats(allow_nan=False) | any_text() | st.binary()
 
 
 @given(st.recursive(SCALARS, lambda inner: st.lists(inner).map(tuple) | st.frozensets(inner), max_leaves=20))
@@ -46,7 +47,7 @@ def test_a_value_comes_back_as_it_was(value: Any) -> None:
     assert shape(through_the_wire(value)) == shape(value)
 
 
-@given(st.frozensets(st.text()))
+@given(st.frozensets(any_text()))
 def test_equal_sets_are_equal_bytes(value: frozenset[str]) -> None:
     assert ENCODER.encode(pack(value)) == ENCODER.encode(pack(frozenset(sorted(value, reverse=True))))
 

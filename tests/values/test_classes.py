@@ -27,6 +27,7 @@ from bloompy.transports.row_codec import RowCodec
 from bloompy.values.partition_hash import partition_of
 from bloompy_paxos import replicated
 from tests.pooled_simulations import simulation
+from tests.texts import any_text
 
 T = TypeVar("T")
 UserId = NewType("UserId", int)
@@ -208,7 +209,7 @@ def test_a_rule_may_put_a_dict_into_a_frozendict_column(evaluator):
     assert set(shards.inverse) == {(frozendict({"98": 0, "99": 1}),)}
 
 
-@given(st.dictionaries(st.text() | st.integers(), st.integers()))
+@given(st.dictionaries(any_text() | st.integers(), st.integers()))
 def test_a_frozendict_keeps_its_order_but_does_not_compare_it(items):
     forwards = frozendict(items)
     backwards = frozendict(reversed(items.items()))

@@ -14,8 +14,9 @@ from bloompy_paxos import RequestRefused, SimulatedGroup
 from bloompy_paxos.key_listing_pagination import PAGE_BYTES, PAGE_KEYS, PageRequest, has_prefix, rank_of, sorted_keys
 from bloompy_paxos.rules.wings.listing import ListingStore
 from tests.paxos.pooled_groups import pooled_group
+from tests.texts import any_text
 
-SCALARS = st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False) | st.text(max_size=3) | st.binary(max_size=3)
+SCALARS = st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False) | any_text(max_size=3) | st.binary(max_size=3)
 KEYS = st.recursive(SCALARS, lambda inner: st.lists(inner, max_size=3).map(tuple) | st.frozensets(inner, max_size=3), max_leaves=5)
 
 
