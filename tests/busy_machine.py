@@ -40,19 +40,22 @@ class OwnPorts:
 
     def randrange(self, start: int, stop: int) -> int:
         share = range(start + self._worker, stop, self._workers)
-        port = self._generator.choice(list(set(share).difference(self._recent)))
-        self._recent.append(port)
-        if len(self._recent) > min(RECENT_PORTS, len(share) // 2):
+        while len(self._recent) > min(RECENT_PORTS, len(share) // 2):
             self._recent.popleft()
+        port = self._generator.choice(share)
+        while port in self._recent:
+            port = self._generator.choice(share)
+        self._recent.append(port)
         return port
 
 
-@pytest.fixture(autouse=True, scope="session")
-def long_limits_and_own_ports(pytestconfig: pytest.Config) -> Iterator[None]:
-    worker = getattr(pytestconfig, "workerinput", {"workerid": "gw0", "workercount": 1})
+@pytest.hookimpl(wrapper=True)
+def pytest_runtestloop(session: pytest.Session) -> Iterator[None]:
+    """Set the long limits and the own ports for all tests of this process."""
+    worker = getattr(session.config, "workerinput", {"workerid": "gw0", "workercount": 1})
     ports = OwnPorts(launchers._RANDOM, int(worker["workerid"].removeprefix("gw")), worker["workercount"])
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(launchers, "_RANDOM", ports)
         for name, limit_s in LONG_LIMITS_S.items():
             patch.setattr(name, limit_s)
-        yield
+        return (yield)

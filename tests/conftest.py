@@ -9,28 +9,25 @@ import os
 import shutil
 import signal
 import tempfile
-from collections import Counter
 from collections.abc import Iterator
 from contextlib import suppress
-from itertools import chain
 from pathlib import Path
 from typing import Any
 
 import pytest
-from hypothesis import HealthCheck, Phase, settings
 
-from bloompy.base.os_compat import cores
 from bloompy_mr.data import class_registry
 from tests.random.compare import lowered
 
-pytest_plugins = ["tests.busy_machine", "tests.campaigns.plugin", "tests.completeness", "tests.garbage_collection", "tests.pooled_simulations"]
-
-# No test fails for being slow: the machine may be busy. All draw the same in every run: a rare dear example can take minutes.
-settings.register_profile(
-    "bloompy", max_examples=40, deadline=None, derandomize=True, suppress_health_check=[HealthCheck.too_slow],
-    phases=set(Phase) - {Phase.explain},  # which traces every line, and takes most of the time of tests that find a counterexample
-)  # fmt: skip
-settings.load_profile("bloompy")
+pytest_plugins = [
+    "tests.busy_machine",
+    "tests.campaigns.plugin",
+    "tests.completeness",
+    "tests.fixed_examples",
+    "tests.garbage_collection",
+    "tests.pooled_simulations",
+    "tests.scheduling",
+]
 
 # Tests send these to processes that they start. A shell has what it starts in the background ignore them, as nohup does, and all that that
 # starts in turn: it would wait for ever. What has a handler here is ignored by nobody else.
@@ -39,10 +36,6 @@ for number, handler in ((signal.SIGINT, signal.default_int_handler), (signal.SIG
         signal.signal(number, handler)
 
 ROOT = Path(__file__).parents[1]
-TIMES = Path(__file__).with_name("times.txt")
-"""How many seconds each file of tests took that takes more than a few: a run with BLOOMPY_SAVE_TIMES=1 writes it, as `.ci/nightly` does."""
-LONG_S = 4
-PAGES = "tests/docs/test_pages.py"
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -56,53 +49,6 @@ def pytest_unconfigure() -> None:
     """Delete the temporary recordings of this process. A node keeps its own if an error ends it, and many tests bring that about."""
     for path in Path(tempfile.gettempdir()).glob(f"bloompy-recording-{os.getpid()}-*"):
         shutil.rmtree(path, ignore_errors=True)
-
-
-@pytest.hookimpl(optionalhook=True)
-def pytest_xdist_auto_num_workers() -> int:
-    """With `-n auto`: many tests wait for servers, so there is work for more processes than cores."""
-    return cores() + 1
-
-
-@pytest.hookimpl(optionalhook=True)
-def pytest_xdist_make_scheduler(config: pytest.Config, log: Any) -> Any:
-    """The tests of a file run in one process, since they share servers; pages of the docs share nothing, and take longest by far.
-    As an option in pyproject.toml it would need xdist to be there.
-
-    xdist begins with the files that have most tests. Those that take long come before them, so that at the end no process runs alone.
-    """
-    from xdist.scheduler import LoadFileScheduling
-
-    ranks = {line.split()[1]: rank for rank, line in enumerate(TIMES.read_text(encoding="utf-8").splitlines())}
-
-    class LongestFirst(LoadFileScheduling):  # type: ignore[misc]
-        def _split_scope(self, nodeid: str) -> str:
-            return nodeid if nodeid.startswith(PAGES) else str(super()._split_scope(nodeid))
-
-        def _assign_work_unit(self, node: Any) -> None:
-            longest = min(self.workqueue, key=lambda scope: ranks.get(scope.partition("::")[0], len(ranks)))
-            self.workqueue.move_to_end(longest, last=False)
-            super()._assign_work_unit(node)
-
-    return LongestFirst(config, log)
-
-
-def pytest_sessionfinish(session: pytest.Session) -> None:
-    """Save the times of the files if `.ci/nightly` asks for them, in the process that has the reports of all."""
-    reporter: Any = session.config.pluginmanager.get_plugin("terminalreporter")
-    if hasattr(session.config, "workerinput") or reporter is None:
-        return
-    if os.environ.get("BLOOMPY_SAVE_TIMES"):
-        save_times(reporter)
-
-
-def save_times(reporter: Any) -> None:
-    """Write how long each file of tests took."""
-    taken = Counter[str]()
-    for report in chain.from_iterable(reporter.stats.values()):
-        if isinstance(report, pytest.TestReport):
-            taken[report.nodeid.partition("::")[0]] += report.duration
-    TIMES.write_text("".join(f"{seconds:.0f} {file}\n" for file, seconds in taken.most_common() if seconds >= LONG_S), encoding="utf-8")
 
 
 def import_a_share(folders: list[str], worker: int, workers: int) -> None:
@@ -144,12 +90,14 @@ def way(request: pytest.FixtureRequest) -> Iterator[str]:
         yield "codegen"
 
 
-@pytest.fixture(autouse=True)
-def no_loaded_job_stays() -> Iterator[None]:
-    """A test that loads a job turns its process into a worker, which refuses the classes of all modules that are imported later."""
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_protocol() -> Iterator[None]:
+    """Undo the loading of a job. It turns this process into a worker, which refuses the classes of all modules that are imported later."""
     registry = class_registry._of_process
-    yield
-    class_registry._of_process = registry
+    try:
+        return (yield)
+    finally:
+        class_registry._of_process = registry
 
 
 @pytest.fixture

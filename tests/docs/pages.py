@@ -95,7 +95,7 @@ def run_page(page: str, folder: Path) -> Iterator[Shown]:
     """Run a page in a folder; yields each output that it shows. A program may only fail if the page shows its output."""
     with contextlib.closing(run_blocks(blocks(page), folder)) as runs:
         for ran in runs:
-            # tests/conftest.py understands a ModuleNotFoundError, and no page shows one.
+            # tests/completeness.py understands a ModuleNotFoundError, and no page shows one.
             if ran.error is not None and (ran.wanted is None or isinstance(ran.error, ModuleNotFoundError)):
                 raise ran.error
             if ran.wanted is not None:

@@ -11,7 +11,7 @@ import pytest
 
 try:
     from playwright.sync_api import Browser, Page, expect, sync_playwright
-except ModuleNotFoundError:  # a client: see tests/conftest.py
+except ModuleNotFoundError:  # a client: see tests/completeness.py
     Browser = Page = expect = sync_playwright = None
 
 _PROGRAMS = ("chromium-headless-shell", "chromium", "google-chrome")
