@@ -85,6 +85,7 @@ class CollectionBehaviors:
     remote: Collection[tuple[str, Span]] = ()
     of: dict[str, Nature] = field(factory=dict)
     _references: dict[int, list[Reference]] = field(factory=dict)  # Maps `id(rule)` to everything that the rule reads.
+    _reads: dict[int, list[VaryingRead]] = field(factory=dict)  # The results of `reads` since `of` last changed, by `id(rule)`.
 
     def __attrs_post_init__(self) -> None:
         self.of = {collection.name: self._outside(collection.name) for collection in self.program.collections}
@@ -96,12 +97,14 @@ class CollectionBehaviors:
             grown = sum(self._add(rule.head, self.put(rule)) for rule in rules) > 0
 
     def reads(self, rule: Rule) -> list[VaryingRead]:
-        """Return the rule's reads of collections that are not constant."""
-        return [
-            VaryingRead(reference, self.of[reference.collection], self._alone(rule, reference))
-            for reference in self._references[id(rule)]
-            if self.of[reference.collection] != CONSTANT
-        ]
+        """Return the rule's reads of collections that are not constant. The list is cached, so the caller must not change it."""
+        if id(rule) not in self._reads:
+            self._reads[id(rule)] = [
+                VaryingRead(reference, self.of[reference.collection], self._alone(rule, reference))
+                for reference in self._references[id(rule)]
+                if self.of[reference.collection] != CONSTANT
+            ]
+        return self._reads[id(rule)]
 
     def derived(self, rule: Rule) -> Nature:
         """Return the nature of the rows that the rule's query yields, regardless of the rule's operator and head collection."""
@@ -146,17 +149,19 @@ class CollectionBehaviors:
             return frozenset({"passes"})
         if collection.kind in ("periodic", "expired"):
             return frozenset({"repeats", "later"})
-        filled = any(rule.head == name and rule.operator != "<~" for rule in self.program.rules)
         # If rules fill the input of an inner module, that input gets no rows from outside.
-        if collection.kind in SENT or (collection.kind == "input" and not ("." in name and filled)):
+        filling = (rule.head == name and rule.operator != "<~" for rule in self.program.rules)
+        if collection.kind in SENT or (collection.kind == "input" and not ("." in name and any(filling))):
             return frozenset({"passes"})
         return frozenset({"grows"}) if name in self.changing else CONSTANT
 
     def _add(self, name: str, nature: Nature) -> bool:
         """Add traits to the nature of a collection. Return whether any of them is new."""
-        before = self.of[name]
-        self.of[name] = before | nature
-        return self.of[name] != before
+        if nature <= self.of[name]:
+            return False
+        self.of[name] |= nature
+        self._reads.clear()
+        return True
 
     def _alone(self, rule: Rule, reference: Reference) -> bool:
         """Return whether the rule handles each transient row of this read independently of the other rows of the tick.

@@ -6,7 +6,7 @@ Stratification and most other analyses build on its result.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Literal, TypeAlias
 
 from attrs import evolve, frozen
@@ -19,6 +19,7 @@ from bloompy.ir.nodes import (
     Condition,
     Exists,
     Expression,
+    Field,
     Get,
     Iterate,
     Lookup,
@@ -30,7 +31,7 @@ from bloompy.ir.nodes import (
     TickValue,
 )
 from bloompy.ir.query_cache import cached_per_query
-from bloompy.ir.walk import has_aggregate, parts, walk
+from bloompy.ir.walk import LEAVES, expressions_of_clauses, has_aggregate, parts, walk
 from bloompy.schema import Schema
 
 _MONOTONE_FORMS = frozenset({"_0 and _1", "_0 or _1"})
@@ -78,10 +79,18 @@ def references(rule: Rule, schemas: Mapping[str, Schema]) -> list[Reference]:
     `schemas` maps collection names to schemas. It is needed only to check the use of lattice values, and may be empty otherwise.
     """
     reads = _of_query(rule.query)
-    if not schemas or not any(read.collection in schemas and schemas[read.collection].lattices for read in reads):
+    if not schemas or not _reads_lattices(reads, schemas):
         return [*reads]
     misused_lattices = misused(rule, schemas)
     return [_as_lattice_misuse(read) if read.monotone and read.collection in misused_lattices else read for read in reads]
+
+
+def _reads_lattices(reads: list[Reference], schemas: Mapping[str, Schema]) -> bool:
+    for read in reads:
+        schema = schemas.get(read.collection)
+        if schema is not None and schema.lattices:
+            return True
+    return False
 
 
 def reads_tick(rule: Rule) -> bool:
@@ -91,44 +100,33 @@ def reads_tick(rule: Rule) -> bool:
 
 @cached_per_query
 def _reads_tick(query: Select) -> bool:
-    return any(isinstance(node, TickValue) and node.name != "me" for node in expressions(query))
+    return any(node.name != "me" for node in expressions(query) if type(node) is TickValue)
 
 
 def aggregates(query: Select) -> bool:
     """Return whether the head of a query has an aggregate."""
-    return any(has_aggregate(expression) for expression in query.head)
+    return any(map(has_aggregate, query.head))
 
 
 def ranks_rows(query: Select) -> bool:
     """Return whether the head of a query has `agg.rank`. Unlike other aggregates, it keeps every row instead of forming groups."""
-    heads = (node for expression in query.head for node in walk(expression))
+    heads = (node for expression in filter(has_aggregate, query.head) for node in walk(expression))
     return any(isinstance(node, Aggregate) and node.function == "rank" and not node.user for node in heads)
 
 
 def expressions(query: Select) -> Iterator[Expression]:
     """Yield every expression node of a query, including the nodes inside `Exists`."""
-    for expression in query.head:
-        yield from _walk_with_exists(expression)
-    for clause in query.body:
-        yield from _clause_expressions(clause)
+    nodes: list[Expression] = []
+    _append_with_exists((*query.head, *expressions_of_clauses(query.body)), nodes)
+    return iter(nodes)
 
 
-def _clause_expressions(clause: Clause) -> Iterator[Expression]:
-    """Yield every expression node of one clause."""
-    match clause:
-        case Iterate(_, source):
-            yield from _walk_with_exists(source)
-        case Condition(test):
-            yield from _walk_with_exists(test)
-
-
-def _walk_with_exists(expression: Expression) -> Iterator[Expression]:
-    """Yield an expression and all its subexpressions, including the nodes inside `Exists`."""
-    for node in walk(expression):
-        yield node
-        if isinstance(node, Exists):
-            for clause in node.body:
-                yield from _clause_expressions(clause)
+def _append_with_exists(roots: Iterable[Expression], nodes: list[Expression]) -> None:
+    """Append some expressions and all their subexpressions to `nodes`, including those inside `Exists`. Parents come first."""
+    for node in roots:
+        nodes.append(node)
+        if type(node) not in LEAVES:
+            _append_with_exists(expressions_of_clauses(node.body) if type(node) is Exists else parts(node), nodes)
 
 
 def _as_lattice_misuse(reference: Reference) -> Reference:
@@ -178,7 +176,13 @@ def _of_expression(expression: Expression, cause: Cause, *, required: bool, trut
         required: whether the rule yields nothing unless the expression is true.
         truth: whether the context uses the expression only as a condition, without negating it.
     """
+    if type(expression) is Field:
+        expression = expression.row
+    if type(expression) in LEAVES:
+        return
     match expression:
+        case Python():
+            pass  # Only its parts can read.
         case Member(collection, _, negated):
             positive = truth and not negated
             own_cause = cause or _cause_of_test(negated, truth)
@@ -192,7 +196,8 @@ def _of_expression(expression: Expression, cause: Cause, *, required: bool, trut
             yield from _of_body(body, own_cause, scanned=False, required=required and truth and not negated)
     parts_are_conditions = truth and isinstance(expression, Python) and expression.template in _MONOTONE_FORMS
     for part in parts(expression):
-        yield from _of_expression(part, cause, required=False, truth=parts_are_conditions)
+        if type(part) not in LEAVES:
+            yield from _of_expression(part, cause, required=False, truth=parts_are_conditions)
 
 
 def _cause_of_test(negated: bool, truth: bool) -> Cause:

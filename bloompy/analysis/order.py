@@ -121,11 +121,15 @@ class _PointFinder:
     behaviors: CollectionBehaviors
     # Maps a collection to the rules that change it locally, that is, with any operator but `<~`.
     _fills: dict[str, list[Rule]] = field(factory=dict)
+    # Maps a collection that is not constant to the rules that read it, without invariants.
+    _readers: dict[str, list[Rule]] = field(factory=dict)
 
     def __attrs_post_init__(self) -> None:
         for rule in self.program.rules:
             if rule.head and rule.operator != "<~":
                 self._fills.setdefault(rule.head, []).append(rule)
+            for name in {read.reference.collection for read in self.behaviors.reads(rule) if rule.head}:
+                self._readers.setdefault(name, []).append(rule)
 
     def points(self) -> Iterator[Point]:
         """Yield all points of order, rule by rule.
@@ -307,9 +311,7 @@ class _PointFinder:
         reached = {start}
         queue = [start]
         for name in queue:
-            for rule in self.program.rules:
-                if not rule.head or not any(read.reference.collection == name for read in self.behaviors.reads(rule)):
-                    continue
+            for rule in self._readers.get(name, ()):
                 if rule.operator in ("<-", "<+-") or self.joins_transient_rows(rule):
                     continue  # This rule is reported with its own point, unless it is a harmless deletion by tombstone.
                 if self.stores_or_sends(rule):

@@ -45,12 +45,16 @@ def strata(program: Program) -> list[list[Rule]]:
             The message shows each rule of the cycle.
     """
     rules = [rule for rule in program.rules if rule.head and rule.operator in ("<=", "=")]
-    edges = [DependencyEdge(reference, rule.head, rule) for rule in rules for reference in references(rule, program.schemas)]
-    order = components([collection.name for collection in program.collections], edges)
+    reads = [(rule, reference) for rule in rules for reference in references(rule, program.schemas)]
+    dependencies: dict[str, list[str]] = {name: [] for name in program.by_name}
+    for rule, reference in reads:
+        dependencies[rule.head].append(reference.collection)
+    order = strongly_connected(dependencies)
     stratum_of = {name: i for i, component in enumerate(order) for name in component}
-    for edge in edges:
-        if not edge.reference.monotone and stratum_of[edge.reference.collection] == stratum_of[edge.head]:
-            raise _cycle_error(edge, [other for other in edges if stratum_of[other.head] == stratum_of[edge.head]], program)
+    for rule, reference in reads:
+        if not reference.monotone and stratum_of[reference.collection] == stratum_of[rule.head]:
+            edges = [DependencyEdge(read, other.head, other) for other, read in reads if stratum_of[other.head] == stratum_of[rule.head]]
+            raise _cycle_error(DependencyEdge(reference, rule.head, rule), edges, program)
     groups: list[list[Rule]] = [[] for _ in order]
     for rule in rules:
         groups[stratum_of[rule.head]].append(rule)

@@ -64,9 +64,13 @@ def reads(program: Program, value: str) -> bool:
 
 def persistent_collections(program: Program) -> frozenset[str]:
     """Return the names of the collections that can hold persistent rows. Some of them can hold transient rows as well."""
-    transient_names = transient(program)
+    return _persistent_collections(program, transient(program))
+
+
+def _persistent_collections(program: Program, transient_names: Names[str]) -> frozenset[str]:
     persistent_names = {collection.name for collection in program.collections if collection.kind == "table"}
-    heads = [(rule.head, _needs(rule, program, transient_names)) for rule in program.rules if rule.operator in ("<=", "=") and rule.head]
+    view_rules = [rule for rule in program.rules if rule.operator in ("<=", "=") and rule.head and rule.head not in persistent_names]
+    heads = [(rule.head, _needs(rule, program, transient_names)) for rule in view_rules]
     while new := {head for head, needs in heads if needs is not None and head not in persistent_names and needs <= persistent_names}:
         persistent_names |= new
     return frozenset(persistent_names)
@@ -82,7 +86,7 @@ def derives_persistent_rows(rule: Rule, program: Program, transient_names: Names
         persistent_names: the result of `persistent_collections(program)`.
     """
     needs = _needs(rule, program, transient_names)
-    return needs is not None and needs <= set(persistent_names)
+    return needs is not None and all(name in persistent_names for name in needs)
 
 
 def _needs(rule: Rule, program: Program, transient_names: Names[str]) -> set[str] | None:
@@ -110,7 +114,7 @@ def check_soft(program: Program) -> None:
     if not rules:
         return
     transient_names = transient(program)
-    persistent_names = persistent_collections(program)
+    persistent_names = _persistent_collections(program, transient_names)
     for rule in rules:
         if derives_persistent_rows(rule, program, transient_names, persistent_names):
             message = f"{rule.head} is a soft table, and the rows of this rule persist: it would refresh them for ever, or never"

@@ -24,6 +24,11 @@ def strongly_connected(dependencies: Mapping[N, Sequence[N]]) -> list[list[N]]:
     for root in dependencies:
         if root in number:
             continue
+        if all(map(number.__contains__, dependencies[root])):
+            # Most nodes depend only on finished components, and need no search.
+            number[root] = len(number)
+            components.append([root])
+            continue
         # The current path of the depth-first search. Each node has an iterator over the edges that are still to be followed.
         path = [(root, iter(dependencies[root]))]
         number[root] = low[root] = len(number)

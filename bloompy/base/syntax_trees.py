@@ -23,7 +23,9 @@ def children(node: ast.AST) -> list[ast.AST]:
     for field in node._fields:
         child = getattr(node, field, None)
         if type(child) is list:
-            nodes += [item for item in child if type(item) in _BRANCHES]
+            for item in child:
+                if type(item) in _BRANCHES:
+                    nodes.append(item)
         elif type(child) in _BRANCHES:
             nodes.append(child)
     return nodes
@@ -40,21 +42,22 @@ def all_nodes(*roots: ast.AST) -> list[ast.AST]:
 def changed(node: N, **fields: object) -> N:
     """Return a node like this one, with other values in some fields. Both share their remaining children."""
     new = ast.AST.__new__(type(node))
-    new.__dict__.update(node.__dict__, **fields)
+    new.__dict__ = node.__dict__ | fields
     return new
 
 
 def copied(node: N) -> N:
     """Return a deep copy. If the tree has one node in two places, the copy has two nodes."""
-    new = changed(node)
+    new = ast.AST.__new__(type(node))
+    fields = new.__dict__ = node.__dict__.copy()
     if type(node) is ast.Name or type(node) is ast.Constant:
         return new
     for field in node._fields:
-        child: Any = getattr(node, field, None)
+        child: Any = fields.get(field)
         if type(child) is list:
-            setattr(new, field, [copied(item) if type(item) in _BRANCHES else item for item in child])
+            fields[field] = [copied(item) if type(item) in _BRANCHES else item for item in child]
         elif type(child) in _BRANCHES:
-            setattr(new, field, copied(child))
+            fields[field] = copied(child)
     return new
 
 

@@ -31,7 +31,12 @@ def own_variables(template: str) -> frozenset[str]:
 
 def hole(node: ast.AST) -> int | None:
     """Return the number of a hole, such as 2 for the name `_2`. Return None if the node is not a hole."""
-    return int(node.id[1:]) if isinstance(node, ast.Name) and node.id[:1] == "_" and node.id[1:].isdigit() else None
+    return _hole_number(node.id) if type(node) is ast.Name else None
+
+
+@lru_cache(maxsize=4096)
+def _hole_number(name: str) -> int | None:
+    return int(name[1:]) if name[:1] == "_" and name[1:].isdigit() else None
 
 
 def filled(template: str, parts: Sequence[ast.expr], on_template_node: Callable[[ast.AST], object] = lambda node: None) -> ast.expr:

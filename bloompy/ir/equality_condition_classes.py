@@ -32,11 +32,10 @@ def column_of(expression: Expression, scan: Scan) -> int | None:
 
     Return None if the expression is anything other than a column of that row.
     """
-    match expression:
-        case Field(RowVariable(name), _, index) if name == scan.target:
-            return index
-        case Variable(name) if isinstance(scan.target, tuple) and name in scan.target:
-            return scan.target.index(name)
+    if type(expression) is Field and type(expression.row) is RowVariable and expression.row.name == scan.target:
+        return expression.index
+    if type(expression) is Variable and isinstance(scan.target, tuple) and expression.name in scan.target:
+        return scan.target.index(expression.name)
     return None
 
 

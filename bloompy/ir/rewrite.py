@@ -8,20 +8,22 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import lru_cache
-from operator import is_
+from operator import attrgetter, is_
 from typing import Any, TypeVar, cast
 
 import attrs
 
+from bloompy.base.memo_dict import Memo
 from bloompy.base.source_span import Span
 from bloompy.collections.durability import TableHistory
-from bloompy.ir.nodes import Aggregate, Collection, Parameter, Program, Rule
+from bloompy.ir.nodes import Collection, Method, Parameter, Program, Rule
 from bloompy.schema import Column, Schema, schema_of
 
 T = TypeVar("T")
 
 _PACKAGE = "bloompy.ir"
-_PLAIN_TYPES = frozenset({str, int, bool, type(None)})
+_PLAIN_ANNOTATIONS = ("str", "int", "bool", "tuple[str, ...]", "Growth | None", "Operator", "Target")
+"""A field with one of these annotations holds no nodes."""
 
 STAGE = "@"
 """The prefix of `Method` names of the form "@module:name".
@@ -40,19 +42,30 @@ def rebuild(node: T, change: Callable[[Any], Any]) -> T:
         node: the root, which is an IR node or a tuple of IR nodes.
         change: gets a node whose children are already rebuilt, and returns that node or its replacement.
     """
-    if isinstance(node, tuple):
-        items = tuple([rebuild(item, change) for item in node])
-        return node if all(map(is_, items, node)) else cast(T, items)
-    names = _child_fields(type(node))
+    rebuilt: T = _rebuilt(node, change)
+    return rebuilt
+
+
+def _rebuilt(node: Any, change: Callable[[Any], Any]) -> Any:
+    names = _CHILD_FIELDS[type(node)]
     if names is None:
-        return node
-    changed_fields = {}
+        if not isinstance(node, tuple):
+            return node
+        items = [_rebuilt(item, change) for item in node]
+        return node if all(map(is_, items, node)) else tuple(items)
     for name in names:
         old = getattr(node, name)
-        # Most fields are names and numbers. They have no children, so they need no call.
-        if type(old) not in _PLAIN_TYPES and (new := rebuild(old, change)) is not old:
-            changed_fields[name] = new
-    return cast(T, change(attrs.evolve(cast(Any, node), **changed_fields) if changed_fields else node))
+        if (new := _rebuilt(old, change)) is not old:
+            node = _with_field(node, name, new)
+    return change(node)
+
+
+def _with_field(node: Any, name: str, value: Any) -> Any:
+    """Return a copy of an IR node with another value in one field. `attrs.evolve` takes twice as long."""
+    names, values_of = _CONSTRUCTOR_FIELDS[type(node)]
+    values = [*values_of(node)]
+    values[names.index(name)] = value
+    return type(node)(*values)
 
 
 def replaced(node: T, change: Callable[[Any], Any]) -> T:
@@ -64,7 +77,7 @@ def replaced(node: T, change: Callable[[Any], Any]) -> T:
     """
     if isinstance(node, tuple):
         return cast(T, tuple([replaced(item, change) for item in node]))
-    names = _child_fields(type(node))
+    names = _CHILD_FIELDS[type(node)]
     if names is None:
         return node
     replacement = change(node)
@@ -75,18 +88,21 @@ def replaced(node: T, change: Callable[[Any], Any]) -> T:
 
 def _child_fields(cls: type) -> tuple[str, ...] | None:
     """Return the names of the fields that may hold child nodes of this class. Return None if `cls` is not a class of the IR."""
-    if cls not in _CHILD_FIELDS:
-        if cls.__module__.startswith(_PACKAGE):
-            names = (field.name for field in attrs.fields(cls) if field.init)
-            # `value` is the user's constant. The other three only record where a node came from.
-            _CHILD_FIELDS[cls] = tuple(name for name in names if name not in ("value", "span", "made", "taken"))
-        else:
-            _CHILD_FIELDS[cls] = None
-    return _CHILD_FIELDS[cls]
+    if not cls.__module__.startswith(_PACKAGE):
+        return None
+    names = (field.name for field in attrs.fields(cls) if field.init and field.type not in _PLAIN_ANNOTATIONS)
+    # `value` is the user's constant. The other two only record where a node came from.
+    return tuple(name for name in names if name not in ("value", "span", "taken"))
 
 
-_CHILD_FIELDS: dict[type, tuple[str, ...] | None] = {}
-"""The cache of `_child_fields`."""
+def _constructor_fields(cls: type) -> tuple[list[str], Callable[[Any], tuple[Any, ...]]]:
+    """Return the names of the arguments of an IR class, and a function that reads their values from a node."""
+    names = [field.name for field in attrs.fields(cls) if field.init]
+    return names, attrgetter(*names)
+
+
+_CHILD_FIELDS = Memo(_child_fields)
+_CONSTRUCTOR_FIELDS = Memo(_constructor_fields)
 
 
 AT_NODE = "at_node"
@@ -102,8 +118,8 @@ def of_cluster(collection: Collection) -> Collection:
         SchemaError: the collection already has a column named `at_node`.
     """
     schema = _schema_with_node_column(collection.schema.columns, collection.span)
-    plain = attrs.evolve(collection, kind="table", schema=schema, period=None, lattice=False, ttl_s=None, of="")
-    return attrs.evolve(plain, durable=False, delayed=False, past=TableHistory())
+    unstored: dict[str, Any] = {"durable": False, "delayed": False, "past": TableHistory()}
+    return attrs.evolve(collection, kind="table", schema=schema, period=None, lattice=False, ttl_s=None, of="", **unstored)
 
 
 @lru_cache(maxsize=2_048)
@@ -130,19 +146,16 @@ def prefixed(program: Program, prefix: str, shared: frozenset[str], was: tuple[s
 
     def change(node: Any) -> Any:
         """Return the node with prefixed names."""
-        match node:
-            case Rule():
-                module = f"{prefix}.{node.module}" if node.module else prefix
-                return attrs.evolve(node, head=node.head and name_of(node.head), module=module, scope=f"{prefix}.{node.scope}")
-            case Collection():
-                past = node.past.within(node.name, (prefix, *was)) if node.durable else node.past
-                return attrs.evolve(node, name=name_of(node.name), past=past, of=node.of and name_of(node.of))
-            case Aggregate():
-                return node
         if hasattr(node, "collection"):
-            return attrs.evolve(node, collection=name_of(node.collection))
-        if isinstance(node, Parameter) or type(node).__name__ == "Method" and not node.name.startswith(STAGE):
-            return attrs.evolve(node, name=f"{prefix}.{node.name}")
+            return _with_field(node, "collection", name_of(node.collection))
+        if type(node) is Parameter or (type(node) is Method and not node.name.startswith(STAGE)):
+            return _with_field(node, "name", f"{prefix}.{node.name}")
+        if type(node) is Rule:
+            module = f"{prefix}.{node.module}" if node.module else prefix
+            return attrs.evolve(node, head=node.head and name_of(node.head), module=module, scope=f"{prefix}.{node.scope}")
+        if type(node) is Collection:
+            past = node.past.within(node.name, (prefix, *was)) if node.durable else node.past
+            return attrs.evolve(node, name=name_of(node.name), past=past, of=node.of and name_of(node.of))
         return node
 
     return Program(

@@ -15,6 +15,8 @@ Types: TypeAlias = frozenset[type]
 ANY: Types = frozenset({object})
 """Stands for a value whose type is not known."""
 
+_NO_VALUE: Types = frozenset()
+
 OF_TICK: Mapping[str, type] = {"me": str, "now": float, "step": int, "rand": float}
 """The types of `self.me`, `self.now`, `self.step` and `self.rand`.
 
@@ -36,6 +38,10 @@ OF_AGGREGATES: Mapping[str, type] = {
 
 def declared_types(annotation: Any) -> Types:
     """Return the types of the values that a column with this annotation accepts, or `ANY` if the annotation does not restrict them."""
+    if annotation is Any:
+        return ANY
+    if type(annotation) is type:
+        return frozenset({annotation})
     origin = typing.get_origin(annotation)
     if annotation is None:
         return frozenset({type(None)})
@@ -46,10 +52,10 @@ def declared_types(annotation: Any) -> Types:
     cls = origin if origin is not None else annotation
     if is_lattice(cls):  # The values of a lattice are not instances of the lattice class.
         return ANY
-    return frozenset({cls}) if isinstance(cls, type) and cls is not Any else ANY
+    return frozenset({cls}) if isinstance(cls, type) else ANY
 
 
 def join(*type_sets: Types) -> Types:
     """Return the union of several sets of types. If one of them is `ANY`, the result is `ANY`."""
-    union = frozenset[type]().union(*type_sets)
+    union = _NO_VALUE.union(*type_sets)
     return ANY if object in union else union

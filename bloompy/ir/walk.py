@@ -11,20 +11,29 @@ from bloompy.ir.nodes import (
     Aggregate,
     Clause,
     Condition,
+    Const,
     Exists,
     Expression,
     Field,
     Get,
+    Global,
     Iterate,
     Lookup,
     Member,
+    Method,
+    Parameter,
     Python,
     RowVariable,
+    Scan,
     Select,
     Target,
+    TickValue,
     Variable,
 )
 from bloompy.schema import Column, Schema, schema_of
+
+LEAVES = frozenset({Const, Variable, RowVariable, Parameter, TickValue, Global, Method})
+"""The classes of the expressions that contain no other nodes."""
 
 
 def parts(expression: Expression) -> tuple[Expression, ...]:
@@ -41,18 +50,32 @@ def parts(expression: Expression) -> tuple[Expression, ...]:
     return expression.arguments if type(expression) is Aggregate else ()
 
 
+def expressions_of_clauses(body: tuple[Clause, ...]) -> list[Expression]:
+    """Return the conditions of a body, and the Python values that it loops over."""
+    return [clause.test if isinstance(clause, Condition) else clause.source for clause in body if not isinstance(clause, Scan)]
+
+
 def walk(expression: Expression) -> Iterator[Expression]:
     """Yield an expression and all its subexpressions, parents first. The body of an `Exists` is not visited."""
-    waiting = [expression]
-    while waiting:
-        node = waiting.pop()
-        yield node
-        waiting += parts(node)[::-1]
+    nodes: list[Expression] = []
+    _append_tree(expression, nodes)
+    return iter(nodes)
+
+
+def _append_tree(expression: Expression, nodes: list[Expression]) -> None:
+    nodes.append(expression)
+    for part in parts(expression):
+        if type(part) in LEAVES:
+            nodes.append(part)
+        else:
+            _append_tree(part, nodes)
 
 
 def has_aggregate(expression: Expression) -> bool:
     """Return whether the expression contains an aggregate."""
-    return any(isinstance(node, Aggregate) for node in walk(expression))
+    if type(expression) in LEAVES or (type(expression) is Field and type(expression.row) is RowVariable):
+        return False
+    return type(expression) is Aggregate or any(map(has_aggregate, parts(expression)))
 
 
 def head_names(query: Select) -> list[str]:
@@ -114,16 +137,21 @@ def free_names(expression: Expression, outer_only: bool = False) -> dict[str, No
     Variables of Python comprehensions and lambdas inside the expression are included, unless `outer_only` is true.
     Variables that an `Exists` binds are left out.
     """
-    match expression:
-        case Variable(name) | RowVariable(name):
-            return {name: None}
-        case Exists(body):
-            return _free_in_body(body, outer_only)
-        case Python(template, children) if outer_only and (hidden := own_variables(template)):
-            # The defaults of a lambda, and the first source of a comprehension, see the outer variables.
-            outside = len(children) - 1 if template.startswith("lambda") else 1
-            return {name: None for i, part in enumerate(children) for name in free_names(part, True) if i < outside or name not in hidden}
-    return {name: None for part in parts(expression) for name in free_names(part, outer_only)}
+    if type(expression) is Field:
+        expression = expression.row
+    if type(expression) is RowVariable or type(expression) is Variable:
+        return {expression.name: None}
+    if type(expression) is Exists:
+        return _free_in_body(expression.body, outer_only)
+    children = parts(expression)
+    if outer_only and type(expression) is Python and (hidden := own_variables(expression.template)):
+        # The defaults of a lambda, and the first source of a comprehension, see the outer variables.
+        outside = len(children) - 1 if expression.template.startswith("lambda") else 1
+        return {name: None for i, part in enumerate(children) for name in free_names(part, True) if i < outside or name not in hidden}
+    names: dict[str, None] = {}
+    for part in children:
+        names |= free_names(part, outer_only)
+    return names
 
 
 def _free_in_body(body: tuple[Clause, ...], outer_only: bool) -> dict[str, None]:

@@ -16,6 +16,7 @@ from bloompy.ir.nodes import (
     Clause,
     Collection,
     Condition,
+    Const,
     Exists,
     Expression,
     Field,
@@ -51,7 +52,7 @@ def check_stage_result(program: Program, before: Program, stage: str, is_name_ta
     """
     stage_text = f"the stage {stage} of {program.name}"
     _check_collection_names(program, before, stage_text, is_name_taken)
-    for old in before.collections:
+    for old in before.collections if program.collections is not before.collections else ():
         new = program.by_name.get(old.name)
         if new is not old and (new is None or new.kind != old.kind or new.schema.names != old.schema.names):
             verb = "takes away" if new is None else "changes"
@@ -117,7 +118,8 @@ class _RuleValidator:
             if len(rule.query.head) != width:
                 raise self._error(f"gives {counted(len(rule.query.head), 'value')}", f"its columns are {schema}")
         bound = self._check_body(rule.query.body, frozenset())
-        self._check_expressions(rule.query.head, bound)
+        for column in rule.query.head:
+            self._check_expression(column, bound)
 
     def _require_collection(self, name: str) -> Collection:
         """Return the collection of this name, or raise a StageError if the program has none."""
@@ -143,30 +145,33 @@ class _RuleValidator:
                     self._check_expression(test, bound)
         return bound
 
-    def _check_expressions(self, expressions: Iterable[Expression], bound: frozenset[str]) -> None:
-        for expression in expressions:
-            self._check_expression(expression, bound)
-
     def _check_expression(self, node: Expression, bound: frozenset[str]) -> None:
         """Check that every variable, global name, param, collection and column in an expression exists."""
+        # The most frequent nodes come first, because each case costs time.
         match node:
-            case Variable(name) | RowVariable(name) if name not in bound:
-                raise self._error(f"uses {name} before anything binds it", "move the `for` that binds it before this")
+            case RowVariable() | Variable():
+                if node.name not in bound:
+                    raise self._error(f"uses {node.name} before anything binds it", "move the `for` that binds it before this")
+                if isinstance(node, RowVariable):
+                    self._require_collection(node.collection)
+            case Field(RowVariable() | Lookup() | Get() as row, name, index):
+                names = self._require_collection(row.collection).schema.names
+                if names[index : index + 1] != (name,):  # a slice, since the index may be out of range
+                    raise self._error(f"reads column {index} of {row.collection} as {name}", f"its columns are {', '.join(names)}")
+            case Python():
+                # A comprehension or lambda in the template binds its own names, so treat every word of the template as bound.
+                bound = bound.union(_WORD.findall(node.template))
+            case Const():
+                pass
             case Global(name) if not self.rule.scope and not hasattr(builtins, name):
                 raise self._error(
                     f"uses {name}, which is not a builtin of Python", "call functions with bloompy.stages.calling(function, …)"
                 )
             case Parameter(name) if name not in self.program.parameters:
                 raise self._error(f"uses {name}, which is not a param", "write the value itself: Const(…)")
-            case Field(RowVariable(_, source) | Lookup(source) | Get(source), name, index):
-                names = self._require_collection(source).schema.names
-                if names[index : index + 1] != (name,):  # a slice, since the index may be out of range
-                    raise self._error(f"reads column {index} of {source} as {name}", f"its columns are {', '.join(names)}")
-            case Member(source) | Lookup(source) | Get(source) | RowVariable(_, source):
+            case Member(source) | Lookup(source) | Get(source):
                 self._require_collection(source)
             case Exists(body):
                 self._check_body(body, bound)
-            case Python(template):
-                # A comprehension or lambda in the template binds its own names, so treat every word of the template as bound.
-                bound |= set(_WORD.findall(template))
-        self._check_expressions(parts(node), bound)
+        for part in parts(node):
+            self._check_expression(part, bound)

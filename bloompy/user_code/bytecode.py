@@ -215,8 +215,8 @@ def _type_tests_in(operations: Sequence[_Operation]) -> Iterator[int]:
 
 def _calls_type(operations: Sequence[_Operation]) -> bool:
     """Return whether the code does more with `type(x)` or `x.__class__` than to compare it, or to read an attribute."""
-    for position in range(len(operations)):
-        match operations[position : position + 5]:
+    for position, operation in enumerate(operations):
+        match operations[position : position + 5] if operation.kind in _LOADS else ():
             case [("global", ("type",)), _, ("CALL", 1), *following] | [("variable", (_, *_, "__class__")), *following]:
                 kinds = [operation.kind for operation in following[:2]]
                 if kinds[:1] != ["attribute"] and {"IS_OP", "COMPARE_OP", "CONTAINS_OP"}.isdisjoint(kinds):

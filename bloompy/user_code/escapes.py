@@ -156,9 +156,9 @@ class EscapedObjects:
                 names.update(filter(is_users_variable, escaped.unread) if self.computes_attributes else ())
             if issubclass(type(escaped.reached.value), type) and not escaped.is_library:
                 self._follow_members(escaped, names)
-            else:
+            elif names:
                 self._follow_guesses(escaped, names)
-        for escaped in self._libraries:
+        for escaped in self._libraries if self._words else ():
             self._follow_guesses(escaped, escaped.unread & self._words)
 
     def _read_texts(self) -> None:
@@ -185,13 +185,13 @@ class EscapedObjects:
             self._seen.add(("subclasses", id(cls)))
             self._paths.add_parts(escaped.reached, type.__subclasses__(cls))
         # `super().__init__()` in one class constructs no other class.
-        for name in sorted(names - ({"__init__", "__new__"} - escaped.implicit)):
-            key = "member", id(cls), name, name in self.inherited
-            if key in self._seen:
-                continue
-            self._seen.add(key)
-            for base in self._users_bases(cls):
-                member = value_in(members_of(base), name)
+        names = names - ({"__init__", "__new__"} - escaped.implicit)
+        new_names = sorted(name for name in names if ("member", id(cls), name, name in self.inherited) not in self._seen)
+        bases = [(base, members_of(base)) for base in self._users_bases(cls)] if new_names else []
+        for name in new_names:
+            self._seen.add(("member", id(cls), name, name in self.inherited))
+            for base, members in bases:
+                member = value_in(members, name)
                 if not name.startswith("__"):
                     self._paths.look_up(base, vars(base), name, is_guess=True)
                 if member is not MISSING:

@@ -64,6 +64,8 @@ class ImpurityWalk(Walk):
     def new_calls(self, impurities: Collection[Impurity]) -> list[ImpureCall]:
         """Run the walk, and return the calls with one of these impurities that it has found since the last time."""
         self.run()
+        if len(self.reached) == self._judged_values:
+            return []
         calls = [call for call in (*self._calls_of_functions(), *self._calls_of_file_methods()) if call.impurity in impurities]
         self._judged_values = len(self.reached)
         self._judged_functions = len(self.code)

@@ -129,5 +129,7 @@ def _row_for(name: str) -> ImpureFunctions | None:
 
 
 def _is_generator(value: Any) -> bool:
+    if type(value) in (FunctionType, BuiltinFunctionType, MethodType, type):
+        return False
     bases = (base for base in type(value).__mro__ if base.__name__ in ("Random", "Generator", "RandomState"))
     return any(module_of(base).startswith(("_random", "numpy.random")) for base in bases)

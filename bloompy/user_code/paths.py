@@ -137,7 +137,9 @@ class PathFollower:
         key = id(owner), name
         if not is_guess:
             self.inputs.add(key)
-        return self.lookups.setdefault(key, Lookup(owner, namespace, name, value_in(namespace, name))).value
+        if key not in self.lookups:
+            self.lookups[key] = Lookup(owner, namespace, name, value_in(namespace, name))
+        return self.lookups[key].value
 
     def record(self, lookups: Iterable[Lookup], assigned: Collection[str] = ()) -> None:
         """Remember the lookups of a function, which itself assigns the variables in `assigned`."""

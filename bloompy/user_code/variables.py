@@ -57,6 +57,8 @@ def cells_of(function: FunctionType) -> dict[str, CellType]:
 
 def closure_of(function: FunctionType) -> dict[str, Any]:
     """Return the current values of the variables that a function takes from enclosing functions. Unassigned ones are left out."""
+    if function.__closure__ is None:
+        return {}
     return {name: value for name, cell in cells_of(function).items() if (value := Slot(cell)[name]) is not MISSING}
 
 

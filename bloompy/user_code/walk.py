@@ -9,7 +9,7 @@ The walk does not read the code of libraries. But it searches their objects and 
 from __future__ import annotations
 
 import weakref
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cache, partial
 from types import (
     BuiltinFunctionType,
@@ -123,8 +123,9 @@ class Walk:
         methods: Mapping[str, Any],
     ) -> None:
         """Begin at the names of a rule. The other arguments have the values of these names."""
-        self._rule_globals[id(module_globals)] = module_globals
-        self.homes.add(home_of(str(module_globals.get("__name__", ""))))
+        if id(module_globals) not in self._rule_globals:
+            self._rule_globals[id(module_globals)] = module_globals
+            self.homes.add(home_of(str(module_globals.get("__name__", ""))))
         self._escapes.note_names(names)
         for use in names.uses:
             if use.origin == "self":
@@ -331,7 +332,7 @@ class Walk:
             self._let_receiver_escape(reached)  # It is in `*args`.
         for use in names.uses:
             if use.origin != "self":
-                self._follow_variable(variable_of(use, function.__globals__, cells), use, reached, is_direct)
+                self._follow_variable(variable_of(use, function.__globals__, cells), use, reached, is_direct, names.assigned)
             elif reached.receiver is MISSING:
                 self.paths.attributes.update(use.path[1:])
             else:
@@ -377,12 +378,15 @@ class Walk:
                 value = self.paths.look_up(namespace, namespace, name)
                 self.paths.waiting.append(reached.part(value, name)._replace(is_behind_function=True))
 
-    def _follow_variable(self, variable: Variable, use: Use, function: Reached | None, is_direct: bool) -> None:
-        """Follow a path that begins with a variable of a function, or of a rule if `function` is None."""
-        self.paths.record(variable.lookups, () if function is None else names_in(function.value.__code__).assigned)
+    def _follow_variable(
+        self, variable: Variable, use: Use, function: Reached | None, is_direct: bool, assigned: Sequence[str] = ()
+    ) -> None:
+        """Follow a path that begins with a variable of a function, or of a rule if `function` is None. `assigned` is as in `Names`."""
+        self.paths.record(variable.lookups, assigned)
         name = ".".join(use.path)
-        reached = Reached(variable.value, name) if function is None else function.part(variable.value, name)
-        reached = reached._replace(use=use, library_name=variable.library_name, is_direct=is_direct)
+        is_internal = function is not None and function.is_internal
+        is_behind_function = function is not None and function.is_behind_function
+        reached = Reached(variable.value, name, function, use, variable.library_name, MISSING, is_direct, is_internal, is_behind_function)
         if variable.unloaded:
             self.blind_spots.append(BlindSpot(reached, f"is in the module {variable.unloaded}, and that is not imported yet"))
         if not self._is_exhaustive:

@@ -7,28 +7,29 @@ from __future__ import annotations
 
 import ast
 import typing
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
+from functools import lru_cache
 from typing import Any
 
+from bloompy.base.syntax_trees import children
 from bloompy.engine.rows.tick_types import Environment, Scope
 from bloompy.ir.ast_templates import hole, parsed
 from bloompy.ir.nodes import (
     Aggregate,
-    Clause,
-    Condition,
     Const,
     Exists,
     Expression,
+    Field,
     Global,
-    Iterate,
     Method,
     Parameter,
     Program,
     Python,
+    RowVariable,
     Select,
 )
 from bloompy.ir.query_cache import cached_per_query
-from bloompy.ir.walk import parts
+from bloompy.ir.walk import expressions_of_clauses, parts
 from bloompy.schema import Row
 from bloompy.user_code.names import Names, Use
 from bloompy.user_code.objects import SCALARS
@@ -39,12 +40,13 @@ _COMMON_MODULES = ("builtins", "typing", Row.__module__)
 """Most classes of columns and rows come from these modules, so we need not ask who owns them."""
 _NO_NAMES = Scope({}, {})
 _PLAIN_USE = Use("global", ())
+_TYPE_TEST = Use("global", (), is_type_test=True)
 
 
 @cached_per_query
 def named_by_query(query: Select) -> Names:
     """Return the names that the expressions of a rule's query use."""
-    return named_by_expressions((*query.head, *_expressions_of(query.body)))
+    return named_by_expressions((*query.head, *expressions_of_clauses(query.body)))
 
 
 def named_by_expressions(expressions: Iterable[Expression]) -> Names:
@@ -83,12 +85,19 @@ def hint_for(error: Exception, query: Select) -> str | None:
     return f"hint: bind {error.name} with a `for`, as in (… for {error.name} in self.collection), or define it in the module"
 
 
-def _expressions_of(body: tuple[Clause, ...]) -> Iterator[Expression]:
-    """Yield the conditions of a body, and the Python values that it loops over."""
-    for clause in body:
-        match clause:
-            case Iterate(_, expression) | Condition(expression):
-                yield expression
+@lru_cache(maxsize=4096)
+def _operands_of(template: str) -> tuple[int, ...] | None:
+    """Return the holes of a template that only combines them, as `_0 == _1` does. Return None for any other template."""
+    node = parsed(template)
+    operands = children(node)
+    numbers = tuple(number for number in map(hole, operands) if number is not None)
+    return None if isinstance(node, ast.Name | ast.Attribute | ast.Call | ast.Subscript) or len(numbers) < len(operands) else numbers
+
+
+def _use_of_operands(node: ast.AST, use: Use) -> Use:
+    """Return what a node of a template does with the nodes directly below it."""
+    # The classes in `(A, B)` and `A | B` are only tested for if the whole is.
+    return _TYPE_TEST if isinstance(node, ast.Compare) or (use.is_type_test and isinstance(node, ast.Tuple | ast.BinOp)) else _PLAIN_USE
 
 
 class _NameCollector:
@@ -104,20 +113,32 @@ class _NameCollector:
 
     def visit(self, expression: Expression, use: Use) -> None:
         match expression:
+            case Field() if type(expression.row) is RowVariable:
+                self.attributes += use.path
+            case Python():
+                self._visit_python(expression, use)
             case Global(name):
                 self.uses[use._replace(path=(name, *use.path))] = None
             case Method(name) | Parameter(name):
                 self.uses[use._replace(origin="self", path=("self", name, *use.path))] = None
-            case Python(template, template_parts):
-                self._visit_template(parsed(template), template_parts, use)
             case Const(str(text)):
                 self.texts[text] = None
             case _:
                 self.attributes += use.path
                 if isinstance(expression, Aggregate) and expression.user:
                     self.uses[Use("global", tuple(expression.function.split(".")))] = None
-                for part in _expressions_of(expression.body) if isinstance(expression, Exists) else parts(expression):
+                for part in expressions_of_clauses(expression.body) if isinstance(expression, Exists) else parts(expression):
                     self.visit(part, _PLAIN_USE)
+
+    def _visit_python(self, expression: Python, use: Use) -> None:
+        template = parsed(expression.template)
+        operands = _operands_of(expression.template)
+        if operands is None:
+            self._visit_template(template, expression.parts, use)
+            return
+        self.attributes += use.path
+        for number in operands:
+            self.visit(expression.parts[number], _use_of_operands(template, use))
 
     def _visit_template(self, node: ast.AST, template_parts: tuple[Expression, ...], use: Use) -> None:
         """Visit one node of a template such as `_0.limit + _1`, whose placeholders stand for `template_parts`."""
@@ -128,17 +149,14 @@ class _NameCollector:
             self._visit_template(node.value, template_parts, use._replace(path=(node.attr, *use.path)))
             return
         self.attributes += use.path
-        children = [child for child in ast.iter_child_nodes(node) if not isinstance(child, ast.expr_context)]
-        # The classes in `(A, B)` and `A | B` are only tested for if the whole is.
-        uses = [_PLAIN_USE._replace(is_type_test=use.is_type_test and isinstance(node, ast.Tuple | ast.BinOp))] * len(children)
-        if isinstance(node, ast.Compare):
-            uses = [_PLAIN_USE._replace(is_type_test=True)] * len(children)
+        below = children(node)
+        uses = [_use_of_operands(node, use)] * len(below)
         if isinstance(node, ast.Call | ast.Subscript):
-            callee, *arguments = (None if (number := hole(child)) is None else template_parts[number] for child in children)
+            callee, *arguments = (None if (number := hole(child)) is None else template_parts[number] for child in below)
             constants = tuple(argument.value for argument in arguments if isinstance(argument, Const) and type(argument.value) in SCALARS)
             if len(constants) == len(arguments):
                 uses[0] = _PLAIN_USE._replace(arguments=constants)
-            if callee == Global("isinstance"):
-                uses[-1] = _PLAIN_USE._replace(is_type_test=True)
-        for child, child_use in zip(children, uses, strict=True):
+            if isinstance(callee, Global) and callee.name == "isinstance":
+                uses[-1] = _TYPE_TEST
+        for child, child_use in zip(below, uses, strict=True):
             self._visit_template(child, template_parts, child_use)
