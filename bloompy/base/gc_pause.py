@@ -29,7 +29,7 @@ def gc_paused(count: int) -> Iterator[None]:
 
     Without the pause, the collector would scan the new tuples repeatedly during the block, and once more after it.
     """
-    should_pause = gc.isenabled() and count > _PAUSE_THRESHOLD
+    should_pause = gc.isenabled() and count > PAUSE_THRESHOLD
     if not should_pause:
         yield
         return
@@ -69,5 +69,5 @@ def gc_slowed() -> Iterator[None]:
 
 _SLOW_THRESHOLD = 100_000
 """A slowed collector runs after this many new objects."""
-_PAUSE_THRESHOLD = 10_000
+PAUSE_THRESHOLD = 10_000
 """The collector is paused only if the block creates more objects than this."""

@@ -31,6 +31,7 @@ def text_at(span: Span) -> str:
     return b"".join(lines)[span.column :].decode(errors="replace")
 
 
+@lru_cache(maxsize=1_024)
 def in_one_line(source: str) -> str:
     """Join the lines of a statement or expression, and drop their comments. Return "" if the text is not Python.
 
@@ -95,7 +96,7 @@ def _is_outside(line: str, definition: str) -> bool:
     return line[: definition.index("def") + 1].strip()[:1] not in ("", "#")
 
 
-@lru_cache(maxsize=8)
+@lru_cache(maxsize=128)
 def _parsed_method(source: str, lines_above: int) -> ast.FunctionDef | None:
     """Parse a method so that its nodes have their positions in the file."""
     is_indented = source[0].isspace()

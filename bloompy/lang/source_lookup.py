@@ -31,8 +31,12 @@ _NO_SOURCE_HINT = "put the class into a file or a notebook cell, or run its text
 _FUTURE_FLAGS = reduce(or_, (getattr(__future__, name).compiler_flag for name in __future__.all_feature_names))
 # A notebook cell may use `await` outside of any function.
 _TOP_LEVEL_AWAIT = ast.PyCF_ALLOW_TOP_LEVEL_AWAIT
+# The most frequent statements that contain no others.
+_SIMPLE_STATEMENTS = frozenset({ast.Assert, ast.Assign, ast.Expr, ast.Import, ast.ImportFrom, ast.Return})
 # The cache of parsed files, by file name.
 _texts: dict[str, _SourceFile] = {}
+# The lines and the code of each text that `exec_source` is running, by file name.
+_compiled_texts: dict[str, tuple[list[str], CodeType]] = {}
 # A counter for the file names that `exec_source` generates.
 _source_numbers = itertools.count(1)
 # `warnings.catch_warnings` changes state that all threads share, so only one thread at a time may use it.
@@ -57,6 +61,9 @@ class _SourceFile:
         self.functions: dict[tuple[int, str], Definition] = {}
         self.classes: list[ast.ClassDef] = []
         self._codes: dict[tuple[ast.stmt, ...], dict[tuple[int, str], CodeType]] = {}  # the results of `_codes_in`
+        compiled_lines, code = _compiled_texts.get(file, (None, None))
+        # `exec_source` has compiled these very lines, so we need not compile them again.
+        self._known_codes = dict(_nested_codes(code)) if code is not None and compiled_lines is lines else {}
         try:
             self._tree = quietly_parsed("".join(lines), file)
         except (SyntaxError, ValueError):
@@ -73,8 +80,11 @@ class _SourceFile:
         if "@pytest_ar" in code.co_names:
             return self.functions.get(place)  # pytest has rewritten an `assert` in this function, so its bytecode cannot match.
         # The bytecode can only match if we compile with the same `__future__` flags as Python did.
-        candidates = self._candidates(place, code.co_flags & _FUTURE_FLAGS | _TOP_LEVEL_AWAIT)
-        return self.functions.get(place) if any(_same_code(code, compiled) for compiled in candidates) else None
+        for compiled in self._candidates(place, code.co_flags & _FUTURE_FLAGS | _TOP_LEVEL_AWAIT):
+            if compiled is code or _same_code(code, compiled):
+                self._known_codes[place] = code  # The compiler asks for a function several times.
+                return self.functions.get(place)
+        return None
 
     def _candidates(self, place: tuple[int, str], flags: int) -> Iterator[CodeType]:
         """Yield the code objects that Python may have compiled for the function at this place, the cheapest first.
@@ -83,6 +93,8 @@ class _SourceFile:
         Python uses different instructions for `math.floor(x)` if it sees `import math` in the same text.
         So the imports and the function's own statement usually give the same bytecode as the whole file.
         """
+        if place in self._known_codes:
+            yield self._known_codes[place]
         first_line, _ = place
         body = self._tree.body
         own = [statement for statement in body if (statement.end_lineno or 0) >= first_line][:1]
@@ -167,10 +179,16 @@ def exec_source(text: str, namespace: dict[str, Any] | None = None, name: str | 
         the global variables, including everything that the source defines.
     """
     name = name or f"<bloompy source {next(_source_numbers)}>"
+    lines = _split_lines(text)
     # The entry is (size, mtime, lines, name). Without an mtime, `linecache.checkcache` never discards it.
-    linecache.cache[name] = (len(text), None, _split_lines(text), name)
+    linecache.cache[name] = (len(text), None, lines, name)
     namespace = {"__name__": "__bloompy_source__"} if namespace is None else namespace
-    exec(compile(text, name, "exec", dont_inherit=True), namespace)
+    code = compile(text, name, "exec", dont_inherit=True)
+    _compiled_texts[name] = lines, code
+    try:
+        exec(code, namespace)
+    finally:
+        _compiled_texts.pop(name, None)
     return namespace
 
 
@@ -222,6 +240,8 @@ def _definitions(tree: ast.Module) -> Iterator[Definition | ast.ClassDef]:
     stack: list[ast.AST] = [tree]
     while stack:
         node = stack.pop()
+        if type(node) in _SIMPLE_STATEMENTS:
+            continue
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef):
             yield node
         for part in ("body", "orelse", "finalbody", "handlers", "cases"):

@@ -21,7 +21,7 @@ _UNIONS = (typing.Union, types.UnionType)
 
 def members(annotation: Any) -> tuple[Any, ...]:
     """Return the member types of a union. For any other annotation, return a tuple of just that type."""
-    if typing.get_origin(annotation) in _UNIONS:
+    if not isinstance(annotation, type) and typing.get_origin(annotation) in _UNIONS:
         return typing.get_args(annotation)
     return (type(None) if annotation is None else annotation,)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import types
+from collections import ChainMap
 from collections.abc import Callable
 from typing import Any, TypeAlias
 
@@ -17,6 +18,9 @@ from bloompy.values.frozen_mappings import frozendict
 
 Resolve: TypeAlias = Callable[[str], Any]
 """A function that evaluates the text of a type in the scope of the declaration. It raises whatever `eval` raises, such as NameError."""
+
+_KNOWN_TYPES: dict[str, Any] = {**NAMES, "frozendict": frozendict}
+"""The types that a schema can name without an import."""
 
 _MODULE_OF_TYPE = {
     **dict.fromkeys(("date", "datetime", "time", "timedelta"), "datetime"),
@@ -46,12 +50,12 @@ def parse_columns(text: str, resolve: Resolve, span: Span | None) -> list[Column
 
 def _parse_column(text: str, is_key: bool, resolve: Resolve, span: Span | None) -> Column:
     """Parse one column, which has the form `[@]name[: type][ = private]`."""
-    text, private_marks = re.subn(r"=\s*private(\(\))?\s*$", "", text)
-    name, colon, type_text = (piece.strip() for piece in text.partition(":"))
+    text, private_marks = re.subn(r"=\s*private(\(\))?\s*$", "", text) if "=" in text else (text, 0)
+    name, colon, type_text = map(str.strip, text.partition(":"))
     is_address = name.startswith("@")
     if is_address:
         name = name[1:].strip()
-    if not name or any(character.isspace() for character in name):
+    if len(name.split()) != 1:
         raise SchemaError(f"{text!r} is not a column", span, hint='write "name" or "name: type", with commas between columns')
     if colon and not type_text:
         raise SchemaError(f"column {name!r} has a colon but no type", span, hint=f'write "{name}: int" or just "{name}"')
@@ -87,13 +91,17 @@ def resolver(frame: types.FrameType) -> Resolve:
     """
 
     def resolve(text: str) -> Any:
-        local_names: dict[str, Any] = {}
+        namespaces: list[Any] = []
         # A class body inside a function can use the types that the function defines. Those types are in the function's frame, further up
         # the stack.
         current_frame: types.FrameType | None = frame
         while current_frame is not None and current_frame.f_globals is frame.f_globals:
-            local_names = {**current_frame.f_locals, **local_names}
+            namespaces.append(current_frame.f_locals)
             current_frame = current_frame.f_back
-        return eval(text, {**NAMES, "frozendict": frozendict, **frame.f_globals}, local_names)
+        # Most types are one name. To look it up is many times faster than to merge the namespaces, and to compile the text.
+        for namespace in (*namespaces, frame.f_globals, _KNOWN_TYPES, frame.f_builtins):
+            if text in namespace:
+                return namespace[text]
+        return eval(text, _KNOWN_TYPES | frame.f_globals, ChainMap(*namespaces))
 
     return resolve

@@ -5,6 +5,7 @@ from __future__ import annotations
 import inspect
 import keyword
 from collections.abc import Mapping
+from functools import lru_cache
 from importlib import import_module
 from operator import itemgetter
 from typing import Any, TypeVar, overload
@@ -191,10 +192,16 @@ def add_properties(cls: type, names: tuple[str, ...]) -> None:
         elif name in ("make", "make_all"):
             setattr(cls, name, ColumnOrClassAttribute(getattr(cls, name), position))
         elif name.isidentifier() and not keyword.iskeyword(name) and name != "schema":
-            setattr(cls, name, property(itemgetter(position)))
+            setattr(cls, name, _column_property(position))
     if fallback_positions:
         # `setattr` hides this assignment from type checkers.
         setattr(cls, "__getattr__", lambda row, name: _read_column(row, name, fallback_positions))  # noqa: B010
+
+
+@lru_cache(maxsize=1_024)
+def _column_property(position: int) -> property:
+    """Return the property that reads the column at a position. All row classes share it."""
+    return property(itemgetter(position))
 
 
 def _read_column(row: tuple[Any, ...], name: str, positions: Mapping[str, int]) -> Any:

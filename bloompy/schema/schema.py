@@ -13,7 +13,7 @@ from typing import Any, ClassVar, TypeAlias, dataclass_transform
 
 from attrs import evolve, field, fields, frozen
 
-from bloompy.base.gc_pause import gc_paused
+from bloompy.base.gc_pause import PAUSE_THRESHOLD, gc_paused
 from bloompy.base.human_readable_text import counted
 from bloompy.base.source_span import Span
 from bloompy.base.stable_repr import stable_repr
@@ -74,6 +74,7 @@ class Schema:
         key_indexes: the positions of the key columns.
         index: the position of each column, by name.
         names: the names of the columns, in order.
+        address: the position of the `@` column, or None if there is none.
         key_of: a function that returns the key of a plain row.
         nan_keys: the positions of the key columns whose type might allow NaN. A row with NaN in its key is rejected.
         lattices: a pair (position, lattice) for each value column that is a lattice. If there are any, rows with the same key merge.
@@ -87,6 +88,7 @@ class Schema:
     key_indexes: tuple[int, ...] = field(init=False, repr=False)
     index: Mapping[str, int] = field(init=False, eq=False, repr=False)
     names: tuple[str, ...] = field(init=False, eq=False, repr=False)
+    address: int | None = field(init=False, eq=False, repr=False)
     key_of: Callable[[PlainRow], Key] = field(init=False, eq=False, repr=False)
     nan_keys: tuple[int, ...] = field(init=False, eq=False, repr=False)
     lattices: tuple[tuple[int, type[Lattice]], ...] = field(init=False, eq=False, repr=False)
@@ -96,28 +98,45 @@ class Schema:
     verdicts_by_types: dict[tuple[type, ...], int] = field(init=False, eq=False, repr=False, factory=dict)
 
     def __attrs_post_init__(self) -> None:
+        names = []
+        key_indexes = []
+        checks = []
+        nan_keys = []
+        lattices = []
+        has_class_columns = False
+        for i, column in enumerate(self.columns):
+            names.append(column.name)
+            if column.key:
+                key_indexes.append(i)
+                if column.type not in (int, str, bytes, bool):
+                    nan_keys.append(i)
+            elif is_lattice(column.type):
+                lattices.append((i, column.type))
+            if column.type is not Any:
+                checks.append((i, check_of(column.type)))
+                if has_classes(column):
+                    has_class_columns = True
+                    note_column_type(column.type)
         # The class is frozen, so an ordinary assignment would fail.
         set_field = object.__setattr__
-        set_field(self, "key_indexes", tuple(i for i, column in enumerate(self.columns) if column.key))
-        set_field(self, "index", {column.name: i for i, column in enumerate(self.columns)})
-        set_field(self, "names", tuple(column.name for column in self.columns))
+        set_field(self, "key_indexes", tuple(key_indexes))
+        set_field(self, "index", {name: i for i, name in enumerate(names)})
+        set_field(self, "names", tuple(names))
+        set_field(self, "address", self._address_position())
         set_field(self, "key_of", self._key_getter())
-        typed_columns = [(i, column.type) for i, column in enumerate(self.columns) if column.type is not Any]
-        set_field(self, "_checks", tuple((i, check_of(annotation)) for i, annotation in typed_columns))
-        set_field(self, "nan_keys", tuple(i for i in self.key_indexes if self.columns[i].type not in (int, str, bytes, bool)))
-        lattice_columns = [(i, column.type) for i, column in enumerate(self.columns) if not column.key and is_lattice(column.type)]
-        set_field(self, "lattices", tuple(lattice_columns))
-        class_columns = list(filter(has_classes, self.columns))
-        set_field(self, "has_class_columns", bool(class_columns))
-        for column in class_columns:
-            note_column_type(column.type)
+        set_field(self, "_checks", tuple(checks))
+        set_field(self, "nan_keys", tuple(nan_keys))
+        set_field(self, "lattices", tuple(lattices))
+        set_field(self, "has_class_columns", has_class_columns)
 
     def __getstate__(self) -> dict[str, Any]:
-        return {attribute.name: getattr(self, attribute.name) for attribute in fields(Schema)}
+        # The format of stored jobs has no `address`.
+        return {attribute.name: getattr(self, attribute.name) for attribute in fields(Schema) if attribute.name != "address"}
 
     def __setstate__(self, state: dict[str, Any]) -> None:
         for name, value in state.items():
             object.__setattr__(self, name, value)
+        object.__setattr__(self, "address", self._address_position())
         if "has_class_columns" not in state:  # The stored jobs of earlier releases lack it.
             object.__setattr__(self, "has_class_columns", any(map(has_classes, self.columns)))
 
@@ -140,10 +159,11 @@ class Schema:
         """The number of columns that are not hidden."""
         return sum(not column.hidden for column in self.columns)
 
-    @property
-    def address(self) -> int | None:
-        """The position of the `@` column, or None if there is none."""
-        return next((i for i, column in enumerate(self.columns) if column.address), None)
+    def _address_position(self) -> int | None:
+        for i, column in enumerate(self.columns):
+            if column.address:
+                return i
+        return None
 
     @property
     def field_defaults(self) -> Mapping[str, Any]:
@@ -497,9 +517,8 @@ class Row(tuple[Any, ...]):
     def __init_subclass__(cls, **options: Any) -> None:
         """Create the schema of a new `Row` class from its fields."""
         super().__init_subclass__(**options)
-        annotations = annotations_of(cls)
-        # A class without fields inherits its schema, or gets one from `schema_of`.
-        if annotations:
+        # A generated class gets its schema from `schema_of`. Any other class without fields inherits its schema.
+        if cls.__module__ != __name__ and (annotations := annotations_of(cls)):
             # This is the frame that executes the user's class statement.
             frame = sys._getframe(1)
             span = Span.of_frame(frame)
@@ -533,8 +552,11 @@ class Row(tuple[Any, ...]):
         This pauses Python's garbage collector. Otherwise the collector would scan the new rows again and again, which takes three times as
         long as making them.
         """
+        made = map(tuple.__new__, repeat(cls), rows)
+        if len(rows) <= PAUSE_THRESHOLD:  # Most reads have few rows, and the `with` would take longer than they do.
+            return list(made)
         with gc_paused(len(rows)):
-            return list(map(tuple.__new__, repeat(cls), rows))
+            return list(made)
 
     def __repr__(self) -> str:
         columns = zip(type(self).schema.names, self, strict=True)

@@ -47,7 +47,7 @@ def is_closed(annotation: Any) -> bool:
 
 def has_classes(column: Column) -> bool:
     """Return whether only a reader that knows the type of a column can decode its values."""
-    return column.type not in (Any, int, str) and not is_closed(type_of_values(column.type))
+    return column.type not in (Any, int, str, float, bool, bytes, tuple) and not is_closed(type_of_values(column.type))
 
 
 def note_column_type(column_type: Any) -> None:

@@ -31,6 +31,8 @@ def check_of(annotation: Any, *, in_all_mappings: bool = False) -> Check:
     Raises:
         TypeError: the annotation is not a type.
     """
+    if type(annotation) is type and annotation in _BUILTIN_CHECKS:
+        return _BUILTIN_CHECKS[annotation]
     if annotation is Any or annotation is object:
         return lambda value: value
     if annotation is None or annotation is type(None):
@@ -77,6 +79,10 @@ def _check_class(expected: type) -> Check:
         raise TypeError("None is not allowed; to allow it, declare the column as `… | None`" if value is None else "")
 
     return check
+
+
+_BUILTIN_CHECKS: dict[type, Check] = {cls: _check_class(cls) for cls in (bool, int, float, str, bytes, tuple, frozenset)}
+"""Most columns have one of these types, and share its check."""
 
 
 def _check_union(member_checks: list[Check], member_types: tuple[Any, ...]) -> Check:

@@ -16,6 +16,7 @@ from attrs import frozen
 
 from bloompy import declarations
 from bloompy.base.source_span import Span
+from bloompy.base.syntax_trees import all_nodes
 from bloompy.errors import DeclarationError, DeclaredTwice
 from bloompy.lang.rule_decorators import bootstrap, invariant, migration, rule
 from bloompy.lang.source_lookup import class_syntax
@@ -115,7 +116,7 @@ def _rebound(block: list[ast.stmt], bound: Bound) -> Iterator[_Rebound]:
 
 def _branches(statement: ast.stmt) -> Iterator[list[ast.stmt]]:
     """Yield the blocks of a compound statement such as `if` or `try`. A `def` or `class` has its own scope, and yields nothing."""
-    if isinstance(statement, _DEFINITIONS):
+    if isinstance(statement, (ast.Assign, ast.Expr, *_DEFINITIONS)):
         return
     for part in ("body", "orelse", "finalbody"):
         yield getattr(statement, part, [])
@@ -129,7 +130,7 @@ def _bound_names(statement: ast.stmt) -> Iterator[str]:
         case ast.FunctionDef(name) | ast.AsyncFunctionDef(name) | ast.ClassDef(name):
             yield name
         case ast.Assign(targets):
-            yield from (node.id for target in targets for node in ast.walk(target) if _stores(node))  # type: ignore[attr-defined]
+            yield from (node.id for target in targets for node in all_nodes(target) if _stores(node))  # type: ignore[attr-defined]
         case ast.AnnAssign(ast.Name(name), _, value) if value is not None:
             yield name
         case ast.Import(aliases) | ast.ImportFrom(_, aliases):
