@@ -124,10 +124,15 @@ class Collection(Generic[R, *Ts]):
         The handle is a copy of this declaration. `name` is the collection's full name, and `port` is the host that holds its rows.
         """
         handle = object.__new__(type(self))
-        handle.__dict__.update(self.__dict__, name=name, _name=name, _kind=self.kind, _host=port)
+        # Each instance binds all its collections, and to copy a dictionary is much faster than to fill one.
+        attributes = handle.__dict__ = self.__dict__.copy()
+        attributes["name"] = attributes["_name"] = name
+        attributes["_kind"] = self.kind
+        attributes["_host"] = port
         if not self.schema.key_indexes:
-            for attribute in self.schema.index.keys() & DESCRIBING_ATTRIBUTES:
-                vars(handle)[f"_{attribute}"] = vars(handle).pop(attribute)  # Python then calls `__getattr__`, which warns.
+            for attribute in DESCRIBING_ATTRIBUTES:
+                if attribute in self.schema.index:
+                    attributes[f"_{attribute}"] = attributes.pop(attribute)  # Python then calls `__getattr__`, which warns.
         return handle
 
     def equals(self, other: Collection[Any, *tuple[Any, ...]]) -> bool:
@@ -139,7 +144,7 @@ class Collection(Generic[R, *Ts]):
             options = {**declaration.said, "default": (stable_repr(default), content_text(default))}
             return declaration.kind, declaration.schema, declaration.lattice, options
 
-        return comparable(self) == comparable(other)
+        return self is other or comparable(self) == comparable(other)
 
     # -- outside rules: inserting and listening
 

@@ -3,6 +3,7 @@
 Begin with `Bloom._compile` and `Bloom.__init__` in `bloom.py`, which call these steps in order:
 
 - `class_protocol.py`: the attributes in which a class stores the results of the steps.
+- `class_cache.py`: keeps further results, which all its instances and subclasses share.
 - `class_body.py`: prepares and checks the members of a class body.
 - `inheritance.py`: merges them with the members of the base classes.
 - `batching.py`: decides whether each tick takes only one input.

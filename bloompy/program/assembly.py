@@ -4,8 +4,8 @@ The steps are:
 
 1. `all_collections` lists the collections of the class, of its base classes and of its inner modules.
 2. `rule_methods.py` compiles the rule methods in the class body. Most inherited methods were compiled with their own classes.
-3. `node_program` combines collections and rules, and applies the stages. A *stage* is a function that rewrites a program, like a compiler
-   pass. The result is `program_ir`, which each node runs.
+3. `unstaged_program` combines collections and rules, and `node_program` applies the stages. A *stage* is a function that rewrites a
+   program, like a compiler pass. The result is `program_ir`, which each node runs.
 
 A class has two more programs. `cluster_program` builds `cluster_ir`, which holds the invariants over all nodes.
 `global_program` builds `global_ir`, a version of the program that runs as if all rows were on one node.
@@ -16,7 +16,7 @@ In this module, `root` is always the class `Bloom`.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from functools import lru_cache, partial
+from functools import partial
 from typing import TYPE_CHECKING, Any, Literal, TypeAlias
 
 import attrs
@@ -30,6 +30,7 @@ from bloompy.ir import nodes
 from bloompy.ir.program import has_places
 from bloompy.ir.rewrite import of_cluster, prefixed
 from bloompy.lang.rule_decorators import RuleMethod
+from bloompy.program.class_cache import cached_per_class
 from bloompy.program.param_values import param_defaults
 from bloompy.program.rule_methods import compile_rule_methods, compiled_method
 from bloompy.schema import parse_schema
@@ -46,6 +47,8 @@ DEAD_LETTER = Table[Any, int, str, Any, str, float](
 )
 """The declaration of the table `dead_letter`, which every program has. It holds the messages that a node failed to process."""
 
+_DEAD_LETTER_IN_IR = nodes.Collection("dead_letter", "table", DEAD_LETTER.schema, owner="Bloom")
+
 _SHARED_COLLECTIONS = frozenset({"dead_letter"})
 """The collections that a program shares with all its inner modules. Their names never get the prefix of a module."""
 
@@ -58,18 +61,33 @@ _ModuleForm: TypeAlias = Literal["program_ir", "global_ir"]
 
 def all_collections(cls: type[ProgramClass], form: _ModuleForm = "program_ir") -> dict[str, nodes.Collection]:
     """Return the collections of a class by name. The collections of inner modules are included, with dotted names such as "kvs.put"."""
-    collections = {"dead_letter": nodes.Collection("dead_letter", "table", DEAD_LETTER.schema, owner="Bloom")}
+    collections = {"dead_letter": _DEAD_LETTER_IN_IR}
     for name, declaration in cls._declared.items():
         if isinstance(declaration, Collection):
-            options = {option: _option_in_ir(cls, value, declaration) for option, value in declaration.said.items()}
-            owner = cls._owners[name].__qualname__
-            is_lattice = declaration.lattice is not None
-            collections[name] = nodes.Collection(
-                name, declaration.kind, declaration.schema, owner=owner, span=declaration.span, lattice=is_lattice, **options
-            )
+            collections[name] = _collection_in_ir(cls, name, declaration)
         elif isinstance(declaration, ModuleDeclaration):
             collections |= _module_program(declaration, name, form).by_name
     return collections
+
+
+@cached_per_class
+def _converted_collections(cls: type[ProgramClass]) -> dict[str, nodes.Collection]:
+    """Return the place where a class keeps the IR of the collections in its body, by name."""
+    return {}
+
+
+def _collection_in_ir(cls: type[ProgramClass], name: str, declaration: Collection[Any, Any]) -> nodes.Collection:
+    """Convert a declaration to the IR. All classes that inherit it share the result."""
+    owner = cls._owners[name]
+    # A subclass may repeat a declaration. The base class then remains the owner, but the row class and the span are new.
+    converted = _converted_collections(owner) if owner._declared.get(name) is declaration else {}
+    if name not in converted or converted[name].owner != owner.__qualname__:
+        options = {option: _option_in_ir(cls, value, declaration) for option, value in declaration.said.items()}
+        is_lattice = declaration.lattice is not None
+        converted[name] = nodes.Collection(
+            name, declaration.kind, declaration.schema, owner=owner.__qualname__, span=declaration.span, lattice=is_lattice, **options
+        )
+    return converted[name]
 
 
 def _option_in_ir(cls: type, value: Any, declaration: Collection[Any, Any]) -> Any:
@@ -93,18 +111,27 @@ def _option_in_ir(cls: type, value: Any, declaration: Collection[Any, Any]) -> A
     raise DeclarationError(message, declaration.span, hint="declare it in the class: name = param(…)")
 
 
-@lru_cache(maxsize=256)
+@cached_per_class
+def _programs_as_module(cls: type[ProgramClass]) -> dict[tuple[str, _ModuleForm, tuple[str, ...]], nodes.Program]:
+    """Return the place where a class keeps its program as an inner module, by the module's name, form and former names."""
+    return {}
+
+
 def _module_program(declaration: ModuleDeclaration, name: str, form: _ModuleForm) -> nodes.Program:
     """Return the program of an inner module, with the module's name as a prefix of all names in it.
 
-    The result is cached, because every subclass that inherits the module needs the same program.
+    The result is cached, because all classes that have this module under this name need the same program, whatever params they pass.
     """
-    program: nodes.Program = getattr(declaration.program, form)
-    # `partitioned` has taken out the invariants that no partition can check. A module has all its rows at one node, so it gets them back.
-    spanning = getattr(declaration.program, "__spanning_invariants__", None)
-    if spanning is not None and program is declaration.program.program_ir:
-        program = attrs.evolve(program, rules=(*program.rules, *spanning.rules))
-    return prefixed(program, name, _SHARED_COLLECTIONS, declaration.was)
+    programs = _programs_as_module(declaration.program)
+    key = name, form, declaration.was
+    if key not in programs:
+        program: nodes.Program = getattr(declaration.program, form)
+        # `partitioned` has taken out the invariants that no partition can check. A module has all rows at one node, so it gets them back.
+        spanning = getattr(declaration.program, "__spanning_invariants__", None)
+        if spanning is not None and program is declaration.program.program_ir:
+            program = attrs.evolve(program, rules=(*program.rules, *spanning.rules))
+        programs[key] = prefixed(program, name, _SHARED_COLLECTIONS, declaration.was)
+    return programs[key]
 
 
 # --- rules ------------------------------------------------------------------------------------------------------
@@ -125,12 +152,11 @@ def _bottom_rule(cls: type[ProgramClass], collection: LatticeCollection) -> node
 # --- programs ---------------------------------------------------------------------------------------------------
 
 
-def node_program(cls: type[ProgramClass], collections: Mapping[str, nodes.Collection]) -> nodes.Program:
-    """Return the program that each node runs, with all stages applied.
+def node_program(cls: type[ProgramClass], program: nodes.Program) -> nodes.Program:
+    """Apply all stages to the `unstaged_program` of a class, and return the program that each node runs.
 
     Also store the collections and functions that the stages have added, in `cls._added`.
     """
-    program = unstaged_program(cls, collections)
     # An `@` column spreads a table over several nodes. A program with such a table always needs the stage that turns its rules into
     # messages.
     if not cls._stages and not has_places(program):
@@ -185,7 +211,7 @@ def _bound_stages(cls: type[ProgramClass]) -> list[AnyStage]:
 
 def _name_is_taken(cls: type[ProgramClass]) -> Callable[[str], bool]:
     """Return a function that tells whether the class already uses a name. A stage must not add a collection with such a name."""
-    return lambda name: name in cls._declared or name in dir(cls)
+    return lambda name: name in cls._declared or any(name in vars(base) for base in cls.__mro__)
 
 
 def cluster_program(cls: type[ProgramClass], collections: Mapping[str, nodes.Collection]) -> nodes.Program:
@@ -201,7 +227,7 @@ def cluster_program(cls: type[ProgramClass], collections: Mapping[str, nodes.Col
             method = compiled_method(cls, name)
             rules += method.rules
             cluster_collections += method.temporaries
-        elif isinstance(declaration, ModuleDeclaration):
+        elif isinstance(declaration, ModuleDeclaration) and declaration.program.cluster_ir.rules:
             inner = prefixed(declaration.program.cluster_ir, name, _SHARED_COLLECTIONS)
             rules += inner.rules
             cluster_collections += [collection for collection in inner.collections if collection.kind == "temporary"]
@@ -249,6 +275,6 @@ def assemble_lazily(cls: type[ProgramClass], cached_rules: DiskCacheEntry, root:
         return rules
 
     LazyClassAttribute.install(cls, "_own_rules", load_rules)
-    LazyClassAttribute.install(cls, "program_ir", lambda: node_program(cls, all_collections(cls)))
+    LazyClassAttribute.install(cls, "program_ir", lambda: node_program(cls, unstaged_program(cls, all_collections(cls))))
     LazyClassAttribute.install(cls, "global_ir", lambda: global_program(cls))
     LazyClassAttribute.install(cls, "cluster_ir", lambda: cluster_program(cls, all_collections(cls)))

@@ -13,6 +13,7 @@ from bloompy.base.source_span import Span
 from bloompy.declarations.inner_programs import ModuleDeclaration
 from bloompy.errors import DeclarationError
 from bloompy.lang.source_lookup import class_syntax
+from bloompy.program.class_cache import modules_of
 
 
 def takes_one_input(cls: type[Any]) -> bool:
@@ -55,7 +56,7 @@ def span_of_batch_attribute(cls: type[Any]) -> Span:
 
 def _module_with_one_input(cls: type[Any]) -> ModuleDeclaration | None:
     """Return the first module of a class whose program takes one input in each tick, or None."""
-    for declaration in cls._declared.values():
-        if isinstance(declaration, ModuleDeclaration) and takes_one_input(declaration.program):
+    for declaration in modules_of(cls).values():
+        if takes_one_input(declaration.program):
             return declaration
     return None

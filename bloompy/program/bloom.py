@@ -65,6 +65,7 @@ if TYPE_CHECKING:
     from bloompy.engine.explain.explanation import Explanation
     from bloompy.engine.provenance.answers import Why, WhyNot
     from bloompy.ir.catalog import Relations
+    from bloompy.program.class_cache import ClassCache
     from bloompy.stages.pipeline import AnyStage, StageAdditions
 
 
@@ -151,6 +152,7 @@ class Bloom:
     _owners: ClassVar[dict[str, type[Any]]] = {}
     _own_rules: ClassVar[dict[str, CompiledMethod]] = {}
     _helper_names: ClassVar[tuple[str, ...]]
+    __class_cache__: ClassVar[ClassCache | None] = None
 
     __has_tick_values__: ClassVar[bool] = True
     """Whether rules can read `self.now` and `self.rand`. If so, they should use no other clock or random numbers."""
@@ -208,9 +210,10 @@ class Bloom:
         collections = all_collections(cls)
         cls._own_rules = compile_rule_methods(cls, collections, Bloom)
         note_inlined_helpers(cls)
-        warn_of_surprises(cls, unstaged_program(cls, collections))
+        unstaged = unstaged_program(cls, collections)
+        warn_of_surprises(cls, unstaged)
 
-        cls.program_ir = node_program(cls, collections)
+        cls.program_ir = node_program(cls, unstaged)
         LazyClassAttribute.install(cls, "global_ir", lambda: global_program(cls))
         cls.cluster_ir = cluster_program(cls, collections)
 
@@ -257,7 +260,7 @@ class Bloom:
             return Environment(address, scopes, params, helpers, debug, profile, message_checks)
 
         if cls.__has_tick_values__:
-            warn_if_impure(cls, make_environment(me), parameters)
+            warn_if_impure(cls, lambda: make_environment(me), parameters)
         make_evaluator = _evaluator_factory(evaluator)
         if provenance:
             make_evaluator = _with_input_recording(make_evaluator)
@@ -268,8 +271,7 @@ class Bloom:
         machine.transfer_inputs = named_collections(cls, "__transfers__", "input")
         # Write to `__dict__` directly, because `__setattr__` rejects the names of collections and params.
         self.__dict__["_machine"] = machine
-        for name, attribute in instance_attributes(cls, machine, params).items():
-            self.__dict__[name] = attribute
+        self.__dict__.update(instance_attributes(cls, machine, params))
 
     @property
     def me(self) -> str:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 if TYPE_CHECKING:
     from bloompy.ir import nodes
     from bloompy.lang.compiled_method import CompiledMethod
+    from bloompy.program.class_cache import ClassCache
     from bloompy.program.inheritance import Declaration
     from bloompy.stages.pipeline import StageAdditions
 
@@ -43,3 +44,6 @@ class ProgramClass(Protocol):
 
     _helper_names: ClassVar[tuple[str, ...]]
     """A cache of the names of the helper methods and properties. It is set when the first instance is created."""
+
+    __class_cache__: ClassVar[ClassCache | None]
+    """The results of the functions with `@cached_per_class`."""

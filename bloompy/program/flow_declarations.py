@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from bloompy.declarations.inner_programs import ModuleDeclaration
 from bloompy.errors import UsageError
+from bloompy.program.class_cache import modules_of
 
 
 def named_collections(cls: type[Any], attribute: str, kind: str) -> tuple[str, ...]:
@@ -21,7 +21,6 @@ def named_collections(cls: type[Any], attribute: str, kind: str) -> tuple[str, .
             raise UsageError(f"{cls.__qualname__}.{attribute} names {name!r:.80}, but the class has no such {kind}")
         if kind == "input" and cls.program_ir.schemas[name].width != 1:
             raise UsageError(f"{cls.__qualname__}.{attribute} names {name!r}, which must have just one column, for an address")
-    for module_name, declaration in cls._declared.items():
-        if isinstance(declaration, ModuleDeclaration):
-            names += [f"{module_name}.{name}" for name in named_collections(declaration.program, attribute, kind)]
+    for module_name, declaration in modules_of(cls).items():
+        names += [f"{module_name}.{name}" for name in named_collections(declaration.program, attribute, kind)]
     return tuple(names)

@@ -7,17 +7,17 @@ functions below the class, and a param may be a function.
 from __future__ import annotations
 
 import warnings
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from types import BuiltinFunctionType, FunctionType
 from typing import TYPE_CHECKING, Any, NamedTuple
 from weakref import WeakKeyDictionary
 
 from bloompy.base.notebook_cells import file_for_warnings
-from bloompy.declarations import ModuleDeclaration
 from bloompy.engine.names.references import add_rule, classes_in_columns, named_by_query
 from bloompy.engine.rows.tick_types import Environment
 from bloompy.errors import UsageError
 from bloompy.ir.nodes import Rule
+from bloompy.program.class_cache import modules_of
 from bloompy.user_code.impure_calls import ImpureCall, ImpurityWalk
 from bloompy.user_code.impure_functions import UNREPEATABLE, Impurity
 from bloompy.user_code.objects import SCALARS
@@ -94,7 +94,7 @@ def find_impure_rule(
     return min(findings, key=lambda impure: (not impure.is_certain, isinstance(impure.finding, BlindSpot)), default=None)
 
 
-def warn_if_impure(cls: type[ProgramClass], environment: Environment, given: Mapping[str, Any]) -> None:
+def warn_if_impure(cls: type[ProgramClass], make_environment: Callable[[], Environment], given: Mapping[str, Any]) -> None:
     """Warn if a rule of a new instance reaches the clock or random numbers. `given` has the params that the caller gave.
 
     Simulations create very many instances, so the search runs only once for each class and each kind of params.
@@ -105,7 +105,7 @@ def warn_if_impure(cls: type[ProgramClass], environment: Environment, given: Map
         return
     # A test searches bloompy's own programs, so their servers need not do so when they start.
     is_ours = all(owner_of(base) in (Owner.BLOOMPY, Owner.PYTHON) for base in cls.__mro__) and not any(map(callable, given.values()))
-    if not is_ours and (impure := find_impure_rule(cls, environment, UNREPEATABLE, is_thorough=False)):
+    if not is_ours and (impure := find_impure_rule(cls, make_environment(), UNREPEATABLE, is_thorough=False)):
         impure.warn("So views, replays and simulations may get other rows each time", impure.hint())
     checked.add(kinds)
 
@@ -128,7 +128,6 @@ def _allowed_names(cls: type[ProgramClass]) -> set[str]:
             message = f"{base.__qualname__}.__deterministic__ needs the names of functions, but has {names!r:.80}"
             raise UsageError(message, hint='write __deterministic__ = "log_line", or give a tuple of names')
         allowed.update(names)
-    for declaration in cls._declared.values():
-        if isinstance(declaration, ModuleDeclaration):
-            allowed |= _allowed_names(declaration.program)
+    for declaration in modules_of(cls).values():
+        allowed |= _allowed_names(declaration.program)
     return allowed

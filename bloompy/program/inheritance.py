@@ -74,7 +74,8 @@ def merge_declarations(cls: type, body: Mapping[str, Declaration], root: type) -
     declarations: dict[str, Declaration] = {}
     owners: dict[str, type] = {}
     for name, rivals in definitions.items():
-        if len(rivals) == 1 and rivals[0].owner is not cls:
+        # A name without rivals needs no checks, unless it is a new method, which may claim to override another.
+        if len(rivals) == 1 and (rivals[0].owner is not cls or isinstance(rivals[0].declaration, Collection)):
             owners[name], declarations[name] = rivals[0]
             continue
         *kept, winner = _resolved(cls, name, rivals)
@@ -201,17 +202,18 @@ def check_mixins(cls: type, root: type) -> None:
         DeclarationError: a base class has declarations, but is not a Bloom class.
         InheritanceConflict: an ordinary attribute or method of `cls` hides an inherited declaration.
     """
+    plain_names = {name for name, member in vars(cls).items() if not isinstance(member, DECLARATIONS)}
     for base in cls.__mro__[1:]:
-        for name, declaration in vars(base).items():
-            if isinstance(declaration, DECLARATIONS) and base is not root:
-                if not issubclass(base, root):
-                    raise DeclarationError(
-                        f"{base.__qualname__}.{name} has no effect, since {base.__qualname__} is not a Bloom class",
-                        span_of(declaration),
-                        hint=f"write `class {base.__name__}(Bloom):`",
-                    )
-                if name in vars(cls) and not isinstance(vars(cls)[name], DECLARATIONS):
-                    raise _hiding_error(name, declaration, base, cls)
+        is_bloom_class = issubclass(base, root)
+        for name, declaration in vars(base).items() if base not in root.__mro__ else ():
+            if is_bloom_class and name in plain_names and isinstance(declaration, DECLARATIONS):
+                raise _hiding_error(name, declaration, base, cls)
+            if not is_bloom_class and isinstance(declaration, DECLARATIONS):
+                raise DeclarationError(
+                    f"{base.__qualname__}.{name} has no effect, since {base.__qualname__} is not a Bloom class",
+                    span_of(declaration),
+                    hint=f"write `class {base.__name__}(Bloom):`",
+                )
 
 
 def _hiding_error(name: str, declaration: Declaration, base: type, subclass: type) -> InheritanceConflict:

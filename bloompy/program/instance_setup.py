@@ -10,17 +10,18 @@ such as "kvs.". For the outermost program, the prefix is empty. `root` is always
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from types import MethodType
-from typing import TYPE_CHECKING, Any
-from weakref import WeakValueDictionary
+from functools import partial
+from types import FunctionType, MethodType
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from bloompy.declarations import Collection, CollectionHost, LatticeCollection, ModuleDeclaration, Param
 from bloompy.engine.rows.tick_types import Scope
-from bloompy.lang.borrowed_names import MISSING, NameOf, OwnClass, current_value
+from bloompy.lang.borrowed_names import MISSING, Borrowed, NameOf, OwnClass, current_value
 from bloompy.lang.helper_methods import getter_of, is_property
 from bloompy.lang.rule_decorators import RuleMethod
 from bloompy.program.assembly import DEAD_LETTER, bottom_scope_name
 from bloompy.program.class_body import is_helper, members_of
+from bloompy.program.class_cache import cached_per_class, modules_of
 from bloompy.program.rule_methods import compiled_method, method_scope_name
 from bloompy.program.stand_in import stand_in
 from bloompy.user_code.variables import closure_of
@@ -35,60 +36,54 @@ These rules do not come from a method, so they have neither globals nor a closur
 """
 
 
-class _ClassScopes(dict[str, Scope]):
-    """The scopes of the rules of one class, by name.
+class _ClassScopes(NamedTuple):
+    """The scopes of the rules of one class and of its inner modules, by name.
 
     Attributes:
-        program_class: the class. This reference keeps it alive, so its id stays a valid key of `_SHARED_SCOPES`.
-        declared: its declarations. IPython's `%autoreload` gives the same class new ones.
-        has_closures: whether any rule uses variables of an enclosing function.
+        shared: the scopes that are the same for all instances.
+        builders: for each other scope, a function that builds it with the current values of its variables.
     """
 
-    def __init__(self, program_class: type[ProgramClass]) -> None:
-        super().__init__({"": _EMPTY_SCOPE})
-        self.program_class = program_class
-        self.declared = program_class._declared
-        self.has_closures = False
-
-
-_SHARED_SCOPES: WeakValueDictionary[int, _ClassScopes] = WeakValueDictionary()
-"""The scopes of each class without closure variables, by the id of the class. An entry lasts while an instance or evaluator uses it."""
+    shared: dict[str, Scope]
+    builders: dict[str, Callable[[], Scope]]
 
 
 def rule_scopes(cls: type[ProgramClass]) -> Mapping[str, Scope]:
     """Return the globals and the closure variables for each `Rule.scope` in a class and its inner modules.
 
-    Simulations create very many instances, so the instances of a class share the result. But each instance gets scopes of its own if a
-    rule has closure variables, because the enclosing function may have assigned them in the meantime.
+    Simulations create very many instances, so the instances of a class share the scopes. But each instance gets its own scope for a method
+    with closure variables, because the enclosing function may have assigned them in the meantime.
     """
-    scopes = _SHARED_SCOPES.get(id(cls))
-    if scopes is None or scopes.declared is not cls._declared:
-        scopes = _new_scopes(cls)
-        if not scopes.has_closures:
-            _SHARED_SCOPES[id(cls)] = scopes
-    return scopes
+    shared, builders = _class_scopes(cls)
+    return shared | {name: build() for name, build in builders.items()} if builders else shared
 
 
-def _new_scopes(cls: type[ProgramClass]) -> _ClassScopes:
-    """Build the scopes of a class and of its inner modules, with the current values of the closure variables."""
-    scopes = _ClassScopes(cls)
+@cached_per_class
+def _class_scopes(cls: type[ProgramClass]) -> _ClassScopes:
+    scopes = _ClassScopes({"": _EMPTY_SCOPE}, {})
     for name, declaration in cls._declared.items():
         if isinstance(declaration, RuleMethod):
             function = declaration.function
             borrowed = compiled_method(cls, name).borrowed
-            closure = closure_of(function)
-            closure |= {alias: value for alias, source in borrowed.items() if (value := current_value(source, cls)) is not MISSING}
-            scopes[method_scope_name(name, declaration)] = Scope(function.__globals__, closure)
             # `super()` makes a closure variable of the class, which never changes.
-            scopes.has_closures |= function.__code__.co_freevars not in ((), ("__class__",))
-            scopes.has_closures |= any(isinstance(source, NameOf) for source in borrowed.values())
+            if function.__code__.co_freevars not in ((), ("__class__",)) or NameOf in map(type, borrowed.values()):
+                scopes.builders[method_scope_name(name, declaration)] = partial(_method_scope, cls, function, borrowed)
+            else:
+                scopes.shared[method_scope_name(name, declaration)] = _method_scope(cls, function, borrowed)
         elif isinstance(declaration, ModuleDeclaration):
-            inner_scopes = _new_scopes(declaration.program)
-            scopes.update({f"{name}.{scope_name}": scope for scope_name, scope in inner_scopes.items()})
-            scopes.has_closures |= inner_scopes.has_closures
+            inner = _class_scopes(declaration.program)
+            scopes.shared.update({f"{name}.{scope_name}": scope for scope_name, scope in inner.shared.items()})
+            scopes.builders.update({f"{name}.{scope_name}": build for scope_name, build in inner.builders.items()})
         elif isinstance(declaration, LatticeCollection):
-            scopes[bottom_scope_name(name)] = Scope({"bottom": declaration.lattice.bottom}, {})
+            scopes.shared[bottom_scope_name(name)] = Scope({"bottom": declaration.lattice.bottom}, {})
     return scopes
+
+
+def _method_scope(cls: type, function: FunctionType, borrowed: Mapping[str, Borrowed]) -> Scope:
+    """Build the scope of a rule method, with the current values of its closure variables and of the names that it borrows."""
+    closure = closure_of(function)
+    closure |= {alias: value for alias, source in borrowed.items() if (value := current_value(source, cls)) is not MISSING}
+    return Scope(function.__globals__, closure)
 
 
 def bound_helpers(cls: type[ProgramClass], params: Mapping[str, Any], root: type, prefix: str = "") -> dict[str, Callable[..., Any]]:
@@ -107,9 +102,8 @@ def bound_helpers(cls: type[ProgramClass], params: Mapping[str, Any], root: type
         for name in helper_names:
             member = getattr(cls, name)
             helpers[prefix + name] = MethodType(getter_of(member), instance) if is_property(member) else getattr(instance, name)
-    for name, declaration in cls._declared.items():
-        if isinstance(declaration, ModuleDeclaration):
-            helpers |= bound_helpers(declaration.program, params, root, f"{prefix}{name}.")
+    for name, declaration in modules_of(cls).items():
+        helpers |= bound_helpers(declaration.program, params, root, f"{prefix}{name}.")
     if cls._added is not None:
         helpers |= cls._added.functions
     return helpers

@@ -15,6 +15,7 @@ from bloompy.base.human_readable_text import closest
 from bloompy.declarations import ModuleDeclaration, Param
 from bloompy.errors import DeclarationError, ParameterError
 from bloompy.ir import nodes
+from bloompy.program.class_cache import params_and_modules
 
 if TYPE_CHECKING:
     from bloompy.program.class_protocol import ProgramClass
@@ -48,10 +49,10 @@ def param_defaults(cls: type[ProgramClass], prefix: str = "") -> dict[str, Any]:
     param.
     """
     defaults: dict[str, Any] = {}
-    for name, declaration in cls._declared.items():
+    for name, declaration in params_and_modules(cls).items():
         if isinstance(declaration, Param):
             defaults[prefix + name] = declaration.default
-        elif isinstance(declaration, ModuleDeclaration):
+        else:
             module_prefix = f"{prefix}{name}."
             defaults |= param_defaults(declaration.program, module_prefix)
             for parameter, value in declaration.parameters.items():
@@ -66,9 +67,9 @@ def param_values(cls: type[ProgramClass], arguments: Mapping[str, Any]) -> dict[
         ParameterError: an argument is not a param of the class, or has the wrong type.
     """
     values = param_defaults(cls)
-    settable_names = [name for name in values if "." not in name]
     for name, value in arguments.items():
-        if name not in settable_names:
+        if name not in values or "." in name:
+            settable_names = [name for name in values if "." not in name]
             hint = f"it declares {', '.join(settable_names) or 'no parameters'}"
             raise ParameterError(_unknown_param_message(cls, name, settable_names), hint=hint)
         _check_type(cls, name, values[name], value)

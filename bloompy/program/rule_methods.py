@@ -136,6 +136,8 @@ def warn_of_surprises(cls: type[ProgramClass], program: nodes.Program) -> None:
             continue
         method = compiled_method(cls, name)
         is_own = cls._owners[name] is cls
+        if not (is_own or method.flag_tests or method.block_loops):
+            continue
         findings = [*flags_tested_for_rows(program, method, program.rules if is_own else own_rules, checks_defaults=is_own)]
         if method.block_loops and shares_ticks and (is_own or ("__batch__" in vars(cls) and takes_one_input(cls._owners[name]))):
             findings += lost_updates(program, method, getattr(cls, "__single_rows__", tuple)())

@@ -13,6 +13,7 @@ from bloompy.declarations import Collection, ModuleDeclaration
 from bloompy.errors import UsageError
 from bloompy.lang.class_scope import TICK_VALUES
 from bloompy.lang.helper_methods import describes_collection
+from bloompy.program.class_cache import cached_per_class
 
 if TYPE_CHECKING:
     from bloompy.program.class_protocol import ProgramClass
@@ -21,10 +22,14 @@ if TYPE_CHECKING:
 def stand_in(cls: type[ProgramClass], params: Mapping[str, Any]) -> Any:
     """Return an instance of the class that has only these params."""
     instance = object.__new__(cls)
-    state = {name: _HiddenState(name, part) for name, part in cls._declared.items() if isinstance(part, Collection | ModuleDeclaration)}
-    instance.__dict__.update(state, _machine=_HiddenMachine({}))
+    instance.__dict__.update(_hidden_state(cls), _machine=_HiddenMachine({}))
     instance.__dict__.update(params)
     return instance
+
+
+@cached_per_class
+def _hidden_state(cls: type[ProgramClass]) -> dict[str, _HiddenState]:
+    return {name: _HiddenState(name, part) for name, part in cls._declared.items() if isinstance(part, Collection | ModuleDeclaration)}
 
 
 def params_of(instance: Any) -> dict[str, Any]:

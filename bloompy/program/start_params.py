@@ -13,6 +13,7 @@ from bloompy.declarations import ModuleDeclaration
 from bloompy.declarations.params import NodeStart, Param
 from bloompy.ir.nodes import Parameter
 from bloompy.program.bloom import Bloom, machine_of
+from bloompy.program.class_cache import params_and_modules
 from bloompy.program.instance_setup import bound_helpers
 from bloompy.program.param_values import param_defaults
 
@@ -25,7 +26,7 @@ def unset_start_params(program: Bloom) -> dict[str, Param]:
 
 def _start_params(cls: type[Bloom]) -> Iterator[tuple[str, Param]]:
     """Yield the start params of a class, and those of its inner modules that `module(…)` does not set."""
-    for name, declared in cls._declared.items():
+    for name, declared in params_and_modules(cls).items():
         if isinstance(declared, Param) and declared.draw is not None:
             yield name, declared
         elif isinstance(declared, ModuleDeclaration):

@@ -22,7 +22,7 @@ from functools import cache
 from importlib.util import MAGIC_NUMBER, cache_from_source
 from operator import attrgetter
 from pathlib import Path
-from types import CodeType
+from types import CodeType, FunctionType
 from typing import Any
 
 import attrs
@@ -123,7 +123,8 @@ def rules_cache_entry(cls: type) -> DiskCacheEntry:
     is_fixed = "<" not in cls.__qualname__ and "__group__" not in vars(cls)
     path = _cache_path(file, f"{cls.__qualname__}.rules") if in_distribution and is_fixed else None
     key = _hash(_sources_hash() + cls.__qualname__.encode()) if path and _sources_hash() else b""
-    return DiskCacheEntry(path, key, ())
+    # Rules can refer to inlined helpers. Pickle could not find these by name, because the module does not have the new class yet.
+    return DiskCacheEntry(path, key, [member for member in vars(cls).values() if type(member) is FunctionType] if key else ())
 
 
 def program_cache_entry(program: Program, variant: str) -> DiskCacheEntry:

@@ -22,6 +22,7 @@ from types import BuiltinFunctionType, FunctionType, MethodType, ModuleType
 from typing import Any
 
 from bloompy.ir.program import Program
+from bloompy.program.class_cache import ClassCache
 from bloompy.schema import Schema
 from bloompy.user_code.objects import referents
 from bloompy.user_code.ownership import HEAP_TYPE, Owner, home_of, is_users, owner_of_module
@@ -160,7 +161,7 @@ def _is_constant(value: Any) -> bool:
     if value_type in (FunctionType, weakref.ref) or issubclass(value_type, ModuleType | type):
         return False
     # Compiled programs and schemas never change, but they fill caches. A worker watches the loggers in another way.
-    if issubclass(value_type, Program | Schema | logging.Logger):
+    if issubclass(value_type, Program | Schema | ClassCache | logging.Logger):
         return True
     native_name = _native_base(value_type).__name__
     if native_name not in _CONSTANT_TYPES and native_name not in _TRANSPARENT_TYPES:
