@@ -484,9 +484,11 @@ class LocalCluster(LocalServers):
 
     def _web_settings(self, address: str | None) -> HttpSettings | None:
         """Return the HTTP settings for a server in a thread, or None if it has no HTTP address."""
+        if address is None:
+            return None
         from bloompy_fs.webhdfs.http_server import HttpSettings
 
-        return None if address is None else HttpSettings(address, authentication=self._authentication)
+        return HttpSettings(address, authentication=self._authentication)
 
     def _port_options(self, web: str | None, hdfs: str | None = None) -> list[str]:
         """Return the command-line options with which a process serves HTTP and `hdfs://` at these addresses."""

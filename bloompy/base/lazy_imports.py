@@ -4,7 +4,6 @@ Such a package passes a table of its names to `lazy_exports`. It also imports th
 and tools that freeze applications. `tests/layers/test_public_names.py` checks that the two agree.
 """
 
-import gc
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from importlib import import_module
@@ -12,6 +11,8 @@ from types import ModuleType
 
 ModuleHooks = tuple[Callable[[str], object], Callable[[], list[str]]]
 """The functions `__getattr__` and `__dir__` of a module."""
+_OBJECTS_PER_IMPORT = 100_000
+"""About this many objects are created when a process imports the language or a server."""
 
 
 def lazy_exports(
@@ -67,13 +68,7 @@ def _has_submodule(package: str, name: str) -> bool:
 
 def _import_quickly(module: str) -> ModuleType:
     """Import a module without the garbage collector, which would find nothing, and would take a tenth of the time."""
-    gc_was_enabled = gc.isenabled()
-    gc.disable()
-    try:
+    from bloompy.base.gc_pause import gc_paused  # Imported here, because every `import bloompy` would wait for it.
+
+    with gc_paused(_OBJECTS_PER_IMPORT):
         return import_module(module)
-    finally:
-        if gc_was_enabled:
-            if 0 < gc.get_threshold()[0] < gc.get_count()[0]:
-                # A collection is due. This one moves the new objects to the oldest generation, which spares them a second scan.
-                gc.collect(1)
-            gc.enable()

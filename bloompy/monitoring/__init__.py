@@ -8,10 +8,28 @@
 This package is independent of any particular system. Each system passes in its own metrics and its own health check (`health.py`).
 """
 
-from bloompy.engine.explain.derived_row_counts import RuleCount
-from bloompy.monitoring.health import Health
-from bloompy.monitoring.http_endpoints import Monitor
-from bloompy.monitoring.metrics import Metric, counter, gauge
-from bloompy.monitoring.rows_per_rule import counts
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from bloompy.engine.explain.derived_row_counts import RuleCount
+    from bloompy.monitoring.health import Health
+    from bloompy.monitoring.http_endpoints import Monitor
+    from bloompy.monitoring.metrics import Metric, counter, gauge
+    from bloompy.monitoring.rows_per_rule import counts
+else:
+    from bloompy.base.lazy_imports import lazy_exports
+
+    # Every server imports `health.py` or `metrics.py`, but only a server with an HTTP port needs the rest.
+    __getattr__, __dir__ = lazy_exports(
+        __name__,
+        {
+            "bloompy.engine.explain.derived_row_counts": ["RuleCount"],
+            "bloompy.monitoring.health": ["Health"],
+            "bloompy.monitoring.http_endpoints": ["Monitor"],
+            "bloompy.monitoring.metrics": ["Metric", "counter", "gauge"],
+            "bloompy.monitoring.rows_per_rule": ["counts"],
+        },
+        with_submodules=True,
+    )
 
 __all__ = ["Health", "Metric", "Monitor", "RuleCount", "counter", "counts", "gauge"]

@@ -1,4 +1,7 @@
-"""Compiles the rule methods of a `Bloom` class, and gives the warnings that need the whole program. `root` is always the class `Bloom`."""
+"""Compiles the rule methods of a `Bloom` class, and gives the warnings that need the whole program. `root` is always the class `Bloom`.
+
+The functions import the compiler late. Our own servers find their rules in the disk cache, and start faster without it.
+"""
 
 from __future__ import annotations
 
@@ -16,12 +19,8 @@ from bloompy.errors.base import all_at_once
 from bloompy.ir import nodes
 from bloompy.ir.rewrite import of_cluster
 from bloompy.lang.class_scope import ClassScope
-from bloompy.lang.compile import check_helper, compile_method
 from bloompy.lang.compiled_method import CompiledMethod
 from bloompy.lang.helper_methods import is_property, makes_rows, state_read_by
-from bloompy.lang.mistakes.flags import flags_tested_for_rows
-from bloompy.lang.mistakes.lost_updates import lost_updates
-from bloompy.lang.mistakes.suspicious_code import issue_warning
 from bloompy.lang.rule_decorators import RuleMethod
 from bloompy.program.batching import takes_one_input
 from bloompy.program.class_body import is_helper, members_of
@@ -39,6 +38,8 @@ def compile_rule_methods(cls: type[ProgramClass], collections: Mapping[str, node
     Raises:
         RuleError: a method has a mistake. The error also carries the mistakes of all other methods.
     """
+    from bloompy.lang.compile import check_helper, compile_method
+
     scope = _class_scope(cls, collections, root)
     body = {name: cls._declared.get(name, member) for name, member in vars(cls).items()}
     inherited = {name: method for name, method in cls._declared.items() if isinstance(method, RuleMethod) and name not in body}
@@ -129,6 +130,10 @@ def method_scope_name(name: str, method: RuleMethod) -> str:
 
 def warn_of_surprises(cls: type[ProgramClass], program: nodes.Program) -> None:
     """Warn of lost updates, misread flags and accidental overrides, before the stages run. Do not repeat the warnings of a base class."""
+    from bloompy.lang.mistakes.flags import flags_tested_for_rows
+    from bloompy.lang.mistakes.lost_updates import lost_updates
+    from bloompy.lang.mistakes.suspicious_code import issue_warning
+
     own_rules = [rule for method in cls._own_rules.values() for rule in method.rules]
     shares_ticks = not takes_one_input(cls)
     for name, declaration in cls._declared.items():

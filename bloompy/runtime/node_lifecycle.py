@@ -14,12 +14,10 @@ import threading
 from abc import abstractmethod
 from collections.abc import Callable, Coroutine, Generator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import partial
 from types import TracebackType
 from typing import Any, Self, TypeVar
-
-import anyio
 
 from bloompy.errors import BloomError, NodeStopped, UsageError
 from bloompy.program import Bloom, machine_of
@@ -329,7 +327,7 @@ class NodeLifecycle:
         A cancellation takes effect only afterwards, because the code after `async with` may open the store or the port again.
         """
         cancellation = None
-        with anyio.CancelScope(shield=True):
+        with _shield_from_anyio():
             while not (shutdown := self._begin_shutdown()).done():
                 try:
                     await asyncio.wait([shutdown])
@@ -502,6 +500,15 @@ class NodeLifecycle:
     @abstractmethod
     def _end_explainer(self) -> None:
         """Close the explainer, if there is one."""
+
+
+def _shield_from_anyio() -> AbstractContextManager[object]:
+    """Return a context in which the caller's cancel scopes have no effect. Such a scope would cancel the task again at each `await`."""
+    if "anyio" not in sys.modules:
+        return nullcontext()  # No cancel scope can exist. Loading anyio would take longer than the whole shutdown.
+    from anyio import CancelScope
+
+    return CancelScope(shield=True)
 
 
 def _single_exception(group: BaseExceptionGroup[BaseException], node_error: BaseException | None) -> BaseException:

@@ -10,6 +10,7 @@ The exit status of a command is:
 
 from __future__ import annotations
 
+import gc
 import os
 import sys
 from collections.abc import Iterator
@@ -26,6 +27,11 @@ from bloompy.tools.serving.stop_signals import Terminated
 
 _KEY = "bloompy.configuration"
 """The key under which `click.Context.meta` holds the `Configuration`."""
+_GC_THRESHOLD = 10_000
+"""In the process of a command, the garbage collector runs after this many new objects.
+
+A command begins by importing modules, which are never garbage. At Python's own pace, scanning them takes a tenth of a server's start.
+"""
 
 
 class ConfigurableCommand(click.Command):
@@ -80,6 +86,15 @@ class CommandGroup(ConfigurableCommand, click.Group):
 
     command_class = ConfigurableCommand
     group_class = type
+
+    def __call__(self, *arguments: Any, **settings: Any) -> Any:
+        """Run the group as the main program of a process."""
+        thresholds = gc.get_threshold()
+        gc.set_threshold(_GC_THRESHOLD)
+        try:
+            return super().__call__(*arguments, **settings)
+        finally:
+            gc.set_threshold(*thresholds)
 
     def resolve_command(self, context: click.Context, args: list[str]) -> tuple[str | None, click.Command | None, list[str]]:
         """Return the command that `args` names. If there is no such command, fail with a suggestion."""

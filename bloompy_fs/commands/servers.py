@@ -215,13 +215,13 @@ def datanode_command(
 
 def _http_settings(serving: ServerOptions, no_authentication: bool, is_hdfs: bool = False) -> HttpSettings | None:
     """Check a server's options, and return its HTTP settings; None without --web. `is_hdfs` says whether --hdfs was given."""
-    from bloompy_fs.webhdfs.http_server import HttpSettings
-
     serving.check()
     if serving.web is None:
         if no_authentication and not is_hdfs:
             raise click.UsageError("--no-authentication needs --web HOST:PORT")
         return None
+    from bloompy_fs.webhdfs.http_server import HttpSettings
+
     return HttpSettings(serving.web, serving.password(), not no_authentication)
 
 

@@ -15,7 +15,7 @@ import socket
 from collections.abc import Callable, Sequence
 from contextlib import AsyncExitStack
 from pathlib import Path
-from typing import Any, Self
+from typing import TYPE_CHECKING, Any, Self
 
 import anyio
 
@@ -25,7 +25,6 @@ from bloompy.base.traceback_logger import traceback_logger
 from bloompy.errors import UsageError
 from bloompy.machine import current_machine
 from bloompy.monitoring.health import HEALTHY
-from bloompy.monitoring.http_endpoints import MonitorHandler
 from bloompy.runtime.node import Node
 from bloompy.runtime.not_running import set_at_start
 from bloompy.runtime.observing.disk_watch import DiskWatch
@@ -54,7 +53,9 @@ from bloompy_fs.servers.metrics import datanode_health, datanode_metrics
 from bloompy_fs.servers.open_replica_service import ReplicaService
 from bloompy_fs.servers.programs import datanode_class, store_extensions
 from bloompy_fs.servers.settings_validation import check_datanode_settings, rack_of
-from bloompy_fs.webhdfs.http_server import HttpSettings, WebHdfsServer
+
+if TYPE_CHECKING:
+    from bloompy_fs.webhdfs.http_server import HttpSettings, WebHdfsServer
 
 log = traceback_logger(__name__)
 _MAX_QUEUED_ORDERS = 10_000
@@ -247,7 +248,9 @@ class DataNodeServer:
 
     async def _start_http_server(self, web: HttpSettings) -> WebHdfsServer:
         """Start the HTTP server and return it. Call this before the rules start, because they send its address to the NameNodes."""
+        # These imports are late, because a server without an HTTP port starts faster without them.
         from bloompy_fs.webhdfs.datanode import DataNodeWebHandler
+        from bloompy_fs.webhdfs.http_server import WebHdfsServer
 
         port = SidePort.planned(web.listen, self._web_address, "--web-address", self.listen, self._address)
         http_server = WebHdfsServer(web, self._secret, checks=True)
@@ -263,6 +266,8 @@ class DataNodeServer:
 
     def _serve_monitoring(self, http_server: WebHdfsServer) -> None:
         """Make the HTTP server serve this DataNode's monitoring pages, metrics and health."""
+        from bloompy.monitoring.http_endpoints import MonitorHandler
+
         http_server.show(
             MonitorHandler(self.node, self._secret, lambda: datanode_metrics(self), lambda: with_privacy_warning(HEALTHY, self.directory))
         )

@@ -34,7 +34,7 @@ STEPS = "\n".join([
 MAIN = """
 import sys, traceback
 from bloompy.engine.rule_codegen import prepared_program
-from bloompy.program import rule_methods
+from bloompy.lang import compile as compiler
 from bloompy.engine.rule_codegen.rule_function import FunctionGenerator
 
 made = []
@@ -42,11 +42,11 @@ def noting(owner, name):
     function = getattr(owner, name)
     setattr(owner, name, lambda *given: made.append(name) or function(*given))
 
-compile_method = rule_methods.compile_method
-noting(rule_methods, "compile_method")
+compile_method = compiler.compile_method
+noting(compiler, "compile_method")
 from bloompy.std.routing import Routing
 routing = Routing("a")
-rule_methods.compile_method = compile_method  # the user's own rules are compiled each time
+compiler.compile_method = compile_method  # the user's own rules are compiled each time
 
 noting(prepared_program, "_prepare")
 noting(FunctionGenerator, "template")

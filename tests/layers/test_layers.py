@@ -127,7 +127,7 @@ def code_of(path: Path) -> str:
 def imports_in(path: Path) -> list[Import]:
     """What a file imports anywhere. Patterns find that in a tenth of the time that it takes to parse all files."""
     text = code_of(path)
-    type_blocks = [block.span() for block in FOR_TYPES.finditer(text)]
+    type_blocks = [block.span() for block in FOR_TYPES.finditer(text)] if "TYPE_CHECKING" in text else []
     imports = []
     for statement in IMPORT.finditer(text):
         source = statement[1] or ""
@@ -149,10 +149,12 @@ def only_exports(module: str) -> bool:
     return "__all__ =" in code and not re.search(r"^(class|def|async def) (?!__)", code, re.MULTILINE)
 
 
+@cache
 def is_face(module: str) -> bool:
     return module in FACES_WITH_CODE or only_exports(module)
 
 
+@cache
 def origins(module: str, name: str) -> set[str]:
     """The modules that an import really uses. It looks through faces, so that nobody can reach a higher layer by a public path."""
     if not only_exports(module):
@@ -266,11 +268,19 @@ def test_modules_that_import_each_other_for_their_types_get_fewer() -> None:
 
 # --- what an import loads ---------------------------------------------------------------------------------------
 
+PRINT_MODULES = """
+import gc, json, sys
+gc.disable()  # Modules are no garbage, neither now nor at the exit.
+for line in sys.argv[1:]:
+    exec(line)
+    print(json.dumps([*sys.modules]))
+gc.freeze()
+"""
+
 
 def loaded_after(*lines: str) -> list[set[str]]:
     """The modules that a new Python has after each of some lines."""
-    code = "import json, sys\nfor line in sys.argv[1:]:\n    exec(line)\n    print(json.dumps([*sys.modules]))"
-    done = subprocess.run([sys.executable, "-c", code, *lines], cwd=ROOT, check=True, capture_output=True, text=True)
+    done = subprocess.run([sys.executable, "-c", PRINT_MODULES, *lines], cwd=ROOT, check=True, capture_output=True, text=True)
     return [set(json.loads(line)) for line in done.stdout.splitlines()]
 
 
@@ -296,11 +306,13 @@ def test_the_plugin_of_pytest_and_clients_load_nothing_of_the_language() -> None
 
 def test_bloompy_loads_nothing_optional_and_no_system_before_it_is_named() -> None:
     helped = 'from click.testing import CliRunner; from bloompy.tools.commands import main; assert not CliRunner().invoke(main, ["--help"]).exit_code'
-    program, names, commands, server = loaded_after("from bloompy import Bloom", "from bloompy import *", helped, "import bloompy_paxos.server")
+    program, names, commands, server = loaded_after("from bloompy import Bloom", "from bloompy import *", helped, "import bloompy_paxos.server, bloompy_paxos.metrics")
     assert "bloompy.program" in program
+    assert "bloompy.lang.compile" not in names
     assert not names & OPTIONAL
     assert not {"bloompy_fs", "bloompy_mr"} & commands
     assert "bloompy_paxos.rules.multipaxos" in server
+    assert not {"anyio", "bloompy.web.server"} & server
 
 
 def test_packages_have_a_py_typed_mark() -> None:

@@ -18,9 +18,6 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
-import anyio
-from anyio import to_thread
-
 from bloompy.base.limits import Limits
 from bloompy.base.resource_errors import described
 from bloompy.base.throttled_failure_log import only_watches
@@ -206,7 +203,9 @@ class IncidentTriggers:
         The work runs in a thread, because other nodes may share the event loop.
         """
         if self._unsaved or error is not None:
-            with anyio.CancelScope(shield=True):
+            from anyio import CancelScope, to_thread  # Imported late, because most nodes never need anyio.
+
+            with CancelScope(shield=True):
                 try:
                     await to_thread.run_sync(self._save_remaining, error)
                 except (RuntimeError, MemoryError):  # no thread could be started
