@@ -53,6 +53,9 @@ class LabelBox:
         """
         x, y = self._to_local(start)
         to_x, to_y = self._to_local(end)
+        # Most segments lie wholly to the left or to the right of the box.
+        if max(x, to_x) < self.left - margin or min(x, to_x) > self.right + margin:
+            return False
         # `low` and `high` bound the part of the segment that is inside the box. Each axis narrows this part.
         low = 0.0
         high = 1.0

@@ -57,8 +57,17 @@ def faults(svg: str, across: Collection[str] = ()) -> list[str]:
     root, texts, lines = ElementTree.fromstring(svg), labels(svg), strokes(svg, across)
     width, height = float(root.get("width") or 0), float(root.get("height") or 0)
     outside = [f"{one.text!r} is outside" for one in texts if not all(0 <= x <= width and 0 <= y <= height for x, y in one.corners)]
-    heights = {one: sorted(y for _, y in one.corners) for one in texts}
-    beside = [(one, other) for one, other in combinations(texts, 2) if heights[one][0] < heights[other][-1] and heights[other][0] < heights[one][-1]]
-    covering = [f"{one.text!r} covers {other.text!r}" for one, other in beside if one.meets(other)]
-    crossed = [f"{one.text!r} is crossed" for one in texts if any(one.crossed(*stroke) for stroke in lines)]
+    # Shapes can only touch if their heights overlap.
+    heights = [(one, min(y for _, y in one.corners), max(y for _, y in one.corners)) for one in texts]
+    line_heights = [((start, end), *sorted((start[1], end[1]))) for start, end in lines]
+    covering = [
+        f"{one.text!r} covers {other.text!r}"
+        for (one, top, bottom), (other, other_top, other_bottom) in combinations(heights, 2)
+        if top < other_bottom and other_top < bottom and one.meets(other)
+    ]
+    crossed = [
+        f"{one.text!r} is crossed"
+        for one, top, bottom in heights
+        if any(one.crossed(*line) for line, line_top, line_bottom in line_heights if top <= line_bottom and line_top <= bottom)
+    ]
     return outside + covering + crossed
