@@ -25,6 +25,7 @@ from tests.errors.test_cases import CASES
 
 PACKAGES = ("bloompy", "bloompy_fs", "bloompy_mr", "bloompy_paxos")
 REFERENCE = {page.name: page.read_text(encoding="utf-8") for page in sorted((ROOT / "docs" / "reference").glob("*.md"))}
+CODES = codes()
 _DIRECTIVE = re.compile(r"^\.\. (?:auto)?(\w+):: (\S+?)(?:\(.*)?$(?:\n   :exclude-members: (.*)$)?", re.MULTILINE)
 
 
@@ -47,14 +48,14 @@ def documented() -> dict[str, Any]:
             own = [one for one, each in vars(value).items() if getattr(each, "__module__", "") == name and each.__doc__ and one[0] != "_"]
             names = set(getattr(value, "__all__", own)) - set(left_out.split(", "))
             found |= {f"{name}.{one}": getattr(value, one) for one in names}
-    return found | {f"{error.__module__}.{error.__name__}": error for error in codes().values()}
+    return found | {f"{error.__module__}.{error.__name__}": error for error in CODES.values()}
 
 
 def exported() -> Iterator[str]:
     """What modules name in `__all__`; those that only pass on names of others by a second path are left out."""
     for package in PACKAGES:
-        for path in sorted((ROOT / package).rglob("*.py")):
-            if path.name == "__init__.py" and re.search("^__all__ =", path.read_text(encoding="utf-8"), re.MULTILINE):
+        for path in sorted((ROOT / package).rglob("__init__.py")):
+            if re.search("^__all__ =", path.read_text(encoding="utf-8"), re.MULTILINE):
                 module = ".".join(path.parent.relative_to(ROOT).parts)
                 yield from (f"{module}.{name}" for name in import_module(module).__all__)
 
@@ -114,9 +115,6 @@ def test_a_table_of_names_has_none_that_the_page_leaves_out() -> None:
     assert "error_of <" not in with_tables(REFERENCE["fs.md"])
 
 
-CODES = codes()
-
-
 def test_every_error_code_stands_once_in_the_reference() -> None:
     asked = [prefix for group in re.findall("<!-- codes (.*) -->", REFERENCE["errors.md"]) for prefix in group.split()]
     assert {code: [prefix for prefix in asked if code.startswith(prefix)] for code in CODES if sum(map(code.startswith, asked)) != 1} == {}
@@ -171,7 +169,8 @@ def test_a_warning_is_given_until_its_remedy_is_written(rule: str, said: str, in
 def test_every_warning_is_in_the_reference() -> None:
     cases = [case for case in CASES.values() if case[1].startswith("SyntaxWarning")]
     assert len(cases) > 20
-    assert [rule for rule, _, collections in cases if not any(said in warned(source_of(rule, collections)) for _, said, _ in WARNINGS)] == []
+    given = [(rule, warned(source_of(rule, collections))) for rule, _, collections in cases]
+    assert [rule for rule, warning in given if not any(said in warning for _, said, _ in WARNINGS)] == []
 
 
 def test_all_options_of_the_plugin_are_on_its_page() -> None:

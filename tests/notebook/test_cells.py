@@ -1,7 +1,8 @@
-"""What results and errors show in a cell. One shell runs all cells, because its start takes longest."""
+"""What results, errors and steps show in a cell, and what Tab completes. One shell runs all cells, because its start takes longest."""
 
 from __future__ import annotations
 
+import json
 import re
 from itertools import groupby
 
@@ -15,6 +16,28 @@ pytest.importorskip("IPython")
 LOSSY = "faults=Faults(drop=0.5)"
 HARMLESS = "runs=10, faults=Faults(duplicate=0.9)"
 
+COMPLETED = {
+    "node.hea": "node.heard",
+    "node.heard.ins": "node.heard.insert",
+    "node.program.hea": "node.program.heard",
+    'sim["al': 'sim["alice',
+    'sim["alice"].': 'sim["alice"].heard',
+    "len(sim['b'].hea": "len(sim['b'].heard",
+    "nodes[0].heard.to_p": "nodes[0].heard.to_pandas",
+}
+PRESS_TAB = f"""
+from IPython.core.completer import provisionalcompleter
+completer = get_ipython().Completer
+with provisionalcompleter():
+    lines = {{line: [line[:c.start] + c.text for c in completer.completions(line, len(line))] for line in {list(COMPLETED)}}}
+print(json.dumps(lines))
+"""
+EXPLORING = {
+    "start": 'sim = Simulation(); nodes = [sim.add(Tell, "alice"), sim.add(Tell, "b")]; node = nodes[0]; sim.settle()',
+    "steps": 'node.say.insert("hi")\nwhile step := sim.step(): display(step); print(step, step == True)',
+    "with jedi": f"get_ipython().Completer.use_jedi = True{PRESS_TAB}",
+    "without jedi": f"get_ipython().Completer.use_jedi = False{PRESS_TAB}",
+}
 FAILED = {
     "campaign": f"campaign(hear, {LOSSY})",
     "shrunk": f"campaign(hear, {LOSSY}).failure",
@@ -102,7 +125,7 @@ again = run_once(lambda sim: hear(sim, "rude"))
 
 @pytest.fixture(scope="module")
 def shown() -> dict[str, Shown]:
-    return run_cells({**FAILING_RULES, **FAILED, **PASSED, **UNDECIDED, **FAILED_TESTS, **OTHERS})
+    return run_cells({**EXPLORING, **FAILING_RULES, **FAILED, **PASSED, **UNDECIDED, **FAILED_TESTS, **OTHERS})
 
 
 def marks(cell: Shown) -> list[str]:
@@ -189,3 +212,17 @@ def test_no_report_or_page_names_the_file_of_a_cell(shown: dict[str, Shown]) -> 
 
 def test_a_failure_stays_the_same_when_its_cell_runs_again(shown: dict[str, Shown]) -> None:
     assert shown["rerun"].text == "(True, True)"
+
+
+def test_a_step_in_a_cell_shows_what_happened(shown: dict[str, Shown]) -> None:
+    steps = shown["steps"]
+    assert "0.001 s: b receives from alice\n\ntell\n  to | text\n  b  | hi" in steps.text
+    assert "0.001 s: b, tick 2\n\nheard\n  text\n+ hi" in steps.text
+    assert "<td>+</td><td>hi</td>" in steps.html
+    assert set(steps.printed.split()) == {"True"}
+
+
+@pytest.mark.parametrize("cell", ["with jedi", "without jedi"])
+def test_tab_completes_addresses_and_collections(shown: dict[str, Shown], cell: str) -> None:
+    offered = json.loads(shown[cell].printed)
+    assert {typed: offered[typed] for typed, whole in COMPLETED.items() if whole not in offered[typed]} == {}

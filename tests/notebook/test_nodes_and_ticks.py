@@ -1,6 +1,4 @@
-"""What a cell shows of nodes, ticks and steps, and what Tab completes."""
-
-import json
+"""How IPython displays nodes, ticks and steps."""
 
 import pytest
 from IPython.lib.pretty import pretty
@@ -10,7 +8,6 @@ from bloompy.sim import Simulation
 from bloompy.stages import partitioned
 from bloompy_fs import NameNode
 from bloompy_paxos import replicated
-from tests.notebook.cells import Shown, run_cells
 from tests.notebook.shop import Shelf, Shop
 
 
@@ -82,45 +79,3 @@ def test_outside_a_notebook_a_step_is_a_bool_and_the_trace_shows_its_tick(monkey
     assert sim.step() is True
     sim.settle()
     assert "stock\n+ fig | 1" in pretty(next(event.tick for event in sim.trace if event.tick))
-
-
-COMPLETED = {
-    "node.hea": "node.heard",
-    "node.heard.ins": "node.heard.insert",
-    "node.program.hea": "node.program.heard",
-    'sim["al': 'sim["alice',
-    'sim["alice"].': 'sim["alice"].heard',
-    "len(sim['b'].hea": "len(sim['b'].heard",
-    "nodes[0].heard.to_p": "nodes[0].heard.to_pandas",
-}
-PRESS_TAB = f"""
-from IPython.core.completer import provisionalcompleter
-completer = get_ipython().Completer
-with provisionalcompleter():
-    lines = {{line: [line[:c.start] + c.text for c in completer.completions(line, len(line))] for line in {list(COMPLETED)}}}
-print(json.dumps(lines))
-"""
-
-
-@pytest.fixture(scope="module")
-def cells() -> dict[str, Shown]:
-    return run_cells({
-        "start": 'sim = Simulation(); nodes = [sim.add(Tell, "alice"), sim.add(Tell, "b")]; node = nodes[0]; sim.settle()',
-        "steps": 'node.say.insert("hi")\nwhile step := sim.step(): display(step); print(step, step == True)',
-        "with jedi": f"get_ipython().Completer.use_jedi = True{PRESS_TAB}",
-        "without jedi": f"get_ipython().Completer.use_jedi = False{PRESS_TAB}",
-    })
-
-
-def test_a_step_in_a_cell_shows_what_happened(cells: dict[str, Shown]) -> None:
-    steps = cells["steps"]
-    assert "0.001 s: b receives from alice\n\ntell\n  to | text\n  b  | hi" in steps.text
-    assert "0.001 s: b, tick 2\n\nheard\n  text\n+ hi" in steps.text
-    assert "<td>+</td><td>hi</td>" in steps.html
-    assert set(steps.printed.split()) == {"True"}
-
-
-@pytest.mark.parametrize("cell", ["with jedi", "without jedi"])
-def test_tab_completes_addresses_and_collections(cells: dict[str, Shown], cell: str) -> None:
-    offered = json.loads(cells[cell].printed)
-    assert {typed: offered[typed] for typed, whole in COMPLETED.items() if whole not in offered[typed]} == {}
