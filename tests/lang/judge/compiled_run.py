@@ -11,11 +11,12 @@ from tests.lang.judge.declarations import CHANGED, COLLECTIONS, DERIVED, PARAMS,
 from tests.lang.judge.loading import load
 
 
-def compiled(text: str) -> tuple[bloompy.Bloom, list[str]]:
-    """Return an instance of the program, and the warnings that it got."""
+def compiled(text: str) -> tuple[type[bloompy.Bloom], list[str]]:
+    """Return the class of the program, and the warnings that it and its first instance got."""
     imports = {"Declared": _base_class(), "rule": bloompy.rule, "row": bloompy.row}
     with warnings.catch_warnings(record=True, action="always") as caught:
-        program = load(text, imports, bloompy.exec_source)()
+        program = load(text, imports, bloompy.exec_source)
+        program()
     return program, [str(warning.message) for warning in caught]
 
 

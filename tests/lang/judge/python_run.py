@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator
+from functools import lru_cache
+from types import CodeType
 from typing import Any, NamedTuple
 
 from tests.lang.judge.declarations import COLLECTIONS, PARAMS, Contents, Declaration
@@ -67,6 +69,12 @@ def _next_rows(declaration: Declaration, rows: set[tuple[Any, ...]], collection:
     return rows
 
 
+@lru_cache(maxsize=8)
+def _code_of(source: str, lists_as_sets: frozenset[str], file: str) -> CodeType:
+    """Compile a rewritten module. The runs of one program on several seeds share the code, but not its globals."""
+    return compile(rewritten(source, lists_as_sets), file, "exec")
+
+
 class _PlainProgram:
     """An instance of a program's class that has no base class of bloompy."""
 
@@ -78,7 +86,7 @@ class _PlainProgram:
             return method
 
         def execute(source: str, namespace: dict[str, Any], file: str) -> None:
-            exec(compile(rewritten(source, lists_as_sets), file, "exec"), namespace)
+            exec(_code_of(source, frozenset(lists_as_sets), file), namespace)
 
         declared = type("Declared", (), {"me": "local", **PARAMS})
         self._instance = load(text, {"__builtins__": BUILTINS, "Declared": declared, "rule": rule, "row": row}, execute)()

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from functools import cache
 from pathlib import Path
 from textwrap import indent
 
 import pytest
 
+from tests.lang.judge.compiled_run import compiled
 from tests.lang.judge.verdicts import Verdict, judge
 from tests.stories import stories
 
@@ -23,7 +25,8 @@ def program_of(lines: list[str]) -> str:
 @pytest.mark.parametrize("heading", IDIOMS)
 def test_an_idiom_gets_its_verdict(heading: str) -> None:
     verdict, _, reason = heading.partition(" -> ")[2].partition(": ")
-    judgements = [judge(program_of(IDIOMS[heading]), seed) for seed in range(3)]
+    compiled_once = cache(compiled)
+    judgements = [judge(program_of(IDIOMS[heading]), seed, compiled_once) for seed in range(3)]
     # A difference need not show on all rows.
     telling = [judgement for judgement in judgements if judgement.verdict is not Verdict.SAME] or judgements
     assert all(judgement.verdict is Verdict(verdict) and reason in judgement.reason for judgement in telling), telling

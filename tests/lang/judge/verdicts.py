@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from enum import StrEnum
 from typing import Any, NamedTuple
 
+from bloompy import Bloom
 from bloompy.errors import BloomError
 from tests.lang.judge.compiled_run import compiled, compiled_ticks
 from tests.lang.judge.declarations import Contents, random_ticks
@@ -46,17 +47,17 @@ class _Run(NamedTuple):
     error: Exception | None
 
 
-def judge(text: str, seed: int) -> Judgement:
-    """Judge a program on the random rows of this seed."""
+def judge(text: str, seed: int, compiler: Callable[[str], tuple[type[Bloom], list[str]]] = compiled) -> Judgement:
+    """Judge a program on the random rows of this seed. With a caching `compiler`, several seeds share one class."""
     ticks = random_ticks(seed)
     expected = _until_error(python_ticks(text, ticks))
     if expected.error and type(expected.error) not in _INTENDED_ERRORS:
         return Judgement(Verdict.NO_RESULT, _described(expected.error))
     try:
-        program, warnings = compiled(text)
+        program, warnings = compiler(text)
     except Exception as error:  # A crash of the compiler is a verdict, too.
         return Judgement(Verdict.REFUSED if isinstance(error, BloomError) else Verdict.CRASHED, _described(error))
-    actual = _until_error(compiled_ticks(program, ticks))
+    actual = _until_error(compiled_ticks(program(), ticks))
     judgement = _compared(text, ticks, expected, actual)
     if judgement.is_failure and (lists := _lists_said_to_be_sets(warnings)):
         # A warning excuses only what it announces: Python must agree once these very lists lose their equal items.
