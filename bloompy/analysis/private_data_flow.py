@@ -99,6 +99,8 @@ class ValueLocation:
 
     def holds(self) -> str:
         """Return the name of a private column or param whose values can be in this location or in one of its parts, or ""."""
+        if not (root := self.one).parts:
+            return root.private
         return min((place.private for place in self.below() if place.private), default="")
 
     def hide(self, name: str) -> None:

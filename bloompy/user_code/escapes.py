@@ -79,6 +79,7 @@ class EscapedObjects:
         self._new: dict[int, Escaped] = {}  # those that have escaped since the last round
         self._libraries: list[Escaped] = []  # the modules and classes of libraries among them
         self._knowledge: tuple[int, ...] = ()
+        self._known_attributes = set[str]()
         self._possible_modules: list[str] = []
         self._unsplit_texts: list[str] = []
         self._words = set[str]()
@@ -146,10 +147,19 @@ class EscapedObjects:
         self._read_texts()
         # A linked list takes one round for each link. So a round looks at the old objects only if the walk has learned more about the code.
         knowledge = len(attributes), len(self.inherited), self.computes_attributes, self._calls_type
-        due = self._new if knowledge == self._knowledge else self._escaped
+        if knowledge == self._knowledge:
+            due = [*self._new.values()]
+        elif knowledge[1:] == self._knowledge[1:] and "__subclasses__" not in attributes:
+            # It has only learned of more attributes, and most objects have none of them.
+            learned = attributes - self._known_attributes
+            due = [escaped for key, escaped in self._escaped.items() if key in self._new or not learned.isdisjoint(escaped.unread)]
+        else:
+            due = [*self._escaped.values()]
+        if knowledge != self._knowledge:
+            self._known_attributes = attributes.copy()
         self._knowledge = knowledge
         self._new = {}
-        for escaped in due.values():
+        for escaped in due:
             names = escaped.unread & attributes | escaped.unread & escaped.implicit
             if not escaped.is_library:
                 names |= escaped.unread & _PROTOCOL_NAMES

@@ -35,6 +35,8 @@ def listing_added_tables(cls: type[Bloom], program: Program) -> Program:
 def _arriving_tables(rule: Rule) -> list[str]:
     """Return the tables whose rows a rule reads from `arriving`. A read that selects no fixed table counts as `ANY_TABLE`."""
     reads = sum(reference.collection == "arriving" for reference in references(rule, {}))
+    if not reads:
+        return []
     tables = []
     for sides in equalities(rule.query.body):
         match sides:
