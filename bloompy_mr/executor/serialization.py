@@ -8,13 +8,12 @@ but only their indexes in that list. So the caller gets instances of its origina
 from __future__ import annotations
 
 import pickle
-import sys
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from functools import cache, partial
 from io import BytesIO
 from pathlib import Path
-from types import FunctionType, ModuleType
+from types import ModuleType
 from typing import Any, NamedTuple
 
 from bloompy_mr.data.earlier_pickles import JobUnpickler
@@ -22,7 +21,7 @@ from bloompy_mr.errors import CallFailed
 from bloompy_mr.executor.working_directory import run_in
 from bloompy_mr.jobs.caller_state import CallerState, current_directory
 from bloompy_mr.jobs.failure_messages import reason, with_source
-from bloompy_mr.jobs.jobfile import JobPickler, by_value, is_users
+from bloompy_mr.jobs.jobfile import JobPickler, ModuleChoosingPickler, is_users
 
 _NO_RESOURCES = "must not refer to open files, sockets, locks or generators"
 _NO_SEARCH_PATH = (
@@ -56,7 +55,8 @@ def packed(call: Callable[[], Any]) -> PickledCall:
             file = BytesIO()
             # The directory is a pickle of its own, because the worker must enter it before it unpickles the arguments.
             pickle.dump(current_directory(), file)
-            pickler = _CallPickler(file, stack)
+            # It searches the arguments too, because libraries wrap the user's functions and pass them as arguments.
+            pickler = ModuleChoosingPickler(file, stack, _is_pickled_by_value)
             # The call must come first, because pickling it fills the list `pickler.classes`.
             pickler.dump((partial(CallerState.current().run, call), pickler.classes))
     except Exception as error:
@@ -92,24 +92,6 @@ def _loaded(data: bytes, problem: str, classes: Sequence[type], kind: str) -> An
     except BaseException as error:  # This includes SystemExit from a module that unpickling imports.
         hint = "its class must be installed here, and pickle must be able to rebuild it"
         raise CallFailed(f"the {kind} of the call cannot be unpickled: {type(error).__name__}: {error}", hint=hint) from error
-
-
-class _CallPickler(JobPickler):
-    """Pickles the user's own modules by value. It discovers these modules from the functions and classes that it meets.
-
-    The arguments are searched too, because libraries wrap the user's functions and pass them as arguments.
-    """
-
-    def __init__(self, file: BytesIO, stack: ExitStack) -> None:
-        super().__init__(file)
-        self._stack = stack
-
-    def reducer_override(self, obj: Any) -> Any:
-        if isinstance(obj, FunctionType | type | ModuleType):
-            name = obj.__name__ if isinstance(obj, ModuleType) else obj.__module__
-            if (module := sys.modules.get(name)) and _is_pickled_by_value(module):
-                self._stack.enter_context(by_value([module]))
-        return super().reducer_override(obj)
 
 
 @cache

@@ -17,10 +17,10 @@ import sys
 import threading
 from collections import ChainMap
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from functools import cache, lru_cache
 from io import BytesIO
-from types import CodeType, ModuleType
+from types import CodeType, FunctionType, ModuleType
 from typing import Any
 
 import cloudpickle  # type: ignore[import-untyped]
@@ -42,6 +42,7 @@ from bloompy_mr.jobs.caller_state import CallerState
 from bloompy_mr.jobs.class_pickling import as_separate_class, as_whole_class
 from bloompy_mr.jobs.job import Job
 from bloompy_mr.jobs.job_signing import PYTHON, is_signed, python_mismatch, sign
+from bloompy_mr.jobs.loaded_modules import file_of, modules_in, with_packages
 from bloompy_mr.jobs.work_interface import Work
 
 SAME_WORK = frozenset({"0.2.0"})
@@ -134,6 +135,10 @@ class JobSettings(msgspec.Struct, frozen=True):
         return JobOutput(self.output, self.workplace, self.fs_secret(own), (self.run, self.workplace) if private else ())
 
 
+_SETTINGS_DECODER = msgspec.json.Decoder(JobSettings)
+"""Building the decoder takes longer than a short task. The fork server does it at import, so that no worker has to."""
+
+
 class JobFile(msgspec.Struct, frozen=True):
     """A signed job: its pickled code, its `JobSettings` as JSON, and the signature over both."""
 
@@ -192,7 +197,7 @@ def _own_uid() -> int | None:
 
 def settings_of(settings: bytes) -> JobSettings:
     """Decode the settings of a job. The caller must have verified their signature."""
-    return msgspec.json.decode(settings, type=JobSettings)
+    return _SETTINGS_DECODER.decode(settings)
 
 
 def output_of(settings: bytes, fs_secret: ClusterSecret = b"") -> JobOutput:
@@ -267,8 +272,14 @@ def pickled(job: Job | Work) -> bytes:
 
 def classes_sent_with(written: list[Any]) -> list[type]:
     """Return the classes that a job with these functions, classes and values pickles by value. Raise the errors of pickling."""
-    with by_value(_own_modules(written)):
-        pickler = JobPickler(BytesIO())
+    directories = _own_directories(written)
+
+    def is_sent(module: ModuleType) -> bool:
+        # cloudpickle sends the modules of a package along with it.
+        return any(os.path.dirname(file_of(outer)) in directories and is_users(outer) for outer in with_packages(module))
+
+    with _REGISTRY, ExitStack() as stack:
+        pickler = ModuleChoosingPickler(BytesIO(), stack, is_sent)
         pickler.dump(written)
     return pickler.classes
 
@@ -366,16 +377,44 @@ class JobPickler(cloudpickle.Pickler):  # type: ignore[misc]
         return reduced
 
 
+class ModuleChoosingPickler(JobPickler):
+    """Decides whether to pickle a module by value when it meets the module, or one of its functions or classes.
+
+    Args:
+        stack: keeps these decisions in force until it is closed.
+        is_sent: returns whether to pickle a module by value.
+    """
+
+    def __init__(self, file: BytesIO, stack: ExitStack, is_sent: Callable[[ModuleType], bool]) -> None:
+        super().__init__(file)
+        self._stack = stack
+        self._is_sent = is_sent
+        self._seen_modules: set[str] = set()
+
+    def reducer_override(self, obj: Any) -> Any:
+        """Decide on the module of an object, and then return how to pickle the object."""
+        if isinstance(obj, FunctionType | type | ModuleType):
+            name = obj.__name__ if isinstance(obj, ModuleType) else obj.__module__
+            if name not in self._seen_modules:
+                self._seen_modules.add(name)
+                if (module := sys.modules.get(name)) and self._is_sent(module):
+                    self._stack.enter_context(by_value([module]))
+        return super().reducer_override(obj)
+
+
+def _own_directories(written: Iterable[Any]) -> set[str]:
+    """Return the directories of the user's modules that define the given functions and classes."""
+    defining = [sys.modules.get(getattr(definition, "__module__", None) or "") for definition in written]
+    return {os.path.dirname(file_of(module)) for module in defining if module is not None and is_users(module)}
+
+
 def _own_modules(written: Iterable[Any]) -> list[ModuleType]:
     """Return the user's modules that define the given functions and classes, and all loaded modules in the same directories."""
-    defining = [sys.modules.get(getattr(definition, "__module__", None) or "") for definition in written]
-    directories = {os.path.dirname(_file_of(module)) for module in defining if module is not None and is_users(module)}
+    directories = _own_directories(written)
     if not directories:
         return []
-    # A process may have thousands of modules, so the cheaper test comes first.
-    siblings = [module for module in list(sys.modules.values()) if os.path.dirname(_file_of(module)) in directories and is_users(module)]
     # cloudpickle always pickles `__main__` by value.
-    return [module for module in siblings if module.__name__ != "__main__"]
+    return [module for module in modules_in(directories) if is_users(module) and module.__name__ != "__main__"]
 
 
 def is_users(module: ModuleType) -> bool:
@@ -383,8 +422,5 @@ def is_users(module: ModuleType) -> bool:
 
     The standard library, bloompy and installed packages do not count as the user's code.
     """
-    return bool(_file_of(module)) and is_users_file(_file_of(module)) and owner_of_module(getattr(module, "__name__", "")) is Owner.USER
-
-
-def _file_of(module: ModuleType) -> str:
-    return os.path.abspath(file) if isinstance(file := getattr(module, "__file__", None), str) else ""
+    file = file_of(module)
+    return bool(file) and is_users_file(file) and owner_of_module(getattr(module, "__name__", "")) is Owner.USER
