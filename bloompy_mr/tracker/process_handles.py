@@ -293,7 +293,7 @@ class ForkServerClient:
         Otherwise each worker would import the modules itself, which takes longer than running a short task.
 
         Args:
-            module_group: `tracker_protocol.RULES`, `FILES` or `CALLS`.
+            module_group: one of the requests to preload in `tracker_protocol`, such as `RULES`.
 
         Raises:
             OSError: the server cannot be started or reached.

@@ -60,6 +60,8 @@ _MODULE_GROUP_MARKERS = {
     tracker_protocol.RULES: b"bloompy_mr.flows.work",
     tracker_protocol.FILES: FS_SCHEME.encode(),
     tracker_protocol.CALLS: b"bloompy_mr.executor.call_task",
+    tracker_protocol.STREAMING: b"bloompy_mr.streaming.map_reduce_tasks",
+    tracker_protocol.MRJOB: b"bloompy_mr.mrjob.python_stage",
 }
 """A marker for each group of modules that the fork server can preload.
 

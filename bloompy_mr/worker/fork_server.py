@@ -15,16 +15,16 @@ import socket
 from contextlib import suppress
 from importlib import import_module
 
-from bloompy_mr.worker.tracker_protocol import CALLS, FILES, RULES, WORKER_STATUS
+from bloompy_mr.worker.tracker_protocol import CALLS, FILES, MRJOB, RULES, STREAMING, WORKER_STATUS
 
 _MODULES = {
     RULES: ("bloompy_mr.flows.work", "bloompy_mr.flows.flow"),
     FILES: ("bloompy_mr.io.dfs_files", "bloompy_fs.dataport.client", "anyio._backends._asyncio"),
-    CALLS: ("bloompy_mr.executor.call_task",),
+    CALLS: ("bloompy_mr.executor.call_task", "encodings.idna"),  # Python imports this codec at a process's first connection.
+    STREAMING: ("bloompy_mr.streaming.map_reduce_tasks", "bloompy_mr.streaming.external_command"),
+    MRJOB: ("bloompy_mr.mrjob.python_stage",),
 }
-"""The modules to preload for three kinds of job: flows (dataflow programs), jobs that use a bloompy file system, and calls submitted to an
-executor.
-"""
+"""The modules to preload for each kind of job. `tracker_protocol` describes the kinds."""
 
 
 def main() -> None:

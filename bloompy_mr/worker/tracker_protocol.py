@@ -22,6 +22,8 @@ WORKER = b"+"  # fork a worker
 RULES = b"r"  # preload the modules for flow jobs
 FILES = b"f"  # preload the modules for jobs that use a bloompy file system
 CALLS = b"c"  # preload the modules for executor jobs
+STREAMING = b"s"  # preload the modules for streaming jobs
+MRJOB = b"m"  # preload the modules for the steps of mrjob
 
 WORKER_STATUS = struct.Struct(">?ii")
 """The fork server's report about a worker process. It has three forms:
