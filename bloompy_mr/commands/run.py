@@ -69,8 +69,13 @@ def run(
 
     # Start the fork server first, so that it imports its modules while this process imports the job.
     fork_servers = start_fork_servers(0 if jobtracker else 1)
-    with prints_to_stderr():
-        job_definition = job_named(job, arguments)
+    try:
+        with prints_to_stderr():
+            job_definition = job_named(job, arguments)
+    except BaseException:
+        for fork_server in fork_servers:
+            fork_server.end()
+        raise
     overrides = {name: value for name, value in changes.items() if value is not None}
     runner = JobRunner(jobtracker, secret, timeout_s, user, workers, memory_mb, task_timeout_s, values)
     with progress_display(quiet) as bar, runner.connected(fork_servers) as client:

@@ -9,6 +9,7 @@ import subprocess
 import time
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import psutil
 import pytest
@@ -87,6 +88,13 @@ RUN = ("--input", "x", "--output", "y")
 def test_mistakes_are_told_without_a_traceback(arguments: tuple[str, ...], message: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("BLOOMPY_SECRET", raising=False)
     assert message in invoke(*arguments, status=2 if "jobs" in arguments or "jobtracker" in arguments else 1).output
+
+
+def test_a_wrong_job_leaves_no_fork_server_running(monkeypatch: pytest.MonkeyPatch) -> None:
+    fork_server = Mock()
+    monkeypatch.setattr("bloompy_mr.tracker.fork_server_launcher.start_fork_servers", lambda count: [fork_server])
+    invoke("run", "wordcont", *RUN, status=1)
+    fork_server.end.assert_called_once()
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
