@@ -32,6 +32,8 @@ def content_text(value: Any) -> str:
 
     The replay tokens of models hold these texts, so their wording must never change.
     """
+    if type(value) in (str, int):  # Most values are these.
+        return stable_repr(value)
     if isinstance(value, frozenset | set):
         return "{" + ", ".join(sorted(map(content_text, value))) + "}"
     if isinstance(value, Mapping):

@@ -56,7 +56,7 @@ def further_intakes(
         larger: dict[Intake, tuple[Any, ...]] = {}
         for intake, kept_tokens in of_size.items():
             for no in automaton.inputs_beside(local, intake.stimuli):
-                larger.setdefault(intake._replace(stimuli=_with(intake.stimuli, no)), kept_tokens)
+                larger.setdefault(Intake(_with(intake.stimuli, no), intake.in_flight, intake.copies, intake.arrival_orders), kept_tokens)
             # A "fifo" link offers its next message as soon as this tick has taken the one before it. A "bag" offers the next copy.
             for token, (no,) in network.arrivals(intake.in_flight, automaton.number):
                 # A message that stays in flight would be offered again. Taking it twice in one tick changes nothing.
@@ -69,7 +69,8 @@ def further_intakes(
                 if len(intake.copies) < max_copies:
                     larger.setdefault(Intake(stimuli, intake.in_flight, _with(intake.copies, no), orders), (*kept_tokens, token))
         of_size = larger
-        intakes += _merged_orders([intake for intake in larger if size > 1 or intake.copies])
+        further = [intake for intake in larger if size > 1 or intake.copies]
+        intakes += _merged_orders(further) if automaton.has_ordered_links else further
     return intakes
 
 

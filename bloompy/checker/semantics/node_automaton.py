@@ -245,14 +245,16 @@ class NodeAutomaton:
 
     def inputs_beside(self, local: LocalState, taken: Stimuli) -> list[int]:
         """Return the inputs and timers that may come in the same tick as the stimuli in `taken`."""
-        left = self.limits.after(local.left, taken)
         inputs = [no for no in taken if no < 0]
+        if not inputs:
+            return [no for (no,) in self.enabled_inputs(local)]
+        left = self.limits.after(local.left, taken)
         beside = []
         for (no,) in self.enabled_inputs(local):
             # An input that may happen twice can do so in one tick. That matters only if it has a limit, which it then uses up.
             may_repeat = isinstance(self.inputs[-1 - no], ExternalInput) and self.limits.remaining(left, no)
             # A `when=` may be there to rule out two inputs together, as in "only if the node has not voted". A second search respects that.
-            is_ruled_out = self._has_wider_batches and inputs and any(map(self.has_condition, (no, *inputs)))
+            is_ruled_out = self._has_wider_batches and any(map(self.has_condition, (no, *inputs)))
             if (no not in inputs or may_repeat) and not is_ruled_out:
                 beside.append(no)
         return beside

@@ -30,6 +30,7 @@ _DATETIME_FORMATS = [f"{day}{sign}{time}" for day, sign, time in product(_DATE_F
 _DATE_WORDS = frozenset([*(datetime.date(2024, month, 1).strftime("%b").lower() for month in range(1, 13)), "am", "pm", "t"])
 """The words that a date can contain, cut to three letters: the months, AM and PM, and the T of ISO 8601."""
 _FORMATS_BY_TYPE = {datetime.date: _DATE_FORMATS, datetime.time: _TIME_FORMATS, datetime.datetime: [*_DATE_FORMATS, *_DATETIME_FORMATS]}
+_DATE_SEPARATORS = frozenset("-/.,:")
 _SAME_DIGITS = str.maketrans("23456789", "11111111")
 _FLOAT_DIGITS = 15
 """A float keeps this many significant digits of any number."""
@@ -94,10 +95,14 @@ def date_formats(kind: type, texts: Sequence[str]) -> dict[str, datetime.datetim
         texts: at least one string.
     """
     patterns = {text.translate(_SAME_DIGITS) for text in texts}
-    if not all(map(_may_be_date, patterns)):  # This test is cheap, whereas trying all formats takes 50 ms.
+    if not all(map(_may_be_date, patterns)):  # This test is much cheaper than trying the formats.
         return {}
     results_by_format = dict[str, list[datetime.datetime]]()
+    characters = set(texts[0])
     for date_format in _FORMATS_BY_TYPE[kind]:
+        # `strptime` would compile a regular expression only to find that the string lacks a separator of this format.
+        if not _DATE_SEPARATORS.intersection(date_format) <= characters:
+            continue
         with suppress(ValueError):
             datetime.datetime.strptime(texts[0], date_format)  # Most formats fail here, before any work on the other strings.
             results = list(map(datetime.datetime.fromisoformat, plain_dates(texts, (date_format,), timeless=False, iso=False)))
