@@ -6,6 +6,7 @@ meaning of a model, with the search that it judges.
 
 from __future__ import annotations
 
+from functools import lru_cache
 from itertools import permutations
 
 from attrs import define, field
@@ -34,9 +35,15 @@ class Stop(Exception):
     pass
 
 
+@lru_cache(maxsize=2_000)
+def renamings_of_fact(fact, group):
+    """Return a fact under each order of the names in a group. Many states share a fact."""
+    return [renamed(fact, dict(zip(group, order, strict=True))) for order in permutations(group)]
+
+
 def every_renaming(space, state):
     """Return the set of all renamings of a state. It is the same set for all equivalent states."""
-    [group] = [[space.address_of(node) for node in group] for group in space.model.groups]
+    [group] = [tuple(map(space.address_of, group)) for group in space.model.groups]
     facts = [(space.address_of(node), local.program_state.tables, local.beside_tables(), state.clocks[node : node + 1])
              for node in range(space.node_count) for local in [space.local(state, node)]]
     for slot, content in space.network.slots(state.net):
@@ -44,7 +51,8 @@ def every_renaming(space, state):
         numbers = content if info.message is None else [info.message] * content
         sender = None if info.sender is None else space.address_of(info.sender)
         facts.append((space.address_of(info.receiver), sender, info.age, tuple((space.messages[no].channel, space.messages[no].row) for no in numbers)))
-    return state.budget, frozenset(renamed(frozenset(facts), dict(zip(group, order, strict=True))) for order in permutations(group))
+    facts_by_order = zip(*(renamings_of_fact(fact, group) for fact in facts), strict=True)
+    return state.budget, frozenset(map(frozenset, facts_by_order))
 
 
 def plain_search(model, max_states, skips_partial_sends=True):

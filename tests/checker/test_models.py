@@ -425,7 +425,7 @@ def test_limits_are_told_and_how_far_an_exploration_is(monkeypatch: pytest.Monke
     assert not pair("bag", "x", "y").explore(limit_s=-1).complete
     seconds, told = itertools.count(step=2), list[str]()
     monkeypatch.setattr(exploration.time, "monotonic", lambda: next(seconds))
-    assert two_phase(4).explore(progress=lambda progress: told.append(str(progress))).ok
+    assert two_phase(4, allow=["batch", "atomic"]).explore(progress=lambda progress: told.append(str(progress))).ok
     assert told[1].startswith("1,265 states, 241 waiting, depth 8, ")
     assert re.fullmatch(r".*, \d+ s, \d+ states/s", told[1])
 

@@ -21,12 +21,12 @@ class Terminal(io.StringIO):
 @pytest.fixture(autouse=True)
 def every_search_is_long(monkeypatch):
     monkeypatch.setattr(model_search, "PROGRESS_S", 0.0)
-    monkeypatch.setattr(model_search, "_PLAIN_SLICE_STATES", 20)
+    monkeypatch.setattr(model_search, "_PLAIN_SLICE_STATES", 4)
 
 
 def written_to(stream, monkeypatch, **options):
     monkeypatch.setattr(sys, "stderr", stream)
-    assert two_phase(2).explore(**options).ok
+    assert two_phase(1).explore(**options).ok
     return stream.getvalue()
 
 

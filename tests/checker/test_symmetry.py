@@ -13,6 +13,7 @@ from bloompy import Bloom, channel, interface, invariant, param, rule, table
 from bloompy.checker.search.model_search import SearchOptions, search_model
 from bloompy.errors import DoubtfulTest, UsageError
 from bloompy.sim.exploring import Model
+from tests.checker.judge.soundness import search_once
 from tests.checker.models.paxos import ACCEPTORS, paxos
 from tests.checker.models.two_phase import Hasty, two_phase
 from tests.checker.random_clusters import random_cluster
@@ -23,7 +24,7 @@ from tests.checker.test_models import Last, Named, Sender, Two, alone
 def orbits(model: Model, names: tuple[str, ...]) -> int:
     """The number of states up to renaming, of all that there are."""
     found = set()
-    for view in model.explore().views():
+    for view in search_once(model).views():
         nodes, messages = view.content()
         others = [dict(zip(names, order, strict=True)) for order in permutations(names)]
         found.add(min(told((frozenset(rename(nodes, other)), rename(messages, other))) for other in others))
@@ -79,9 +80,10 @@ def test_senders_to_other_networks_are_interchangeable(network: str) -> None:
 
     whole, reduced = model(), model()
     reduced.interchangeable("c", "d")
-    ends = [{tuple(view["b"].last[()]) for view in one.explore().ended()} for one in (whole, reduced)]
+    of_whole, of_reduced = whole.explore(), reduced.explore()
+    ends = [{tuple(view["b"].last[()]) for view in exploration.ended()} for exploration in (of_whole, of_reduced)]
     assert ends[0] == ends[1]
-    assert reduced.explore().states < whole.explore().states
+    assert of_reduced.states < of_whole.states
 
 
 def managers(*crashing: str, lasting: bool = False) -> Model:

@@ -1,10 +1,14 @@
 """Comparisons that cannot hold as they are meant, and quotes that matter only if a rule reads them."""
 
 import warnings
+from contextlib import ExitStack
+from functools import cache
 
 import pytest
 
+from bloompy_mr import LocalCluster
 from bloompy_mr.errors import InputError
+from bloompy_mr.flows.job_runner import FlowJobRunner
 from tests.flows.harness import imported, saved
 
 FLOW = """
@@ -64,6 +68,16 @@ def test_a_run_checks_the_files_of_its_instance(tmp_path, caplog):
     assert "g.text == 1 compares a text with an int" in caplog.text
 
 
+@pytest.fixture(scope="module")
+def one_cluster_for_all_runs():
+    """Each run that needs jobs would start its own cluster. With `on=`, even the runs that need none would use one."""
+    with ExitStack() as stack, pytest.MonkeyPatch.context() as patch:
+        cluster = cache(lambda: stack.enter_context(LocalCluster()))
+        patch.setattr(FlowJobRunner, "_connected", lambda runner, reduces: cluster().client)
+        yield
+
+
+@pytest.mark.usefixtures("one_cluster_for_all_runs")
 @pytest.mark.parametrize("small", [0, 1 << 20])
 @pytest.mark.parametrize("options", ["", ", bad=0.5"])
 def test_an_escaped_quote_matters_only_in_a_column_that_rules_read(tmp_path, options, small):

@@ -263,13 +263,13 @@ def test_an_absent_jobtracker_and_a_wrong_secret(cluster: LocalCluster, caplog: 
     ((1, 0), "no TaskTracker has a slot for reduce tasks"), ((1, 1), ""),
 ], ids=str)  # fmt: skip
 def test_what_a_job_waits_for_is_told(cluster: LocalCluster, monkeypatch: pytest.MonkeyPatch, slots: tuple[int, int] | None, why: str) -> None:
-    client, status = cluster.client, JobStatus(1, "a job", "RUNNING", 0.0, 0.0, "", 2, 0, 0.0, 1, 0, 0.0, {}, {})
+    client, status = cluster.client, JobStatus(999, "a job", "RUNNING", 0.0, 0.0, "", 2, 0, 0.0, 1, 0, 0.0, {}, {})
     monkeypatch.setattr(client, "trackers", lambda: [ListedTracker("t", "h", *slots)] if slots else [])
     monkeypatch.setattr(client, "status", lambda jobid: status)
     monkeypatch.setattr("bloompy_mr.client.QUIET_S", 0.0)
     assert client.obstacle(status).startswith(why)
-    with pytest.raises(TimeoutError, match=f"job 1 has not finished after 0.1 s{': ' if why else '$'}{why}"):
-        client.wait(1, timeout_s=0.1)
+    with pytest.raises(TimeoutError, match=f"job 999 has not finished after 0.1 s{': ' if why else '$'}{why}"):
+        client.wait(999, timeout_s=0.1)
 
 
 def test_what_a_client_gets_wrong(cluster: LocalCluster, text: Path, tmp_path: Path) -> None:

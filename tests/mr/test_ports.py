@@ -14,11 +14,14 @@ from tests.mr.common import until
 
 SERVER = """
 import os, pathlib, resource, sys, threading
-from bloompy_mr.executor.call_handout_server import CallServer
-from bloompy_mr.data.shuffle_transfer import ShuffleServer
 
 kind, lacking = sys.argv[1:]
-port = ShuffleServer(pathlib.Path("."), b"s").port if kind == "shuffle" else CallServer("127.0.0.1:0", "127.0.0.1:1", b"s", print).work.port
+if kind == "shuffle":
+    from bloompy_mr.data.shuffle_transfer import ShuffleServer
+    port = ShuffleServer(pathlib.Path("."), b"s").port
+else:
+    from bloompy_mr.executor.call_handout_server import CallServer
+    port = CallServer("127.0.0.1:0", "127.0.0.1:1", b"s", print).work.port
 held = []
 if lacking == "threads":
     threading.stack_size(1 << 60)  # no machine has room for one

@@ -48,14 +48,13 @@ def judge_codecs(column):
             assert (first_bytes == second_bytes) == (first == second), (first, second)
 
 
-def judge_places(column):
+def judge_places(column, after_channel=(Places.store, Places.group, Places.model)):
     with column.loaded() as module, tempfile.TemporaryDirectory() as directory:
         places = Places(column, module, Path(directory))
         try:
             places.channel()
-            places.store()
-            places.group()
-            places.model()
+            for visit in after_channel:
+                visit(places)
         finally:
             close_simulations()
     return Counter(drawn=len(column.values), distinct=len(places.given), refused=len(places.given) - len(places.accepted))

@@ -48,7 +48,8 @@ def launched(bench: Bench, directory: Path, deeds: list[str]) -> list[Key]:
             print(offset // WIDTH)
         if deed == "exit":
             os._exit(3)
-        assert deed != "raise"
+        if deed == "raise":  # With `assert`, each worker would import pytest.
+            raise RuntimeError("this map fails")
         yield offset, 1
 
     (directory / "ran").touch()

@@ -103,7 +103,8 @@ def waiting(go: Path) -> Job:
         while not go.exists():
             alive()
             time.sleep(0.01)
-        assert not go.read_text()
+        if go.read_text():  # With `assert`, each worker would import pytest.
+            raise RuntimeError("the file has a text")
 
     return that(wait)
 
