@@ -164,7 +164,7 @@ def _warn_if_impure(search: ModelSearch) -> None:
     stimuli = [stimulus for automaton in automata for stimulus in automaton.inputs]
     rows = [row for stimulus in stimuli if isinstance(stimulus, ExternalInput) for row in stimulus.rows]
     for automaton, member in zip(automata, search.space.model.members, strict=True):
-        if impure := find_impure_rule(type(member.make()), automaton.instance.environment, UNREPEATABLE, is_thorough=True, rows=rows):
+        if impure := find_impure_rule(member.program_class, automaton.instance.environment, UNREPEATABLE, is_thorough=True, rows=rows):
             message = (
                 f"{impure.rule.label} {impure.fault}. The search has tried only one of its results, so it proves nothing about the others"
             )

@@ -77,7 +77,7 @@ class PropertyChecker:
         self.examples: dict[str, Run] = {}
         automata_by_class: dict[type[Bloom], list[NodeAutomaton]] = {}
         for member, automaton in zip(model.members, space.automata, strict=True):
-            automata_by_class.setdefault(type(member.make()), []).append(automaton)
+            automata_by_class.setdefault(member.program_class, []).append(automaton)
         # The cluster invariants of a class get their params from the first node that runs this class.
         self._invariant_checkers = [
             ClusterInvariantChecker(space, model.members[automata[0].number].make(), automata)

@@ -73,6 +73,7 @@ class ModelNode:
     Attributes:
         address: the address of the node.
         make: a function that creates a new instance of the node's program.
+        program_class: the class of these instances.
         inputs: the inputs and timers that may happen at the node. The first has the number -1, the second -2, and so on.
         late: whether the node may start at any time, or never. Until it starts, its messages wait.
         restarts: whether the node may restart after a crash.
@@ -80,6 +81,7 @@ class ModelNode:
 
     address: str
     make: Callable[[], Bloom]
+    program_class: type[Bloom]
     inputs: list[ExternalInput | TimerFiring]
     late: bool = False
     restarts: bool = False
@@ -185,7 +187,7 @@ class ModelDescription:
         if instance.me != address:
             message = f"the function made a program with the address {instance.me!r}, not {address!r}"
             raise UsageError(message, hint="pass on its argument as `me`")
-        self.members.append(ModelNode(address, make, []))
+        self.members.append(ModelNode(address, make, type(instance), []))
 
     def starts_late(self, *addresses: str) -> None:
         """Let these nodes start at any time, or never. Until then, their messages wait.
@@ -234,7 +236,7 @@ class ModelDescription:
 
     def clusters(self) -> list[Program]:
         """Return the cluster invariants of the nodes' classes, as one program for each class that has such invariants."""
-        classes = dict.fromkeys(type(member.make()) for member in self.members)
+        classes = dict.fromkeys(member.program_class for member in self.members)
         return [program_class.cluster_ir for program_class in classes if program_class.cluster_ir.rules]
 
     # -- what may happen

@@ -59,7 +59,7 @@ def has_sign_in_properties(space: StateSpace, renamings: Sequence[NodePermutatio
     return any(
         _changes(_values_in(rule, automaton), renamings)
         for automaton, member in zip(space.automata, space.model.members, strict=True)
-        for rule in type(member.make()).cluster_ir.rules
+        for rule in member.program_class.cluster_ir.rules
     )
 
 

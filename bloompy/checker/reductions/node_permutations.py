@@ -99,8 +99,8 @@ def _check_interchangeable(source: ModelNode, target: ModelNode, permutation: No
 
     if any(isinstance(stimulus, ClientOperation) for stimulus in (*source.inputs, *target.inputs)):
         raise mismatch("a history tells clients apart", "name only nodes that are not clients")
-    source_class = type(source.make())
-    target_class = type(target.make())
+    source_class = source.program_class
+    target_class = target.program_class
     if source_class is not target_class:
         raise mismatch(f"one runs {source_class.__name__} and the other {target_class.__name__}", "name only nodes of one class")
     if source.late != target.late:

@@ -86,7 +86,7 @@ class PresentedRun:
             {answer.root: answer.derivations[answer.root] for answer in present},
         )
         members = self._space.model.members
-        leaders = {member.address: name for member in members if (name := getattr(type(member.make()), "__leader__", ""))}
+        leaders = {member.address: name for member in members if (name := getattr(member.program_class, "__leader__", ""))}
         return RunOutcome(
             history=of_events(self._trace.events, self._trace.programs, explanation.cluster, leaders),
             title="an example of a model" if failure.is_example else "a counterexample of a model",

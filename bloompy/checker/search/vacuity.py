@@ -150,7 +150,7 @@ def _message_weaknesses(space: StateSpace) -> Iterator[tuple[str, str, str]]:
 
 def _class_weaknesses(space: StateSpace) -> Iterator[tuple[str, str, str]]:
     """Yield a weakness, as `_step_weaknesses` does, for each pair of classes that a cluster invariant seems meant to compare."""
-    classes = dict.fromkeys(type(member.make()) for member in space.model.members)
+    classes = dict.fromkeys(member.program_class for member in space.model.members)
     for first, second in combinations(classes, 2):
         if messages := [*blind_spots(first, second), *blind_spots(second, first)]:
             yield "separate classes", messages[0], "run one class on all these nodes, or check them with model.always"

@@ -60,7 +60,7 @@ def relaxed(model: ModelDescription, names: Iterable[str]) -> ModelDescription:
     if BATCH in names:
         wider.batch = max(MIN_RELAXED_BATCH, model.batch + 1)
         # An atomic step can now have the ticks of several inputs that never share a tick. An `every_step` need not hold for all together.
-        if model.atomic and any(takes_one_input(type(member.make())) for member in model.members):
+        if model.atomic and any(takes_one_input(member.program_class) for member in model.members):
             wider.properties = [prop for prop in wider.properties if prop.kind != "every_step"]
     if ATOMIC in names:
         wider.atomic = False
