@@ -17,8 +17,14 @@ from tests.values.places import Places
 from tests.values.test_round_trips import judge_codecs, judge_places
 
 judge_channel = partial(judge_places, after_channel=[])
-judge_store = partial(judge_places, after_channel=[Places.store])
 judge_model = partial(judge_places, after_channel=[Places.model])
+
+
+def judge_stored_mappings(column):
+    """Most columns have no mapping, and each would cost four starts of a real node."""
+    if "frozendict" in repr(column):
+        judge_places(column, after_channel=[Places.store])
+
 
 MISTAKES = {
     "a subclass or a wrong field is not noticed": (judge_codecs, untagged_check._CheckGenerator, "_record_test", lambda *_: "True"),
@@ -26,7 +32,7 @@ MISTAKES = {
     "a default of None is refused": (judge_codecs, FieldChecks, "_is_default", lambda *_: False),
     "keys do not name their classes": (judge_codecs, canonical_key_bytes, "stored_name", lambda cls: ""),
     "a message is refused only after the commit": (judge_channel, node_host, "check_messages_in_ticks", lambda machine: None),
-    "a recording has only the text of a mapping": (judge_store, recorded_values, "is_frozen_mapping", lambda cls: False),
+    "a recording has only the text of a mapping": (judge_stored_mappings, recorded_values, "is_frozen_mapping", lambda cls: False),
     "a model accepts every value": (judge_model, vacuity, "refused_values", lambda space: ()),
 }
 

@@ -84,7 +84,7 @@ def test_there_is_no_estimate_without_speculation_or_without_progress(slowdown: 
 
 def test_steps_of_a_flow_and_early_answers_are_seen() -> None:
     with closing(Simulation(trace=False)) as sim:
-        work = TimedWordCount(maps=12, reduces=2, map_s=30, reduce_s=40)
+        work = TimedWordCount(maps=12, reduces=2, map_s=9, reduce_s=12)
         run_job(sim, (1, 1), work, heartbeat_s=2.0, early=(4, 8), run="/run", fills=("hits", "top"))
         answer = jobs(machine_of(sim["jobtracker"].program).evaluator.read, {})
     json.dumps(answer, allow_nan=False)
