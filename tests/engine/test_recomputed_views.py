@@ -33,7 +33,7 @@ self.split <= ((tuple(m.name.split()),) for m in self.mode)
 def test_a_view_is_recomputed_where_its_rules_have_a_few_bindings_found_by_keys() -> None:
     program = written(SMALL)()
     evaluator: Any = machine_of(program).evaluator
-    anew = {one.relations[0].name for one in evaluator._state.graph.fixpoints if one.parts and one.upkeep.startswith("recomputed after every change")}
+    anew = {one.relations[0].name for one in evaluator._state.graph.fixpoints if one and one.parts and one.upkeep.startswith("recomputed after every change")}
     assert anew == set(BY_KEYS)
     told = str(program.explain("here"))
     assert "recomputed after every change" in told

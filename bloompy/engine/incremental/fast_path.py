@@ -8,6 +8,7 @@ from __future__ import annotations
 import math
 import warnings
 from collections.abc import Callable
+from itertools import filterfalse
 
 from bloompy.engine.incremental.carried_changes import RawPending
 from bloompy.engine.incremental.tick_binding import SlowPathNeeded, TickRunner, rows_by_key
@@ -90,13 +91,13 @@ class FastPath:
         # relations no longer need to wake them.
         in_variables = graph.prepared.variables.variable_components
         self._wake_changes = [
-            (relation, relation.wakes, tuple(number for number in relation.wakes if number not in in_variables))
+            (relation, relation.wakes, tuple(filterfalse(in_variables.__contains__, relation.wakes)))
             for relation in self._relations.values()
             if not in_variables.isdisjoint(relation.wakes)
         ]
         tally = self._transaction.tally
         counts = None if tally is None else tally.running_counts
-        return TickRunner(graph.prepared, graph.workspace, graph.fixpoints, self._transaction.carried, counts)
+        return TickRunner(graph, self._transaction.carried, counts)
 
     # -- keeping the tick function up to date
 

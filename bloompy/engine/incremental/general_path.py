@@ -66,7 +66,7 @@ def follow_moves(state: InstanceState, batch: TickBatch, moves: Mapping[str, Mov
 def run_components(state: InstanceState, batch: TickBatch, left_out: Set[int]) -> None:
     """Run only the components, without the rules at the positions `left_out`. Views then lack rows, so the caller must roll back."""
     graph = state.graph
-    with muted([runner for fixpoint in graph.fixpoints for runner in fixpoint.runners if runner.derivation.number in left_out]):
+    with muted([runner for runner in graph.rule_runners() if runner.derivation.number in left_out]):
         state.transaction.begin(batch, state.carried.moves)
         if state.backlog.needs_bootstrap:
             _start_bootstrap(state, batch)

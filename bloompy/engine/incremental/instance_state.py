@@ -45,8 +45,7 @@ class InstanceState:
         """Make all rules count their new rows in a tally, on both paths."""
         self.fast_path.count_in(tally.running_counts)
         self.transaction.tally = tally
-        for runner in self.graph.rule_runners():
-            runner.running_counts = tally.running_counts
+        self.graph.count_in(tally.running_counts)
 
     def check_names(self) -> None:
         """Discard all results that depend on a Python function or constant that has changed."""

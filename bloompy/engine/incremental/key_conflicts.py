@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable
 from typing import Any
 
 from bloompy.engine.rows.relation import Relation, RelationKind
@@ -18,13 +18,14 @@ class KeyConflicts:
 
     Args:
         prepared: the compiled program.
-        fixpoints: the components of the instance. They need `error` themselves, so the caller may fill this list later.
+        fixpoint: returns the component of the instance that has a given number.
     """
 
-    def __init__(self, prepared: PreparedProgram, fixpoints: Sequence[ComponentFixpoint]) -> None:
+    def __init__(self, prepared: PreparedProgram, fixpoint: Callable[[int], ComponentFixpoint]) -> None:
         self._lowered = prepared.lowered
         self._schemas = prepared.schemas
-        self._fixpoints = fixpoints
+        self._component_numbers = prepared.component_numbers
+        self._fixpoint = fixpoint
 
     def error(self, relation: Relation, held: PlainRow, row: PlainRow, rule: Rule | None = None) -> KeyConflict:
         """Return the error for a new row that has the same key as the existing row `held`.
@@ -41,8 +42,8 @@ class KeyConflicts:
 
         If no rule derives the row, return `otherwise`, or a default text.
         """
-        for fixpoint in self._fixpoints:
-            for runner in fixpoint.runners:
+        if relation.name in self._component_numbers:
+            for runner in self._fixpoint(self._component_numbers[relation.name]).runners:
                 if runner.head is relation and runner.possible() and _derives(runner, row):
                     return runner.derivation.rule.place
         if otherwise is not None:

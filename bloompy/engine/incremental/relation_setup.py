@@ -11,20 +11,18 @@ from bloompy.engine.rule_codegen.prepared_program import PreparedProgram
 def create_relations(prepared: PreparedProgram, pack: bool) -> dict[str, Relation]:
     """Return the empty relations of a program, by name. `pack` allows them to store their rows in compact form."""
     lowered = prepared.lowered
-    relations = {
-        declared.name: TransientRelation(declared.name, declared.schema.key_of)
-        if declared.kind is RelationKind.TRANSIENT
-        else Relation(declared.name, declared.kind, declared.schema.key_of)
-        for declared in lowered.relations.values()
-    }
-    # If a scratch has both standing and transient rows, its standing rows are in a second relation, called `name!`.
-    for relation in relations.values():
-        if relation.kind is RelationKind.OVERLAY:
-            relation.base = relations[f"{relation.name}!"]
-        schema = lowered.relations[relation.name].schema
+    relations: dict[str, Relation] = {}
+    transient = RelationKind.TRANSIENT
+    overlay = RelationKind.OVERLAY
+    for name, declared in lowered.relations.items():
+        kind = declared.kind
+        schema = declared.schema
+        relation = relations[name] = (TransientRelation if kind is transient else Relation)(name, kind, schema.key_of)
         if schema.lattices:
             relation.lattice_schema = schema
-            relation.base = relations.get(f"{relation.name}!")
+        # If a scratch has both standing and transient rows, its standing rows are in the relation `name!`, which is declared before it.
+        if schema.lattices or kind is overlay:
+            relation.base = relations.get(f"{name}!")
     if pack:
         for name in prepared.packed:
             relations[name].packed = len(lowered.relations[name].schema.key_indexes)

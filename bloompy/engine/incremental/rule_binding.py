@@ -3,18 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from functools import partial
 from typing import TYPE_CHECKING
 
 from bloompy.engine.incremental.key_conflicts import KeyConflicts
 from bloompy.engine.planning.query_planner import Layouts
 from bloompy.engine.planning.rule_lowering import LoweredRule
-from bloompy.engine.rows.tick_types import PlainRow, Scope
+from bloompy.engine.rows.tick_types import Scope
 from bloompy.engine.rule_codegen.expected_variants import expected_variants
 from bloompy.engine.rule_codegen.function_variants import FunctionVariant
 from bloompy.engine.rule_codegen.prepared_program import PreparedProgram
 from bloompy.engine.rule_codegen.shared_closure_factories import Derive, InstanceContext, Workspace
-from bloompy.engine.rule_codegen.single_rule_runner import RuleRunner
-from bloompy.errors import KeyConflict
 
 if TYPE_CHECKING:
     from bloompy.engine.explain.profile import Profile
@@ -43,22 +42,20 @@ class RuleFunctions:
     def function(self, derivation: LoweredRule, variant: FunctionVariant) -> Derive:
         """Return the generated function for one variant of a rule, bound to the relations of this instance."""
         head = self._workspace.relations[derivation.head]
-
-        def conflict(held: PlainRow, row: PlainRow) -> KeyConflict:
-            return self._conflicts.error(head, held, row, derivation.rule)
-
         scope = self._workspace.environment.scopes.get(derivation.rule.scope, _EMPTY_SCOPE)
         template = self._prepared.template(derivation, variant, tuple(scope.closure), self._workspace.layouts)
         # The id is a safe key, because `_prepared` keeps the template alive.
         function = self._functions.get(id(template))
         if function is None:
+            conflict = partial(self._conflicts.error, head, rule=derivation.rule)
             function = self._functions[id(template)] = template.bind(InstanceContext(self._workspace, scope, derivation.head, conflict))
-            function.plan_sizes = template.plan_sizes  # type: ignore[attr-defined]
+            if template.plan_sizes:
+                function.plan_sizes = template.plan_sizes  # type: ignore[attr-defined]
         return function if self._profile is None else self._profile.counting(derivation, variant, function, head)
 
-    def compile_ahead(self, runners: Iterable[RuleRunner], layouts: Layouts) -> None:
+    def compile_ahead(self, derivations: Iterable[LoweredRule], layouts: Layouts) -> None:
         """Compile the templates that these rules will probably need, without binding them."""
-        for runner in runners:
-            scope = self._workspace.environment.scopes.get(runner.derivation.rule.scope, _EMPTY_SCOPE)
-            for variant in expected_variants(runner):
-                self._prepared.template(runner.derivation, variant, tuple(scope.closure), layouts)
+        for derivation in derivations:
+            scope = self._workspace.environment.scopes.get(derivation.rule.scope, _EMPTY_SCOPE)
+            for variant in expected_variants(derivation, self._workspace):
+                self._prepared.template(derivation, variant, tuple(scope.closure), layouts)

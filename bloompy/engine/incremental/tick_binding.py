@@ -10,23 +10,22 @@ The function handles only the common cases. In any other case, it raises `SlowPa
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Any
 
 from bloompy.engine.incremental.carried_changes import CarriedChanges
 from bloompy.engine.incremental.tick_delta import Rows
+from bloompy.engine.incremental.update_graph import UpdateGraph
 from bloompy.engine.rows.relation import UNCOUNTED, Relation, RelationKind
 from bloompy.engine.rows.rule_tally import RuleCounts, count_new, discount_old
 from bloompy.engine.rows.tick_agenda import TickAgenda
 from bloompy.engine.rows.tick_types import PlainRow
-from bloompy.engine.rule_codegen.prepared_program import PreparedProgram
 from bloompy.engine.rule_codegen.runtime_support import InvariantRows
 from bloompy.engine.rule_codegen.selection_dispatch import SelectionMasks
-from bloompy.engine.rule_codegen.shared_closure_factories import Workspace
 from bloompy.engine.rule_codegen.single_rule_runner import RuleRunner, depends_on_sizes
 from bloompy.engine.views import counting
-from bloompy.engine.views.component_update import ComponentFixpoint, drivers
+from bloompy.engine.views.component_update import drivers
 from bloompy.engine.views.counting import Touch, replace_rows
 
 NO_ROWS: Rows = {}
@@ -41,9 +40,7 @@ class TickRunner:
     """The tick function of one instance, together with the namespace in which it runs.
 
     Args:
-        prepared: the compiled program, which has the code of the tick function.
-        workspace: the relations and the agenda of the instance.
-        components: all components of the program, in the order of evaluation.
+        graph: the relations and components of the instance.
         carried: collects the pending changes that the tick function does not compute itself.
         counts: the list to which each rule adds the number of its new rows, or None to turn counting off.
 
@@ -62,33 +59,20 @@ class TickRunner:
             `engine/rule_codegen/statement_guards.py`).
     """
 
-    def __init__(
-        self,
-        prepared: PreparedProgram,
-        workspace: Workspace,
-        components: Sequence[ComponentFixpoint],
-        carried: CarriedChanges,
-        counts: RuleCounts | None,
-    ) -> None:
-        self._prepared = prepared
-        self._workspace = workspace
+    def __init__(self, graph: UpdateGraph, carried: CarriedChanges, counts: RuleCounts | None) -> None:
+        self._graph = graph
+        prepared = self._prepared = graph.prepared
+        workspace = self._workspace = graph.workspace
         self.variables = prepared.variables
-        runners = {id(runner.derivation): runner for component in components for runner in component.runners}
-        in_variables = self.variables.names
-        inputs = self.variables.input_relations
         self.input_bits = self.variables.input_bits
-        standing_views = (name for name, relation in workspace.relations.items() if relation.kind is RelationKind.STANDING)
-        self.accepted_inputs = frozenset(name for name in workspace.relations if name in inputs or name not in in_variables).difference(
-            standing_views
-        )
-        self._runners = [runners[id(derivation)] for derivation in self.variables.derivations]
+        self.accepted_inputs = self.variables.accepted_inputs
         agenda = workspace.agenda
         relations = workspace.relations
         # The globals of the tick function. Generated code refers to these names.
         self._globals: dict[str, Any] = {
             "__name__": __name__,  # The tick function has no expression of a rule, so `is_engine_bug` must count it as our code.
             "_updates": agenda.updates,
-            "_components": components,
+            "_components": graph.fixpoints,  # The code names only components with standing rows, which exist from the start.
             "_woken": agenda.woken,
             "_share": partial(share, agenda, relations),
             "_gather": carried.gather,
@@ -107,8 +91,7 @@ class TickRunner:
         }
         self._selection_masks: list[SelectionMasks] = []
         self._sized_rules: list[int] = []  # the numbers of the rules whose names are bound to a plan that depends on table sizes
-        for number in range(len(self._runners)):
-            self._bind_rule(number)
+        self._bind_rules(range(len(prepared.derivations)))
         self.count(counts)
 
     def count(self, counts: RuleCounts | None) -> None:
@@ -135,22 +118,31 @@ class TickRunner:
 
     def reset(self) -> None:
         """Make each rule whose plan depends on table sizes get a new plan at its next use."""
-        for number in self._sized_rules:
-            self._bind_rule(number)
+        self._bind_rules(self._sized_rules)
         self._sized_rules.clear()
 
-    def _bind_rule(self, number: int) -> None:
-        """Bind the name by which the tick function calls a rule, such as `_rule7`. The rule is planned on first use."""
-        runner = self._runners[number]
-        # An overlay is a scratch with both standing (persistent) and transient rows. A rule that processes the transient rows of
-        # overlays is always called through its `RuleRunner`. For any other rule, `_first_call` binds the name directly to the generated
-        # function.
-        derive = runner.put if runner.derivation.driven_by else partial(derive_driven, runner)
-        self._globals[f"_rule{number}"] = derive if runner.derivation.overlays else partial(self._first_call, number)
+    def _bind_rules(self, numbers: Iterable[int]) -> None:
+        """Bind the names by which the tick function calls some rules, such as `_rule7`. A rule is planned on first use."""
+        derivations = self._prepared.derivations
+        first_call = self._first_call
+        for number in numbers:
+            # An overlay is a scratch with both standing (persistent) and transient rows. A rule that processes the transient rows of
+            # overlays is always called through its `RuleRunner`. For any other rule, `_first_call` binds the name directly to the
+            # generated function.
+            if derivations[number].overlays:
+                runner = self._runner(number)
+                self._globals[f"_rule{number}"] = runner.put if runner.derivation.driven_by else partial(derive_driven, runner)
+            else:
+                self._globals[f"_rule{number}"] = partial(first_call, number)
+
+    def _runner(self, number: int) -> RuleRunner:
+        """Return the runner of the rule that has this position among all lowered rules."""
+        component, position = self.variables.rule_places[number]
+        return self._graph.fixpoint(component).runners[position]
 
     def _first_call(self, number: int, *arguments: Any) -> None:
         """Plan a rule with the current sizes of the tables, and call its function. Later calls go straight to that function."""
-        function = self._runners[number].full_function
+        function = self._runner(number).full_function
         if depends_on_sizes(function):
             self._sized_rules.append(number)
         self._globals[f"_rule{number}"] = function

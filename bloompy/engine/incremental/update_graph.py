@@ -5,7 +5,8 @@ An *update* is one step of a tick, such as evaluating a component. When a relati
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING
 
 from bloompy.engine.columnar.lazy_relation import LazyRelation
@@ -13,7 +14,8 @@ from bloompy.engine.incremental.key_conflicts import KeyConflicts
 from bloompy.engine.incremental.relation_setup import create_relations
 from bloompy.engine.incremental.rule_binding import RuleFunctions
 from bloompy.engine.planning.query_planner import MeasuredSizes
-from bloompy.engine.rows.relation import Relation, RelationKind
+from bloompy.engine.rows.relation import Relation
+from bloompy.engine.rows.rule_tally import RuleCounts
 from bloompy.engine.rows.tick_agenda import TickAgenda, Update
 from bloompy.engine.rows.tick_types import Environment
 from bloompy.engine.rule_codegen.prepared_program import prepared as prepared_for
@@ -42,7 +44,8 @@ class UpdateGraph:
 
     Attributes:
         agenda: all updates. The components come first, so the number of a component is also the number of its update.
-        fixpoints: the components, in the order of evaluation.
+        fixpoints: the components, in the order of evaluation. Most rules of a large program wait for an input that may never come.
+            So a component that is not in `first_updates` is None until somebody calls `fixpoint`.
         views: the relations that follow from tables alone.
         first_updates: the updates that the first tick must run even if nothing wakes them. Each other update has nothing to do unless
             some transient relation has rows. Such rows wake the update, in the first tick as in any other.
@@ -68,31 +71,58 @@ class UpdateGraph:
         agenda = self.agenda = TickAgenda()
         self._sizes = MeasuredSizes(relations)
         layouts = prepared.layouts(environment.parameters, self._sizes)
-        self.workspace = Workspace(relations, prepared.schemas, layouts, environment, constants, agenda)
+        self.workspace = Workspace(relations, prepared.schemas, layouts, environment, constants, agenda, prepared.sites)
 
-        self.fixpoints: list[ComponentFixpoint] = []
-        conflicts = KeyConflicts(prepared, self.fixpoints)
+        conflicts = KeyConflicts(prepared, self.fixpoint)
         self.conflict = conflicts.error
         self._functions = RuleFunctions(prepared, self.workspace, conflicts, profile)
-        self.first_updates: set[int] = set()
-        backend = ColumnarBackend(relations, layouts, environment)
-        component_numbers = prepared.component_numbers
-        touch = agenda.touch
-        for component in prepared.lowered.components:
-            fixpoint = ComponentFixpoint(component, self.workspace, self._functions.function, touch, self.conflict, backend)
-            number = agenda.add(fixpoint.update)
-            self.fixpoints.append(fixpoint)
-            if not fixpoint.needs_transient_input:
-                self.first_updates.add(number)
-            _wake_on_change(number, [relations[name] for name in fixpoint.woken_by(component_numbers)])
-        self._stateful_fixpoints = [fixpoint for fixpoint in self.fixpoints if fixpoint.has_state]
+        self._backend = ColumnarBackend(relations, layouts, environment)
+        self._running_counts: RuleCounts | None = None
+        # All components share these bound methods, which saves the garbage collector two objects for each.
+        self._compile = self._functions.function
+        self._touch = agenda.touch
+
+        triggers = prepared.triggers
+        for name, numbers in triggers.wakes.items():
+            relations[name].wakes = numbers
+        self.fixpoints: list[ComponentFixpoint | None] = [None] * len(prepared.lowered.components)
+        create_and_update = self._create_and_update
+        for number in range(len(self.fixpoints)):
+            agenda.add(partial(create_and_update, number))
+        self.first_updates = set(triggers.first_updates)
+        self._stateful_fixpoints = [fixpoint for fixpoint in map(self.fixpoint, triggers.first_updates) if fixpoint.has_state]
+
+    def fixpoint(self, number: int) -> ComponentFixpoint:
+        """Return a component, and create it on first use. A component that is created late has no state, so it has missed nothing."""
+        fixpoint = self.fixpoints[number]
+        if fixpoint is None:
+            component = self.prepared.lowered.components[number]
+            is_single = number in self.prepared.triggers.single_transients
+            fixpoint = ComponentFixpoint(component, self.workspace, self._compile, self._touch, self.conflict, self._backend, is_single)
+            for runner in fixpoint.runners:
+                runner.running_counts = self._running_counts
+            self.fixpoints[number] = fixpoint
+            self.agenda.updates[number] = fixpoint.update
+        return fixpoint
+
+    def _create_and_update(self, number: int, first: bool) -> None:
+        """Stand in the agenda for the update of a component that does not exist yet."""
+        self.fixpoint(number).update(first)
+
+    def count_in(self, counts: RuleCounts) -> None:
+        """Make each rule add the number of its new rows to `counts`."""
+        self._running_counts = counts
+        for fixpoint in filter(None, self.fixpoints):
+            for runner in fixpoint.runners:
+                runner.running_counts = counts
 
     def add_final_update(self, update: Update, inputs: list[Relation]) -> None:
         """Append an update that runs after all components, in each tick in which one of the relations `inputs` changes."""
         number = self.agenda.add(update)
-        _wake_on_change(number, inputs)
-        if any(relation.kind is not RelationKind.TRANSIENT for relation in inputs):
-            self.first_updates.add(number)
+        for relation in inputs:
+            relation.wakes = (*relation.wakes, number)
+            if not relation.is_all_transient:
+                self.first_updates.add(number)
 
     def can_reset(self) -> bool:
         """Return whether `reset` would make this graph equal to that of a new evaluator."""
@@ -110,22 +140,24 @@ class UpdateGraph:
 
     def rule_runners(self) -> list[RuleRunner]:
         """Return the runners of all rules."""
-        return [runner for fixpoint in self.fixpoints for runner in fixpoint.runners]
+        return [runner for number in range(len(self.fixpoints)) for runner in self.fixpoint(number).runners]
 
     def compile_ahead(self, wanted: Callable[[Rule], bool]) -> None:
         """Compile the wanted rules into the cache of the prepared program."""
         # The sizes of this instance remember their first measurement, which must not be one of empty tables.
         layouts = self.prepared.layouts(self.environment.parameters, self._sizes.copy())
-        self._functions.compile_ahead([runner for runner in self.rule_runners() if wanted(runner.derivation.rule)], layouts)
+        self._functions.compile_ahead([derivation for derivation in self.prepared.derivations if wanted(derivation.rule)], layouts)
 
     def internals(self) -> EvaluatorInternals:
         """Return the internal state that `explain` describes."""
         from bloompy.engine.explain.explanation_builder import EvaluatorInternals  # imported late, because few programs need it
 
-        fixpoints = {id(component): fixpoint for component, fixpoint in zip(self.prepared.lowered.components, self.fixpoints, strict=True)}
+        fixpoints = {id(component): self.fixpoint(number) for number, component in enumerate(self.prepared.lowered.components)}
         # After a deletion, the evaluator runs these rules backwards: it starts from a head row, and checks whether the rule still derives
         # it.
-        run_backwards = {id(runner.derivation) for fixpoint in self.fixpoints for runner in fixpoint.runners if fixpoint.rederives(runner)}
+        run_backwards = {
+            id(runner.derivation) for fixpoint in fixpoints.values() for runner in fixpoint.runners if fixpoint.rederives(runner)
+        }
         return EvaluatorInternals(
             self.program,
             self.prepared.lowered,
@@ -136,10 +168,3 @@ class UpdateGraph:
             bulk=lambda component: fixpoints[id(component)].bulk,
             profile=self._profile,
         )
-
-
-def _wake_on_change(number: int, relations: Iterable[Relation]) -> None:
-    """Make every change of these relations wake the update with this number."""
-    for relation in relations:
-        if number not in relation.wakes:
-            relation.wakes = (*relation.wakes, number)

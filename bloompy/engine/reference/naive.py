@@ -391,7 +391,8 @@ class Naive:
         # Merge the rows of each key in one step. Merging them one by one would copy a growing set each time.
         if self.program.schemas[rule.head].lattices:
             rows = _merged_by_key(self.program.schemas[rule.head], rule, rows)
-        return sum(facts.insert(rule.head, row, rule.place) for row in rows)
+        place = rule.place
+        return sum(facts.insert(rule.head, row, place) for row in rows)
 
     def _rows(self, rule: Rule, facts: Facts, batch: TickBatch) -> list[PlainRow]:
         """Return the distinct rows that a rule derives from `facts`. Raise RowError for a row that its collection rejects."""

@@ -592,9 +592,6 @@ class TransientRelation(Relation):
 
     is_all_transient = True
 
-    def __init__(self, name: str, key: Callable[[PlainRow], Key]) -> None:
-        super().__init__(name, RelationKind.TRANSIENT, key)
-
     def end(self, differences: list[Difference], with_transient_rows: list[Relation]) -> None:
         """Report the rows of this tick, and append this relation to `with_transient_rows`.
 

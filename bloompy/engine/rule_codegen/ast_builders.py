@@ -19,6 +19,8 @@ from bloompy.ir.nodes import Target
 
 _Position: TypeAlias = tuple[int, int, int, int]
 """The line, column, end line and end column of a node."""
+_LEAF_CLASSES = frozenset({ast.Name, ast.Constant, ast.arg})
+"""Nodes that have a position, but no children. Generated parameters have no annotations."""
 
 
 def internal_name(identifier: str) -> str:
@@ -41,6 +43,11 @@ def attribute(variable: str, member: str) -> ast.expr:
     return ast.Attribute(load_name(variable), member, ast.Load())
 
 
+def method_call(variable: str, method: str) -> ast.expr:
+    """Return the syntax that calls a method of an internal variable without arguments."""
+    return ast.Call(attribute(variable, method), [], [])
+
+
 def parse(text: str) -> ast.expr:
     """Parse an expression that uses internal names. The result has no source positions."""
     [statement] = _parsed_internal(text)
@@ -60,7 +67,7 @@ def statements(text: str) -> list[ast.stmt]:
     return [copied(statement) for statement in _parsed_internal(text)]
 
 
-@lru_cache(maxsize=256)
+@lru_cache(maxsize=1024)
 def _parsed_internal(text: str) -> list[ast.stmt]:
     """Parse statements, and add the prefix to their internal names. Most rules need the same texts, so callers share and copy the trees.
 
@@ -127,7 +134,12 @@ def _fill(node: Any, around: _Position) -> None:
             around = _first_position(node) or around
         node.lineno, node.col_offset, node.end_lineno, node.end_col_offset = around
     for child in children(node):
-        _fill(child, around)
+        # Most nodes are leaves, which need no call.
+        if type(child) not in _LEAF_CLASSES:
+            _fill(child, around)
+        elif not hasattr(child, "lineno"):
+            leaf: Any = child
+            leaf.lineno, leaf.col_offset, leaf.end_lineno, leaf.end_col_offset = around
 
 
 def _first_position(root: ast.AST) -> _Position | None:

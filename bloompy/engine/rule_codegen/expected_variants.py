@@ -9,60 +9,62 @@ The prediction only affects speed. A function that is missing here is still comp
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
+from bloompy.engine.planning.rule_lowering import LoweredRule
+from bloompy.engine.planning.subquery_delta_joins import SubquerySite
 from bloompy.engine.rule_codegen.function_variants import FunctionForm, FunctionVariant
-from bloompy.engine.rule_codegen.single_rule_runner import RuleRunner
+from bloompy.engine.rule_codegen.shared_closure_factories import Workspace
+from bloompy.ir.nodes import Scan
 
 
-def expected_variants(runner: RuleRunner) -> Iterator[FunctionVariant]:
+def expected_variants(rule: LoweredRule, workspace: Workspace) -> Iterator[FunctionVariant]:
     """Yield the functions that a rule without recursion needs."""
-    rule = runner.derivation
     if not rule.standing:
-        yield from _for_transient_rule(runner)
+        yield from _for_transient_rule(rule)
         return
     # A view with `small_inputs` is recomputed while these inputs are small. If the tuple is empty, the view is always recomputed.
     if rule.small_inputs is not None:
         yield FunctionVariant(FunctionForm.PASS, rule.driver)
     if rule.small_inputs != ():
-        yield from _for_incremental_updates(runner)
+        yield from _for_incremental_updates(rule, workspace.sites_of(rule))
 
 
-def _for_transient_rule(runner: RuleRunner) -> Iterator[FunctionVariant]:
+def _for_transient_rule(rule: LoweredRule) -> Iterator[FunctionVariant]:
     """Yield the functions that `views/component_update.py` and the tick function call."""
-    rule = runner.derivation
     if not rule.overlays:
         yield FunctionVariant(FunctionForm.PASS, rule.driver)
-    if runner.overlays_in_expressions:
+        return
+    if any(not read.scanned and read.collection in rule.overlays for read in rule.references):
         yield FunctionVariant(FunctionForm.PUT)
-    for position, relation in runner.scans:
-        if relation.name in rule.overlays:
+    for position, clause in enumerate(rule.query.body):
+        if isinstance(clause, Scan) and clause.collection in rule.overlays:
             yield FunctionVariant(FunctionForm.PUT, position)
 
 
-def _for_incremental_updates(runner: RuleRunner) -> Iterator[FunctionVariant]:
+def _for_incremental_updates(rule: LoweredRule, sites: Sequence[SubquerySite]) -> Iterator[FunctionVariant]:
     """Yield the functions that `views/counting.py` and `views/rule_delta.py` call."""
-    rule = runner.derivation
+    scans = [position for position, clause in enumerate(rule.query.body) if isinstance(clause, Scan)]
     if rule.aggregates:
         yield FunctionVariant(FunctionForm.FINISH)
     else:
         yield FunctionVariant(FunctionForm.PUT)
-    if rule.aggregates or any(site.clauses is None for site in runner.sites):
+    if rule.aggregates or any(site.clauses is None for site in sites):
         yield FunctionVariant(FunctionForm.LIST)
 
     # A scanned relation has changed, alone or together with others.
-    for position, _ in runner.scans:
+    for position in scans:
         if not rule.aggregates:
             yield FunctionVariant(FunctionForm.PUT, position)
         yield FunctionVariant(FunctionForm.LIST, position)
-        if len(runner.scans) > 1:
+        if len(scans) > 1:
             yield FunctionVariant(FunctionForm.LIST, position, exclusive=True)
 
     # A relation that an expression reads has changed.
-    if runner.sites:
+    if sites:
         yield FunctionVariant(FunctionForm.CONTRIBUTE)
-        for position, _ in runner.scans:
+        for position in scans:
             yield FunctionVariant(FunctionForm.FIND, position)
-    for site in runner.sites:
+    for site in sites:
         if site.clauses is not None:
             yield FunctionVariant(FunctionForm.FIND, len(rule.query.body) + site.driver, inner=site.clauses)

@@ -17,6 +17,7 @@ from __future__ import annotations
 import ast
 from abc import abstractmethod
 from collections.abc import Mapping
+from functools import lru_cache
 
 from bloompy.base.source_span import Span
 from bloompy.engine.planning.expressions_to_python_ast import place, to_ast
@@ -24,17 +25,15 @@ from bloompy.engine.planning.query_planner import Layouts
 from bloompy.engine.planning.rule_lowering import LoweredRule
 from bloompy.engine.rows.relation import RelationKind
 from bloompy.engine.rule_codegen import runtime_support
-from bloompy.engine.rule_codegen.ast_builders import attribute, load_name, parse, user_name
+from bloompy.engine.rule_codegen.ast_builders import attribute, load_name, method_call, parse, user_name
 from bloompy.engine.rule_codegen.function_variants import FunctionForm, FunctionVariant
 from bloompy.engine.rule_codegen.instance_value_getters import (
     METHODS,
     PARAMETERS,
     RELATIONS,
     constant,
-    head_check_of,
     instance_attribute,
     instance_item,
-    lift_of,
     row_of,
 )
 from bloompy.engine.rule_codegen.shared_closure_factories import Given
@@ -105,14 +104,7 @@ class ExpressionWriter:
         self.closure = closure
         self.checked = checked
         self.lifted = bool(schemas[derivation.head].lattices) and not checked
-        self.outer: dict[str, Given] = {
-            "_tick": (instance_attribute, "workspace.constants"),
-            "_conflict": (instance_attribute, "conflict"),
-            "_Missing": (constant, runtime_support.LazyLookupMiss),
-            "_check": (head_check_of, derivation.rule.head),
-            "_lift": (lift_of, derivation.rule.head),
-            "_ordered": (constant, runtime_support.ordered),
-        }
+        self.outer: dict[str, Given] = {}
         self.prologue: dict[str, ast.expr] = {}
         self.inner: list[ast.stmt] = []
         self.frames: list[dict[str, None]] = []
@@ -135,9 +127,9 @@ class ExpressionWriter:
             # Rows are plain tuples. They get named columns only where the user's expression uses a whole row as a value.
             case RowVariable(name, collection):
                 return ast.Call(load_name(self._row_maker(collection)), [user_name(name)], [])
-            case Field(RowVariable(name), _, index) if index in self.hoisted.get(name, ()):
-                return load_name(f"_{name}_{index}")
             case Field(RowVariable(name), _, index):
+                if index in self.hoisted.get(name, ()):
+                    return load_name(f"_{name}_{index}")
                 return ast.Subscript(user_name(name), ast.Constant(index), ast.Load())
             case Field(Get() as row, _, index):
                 return ast.Subscript(_with_constant_default(self._plain_row(row), index), ast.Constant(index), ast.Load())
@@ -152,6 +144,7 @@ class ExpressionWriter:
             case TickValue("me"):
                 return self._closure_variable("_me", (instance_attribute, "workspace.environment.me"))
             case TickValue(name):
+                self.outer["_tick"] = (instance_attribute, "workspace.constants")
                 return attribute("_tick", name)
             case Method(name):
                 return self._closure_variable(f"_method_{identifier(name)}", (instance_item, METHODS, name))
@@ -229,12 +222,12 @@ class ExpressionWriter:
             # The caller of these functions chooses between the current state and the state at the start of the tick.
             state = f"_state_{self.state_prefix}{identifier(collection)}"
             flag = "_inner_before" if self.state_prefix else "_before"
-            self.prologue[state] = parse(f"{relation}.before() if {flag} else {relation}")
+            self.prologue[state] = ast.IfExp(load_name(flag), method_call(relation, "before"), load_name(relation))
         text = f"{state}.{member}"
         if state is relation and member.startswith("index("):
             # If the index exists already, a dict lookup is faster than the method call.
             text = f"{state}.indexes.get{member.removeprefix('index')} or {text}"
-        self.prologue[name] = parse(text)
+        self.prologue[name] = attribute(state, member) if member.isidentifier() else parse(text)
         for frame in self.frames:
             frame[name] = None
         return name
@@ -271,6 +264,7 @@ def has_lazy_lookup(expression: Expression) -> bool:
     return any(isinstance(node, Lookup) for node in walk(expression))
 
 
+@lru_cache(maxsize=4096)
 def identifier(name: str) -> str:
     """Escape a name for use within a variable name. Each character other than a letter or digit becomes its hex code: "." is "_2e_"."""
     return "".join(character if character.isalnum() else f"_{ord(character):x}_" for character in name)

@@ -6,14 +6,13 @@ instead of its whole collection. `driven` usually holds the rows that have chang
 
 from __future__ import annotations
 
-from enum import Enum
-
-from attrs import frozen
+from enum import StrEnum
+from typing import NamedTuple
 
 from bloompy.ir.nodes import Clause
 
 
-class FunctionForm(Enum):
+class FunctionForm(StrEnum):
     """What a generated function does, and which arguments it takes.
 
     If the argument `before` is true, a function reads the relations as they were when the tick began.
@@ -49,8 +48,7 @@ class FunctionForm(Enum):
     FINISH = "finish"
 
 
-@frozen
-class FunctionVariant:
+class FunctionVariant(NamedTuple):
     """Identifies one generated function of a rule.
 
     Attributes:

@@ -35,6 +35,7 @@ from bloompy.engine.rule_codegen.ast_builders import (
     internal_name,
     iterating,
     load_name,
+    method_call,
     parse,
     target_syntax,
     user_name,
@@ -75,14 +76,14 @@ class LoopWriter(ExpressionWriter):
                 # A PASS function reads whole relations, so it has no parameter `_driven`. Its `Drive` step only decides which loop is the
                 # outermost.
                 if self.variant.form is FunctionForm.PASS:
-                    driven = parse(f"{self._rows(scan.collection)}.values()")
+                    driven = method_call(self._rows(scan.collection), "values")
                 else:
                     driven = load_name("_driven")
                 return [self._for_row(scan, driven, body)]
             case ScanAll(scan) if scan.collection == TICK:
                 return body  # This relation has exactly one row in every tick, so it needs no loop.
             case ScanAll(scan, deadline):
-                source = parse(f"{self._rows(scan.collection)}.values()")
+                source = method_call(self._rows(scan.collection), "values")
                 if deadline is not None and self.variant.form in (FunctionForm.PASS, FunctionForm.PUT):
                     source = self._due(scan.collection, deadline)
                 # The head is the relation that the rule writes to. A rule that scans its head adds rows to it during the loop, so the loop
@@ -136,7 +137,8 @@ class LoopWriter(ExpressionWriter):
         """Return the code for a flat map or a condition."""
         match step:
             case Flatten(iterate):
-                items = ast.Call(load_name("_ordered"), [self._expression(iterate.source)], [])
+                ordered = self._closure_variable("_ordered", (constant, runtime_support.ordered))
+                items = ast.Call(ordered, [self._expression(iterate.source)], [])
                 loop = self._for(iterate.target, items, body, iterate.span)
                 return self._unless_missing(iterate.source, lambda value: [iterating(loop, value)], items)
             case Test(condition):
@@ -168,21 +170,23 @@ class LoopWriter(ExpressionWriter):
             return then(value)
         return self._try("_items", value, then(load_name("_items")))
 
-    @staticmethod
-    def _try(variable: str, value: ast.expr, then: list[ast.stmt]) -> list[ast.stmt]:
+    def _try(self, variable: str, value: ast.expr, then: list[ast.stmt]) -> list[ast.stmt]:
         """Return code that assigns `value` to `variable`, and then runs the statements `then`.
 
         If a lookup in `value` finds no row, `then` is skipped. The code is `try: variable = value`, `except _Missing: pass`, `else: then`.
         """
-        handler = ast.ExceptHandler(load_name("_Missing"), None, [ast.Pass()])
-        return [ast.Try([assign(variable, value)], [handler], then, [])]
+        return [ast.Try([assign(variable, value)], [self._missing_row_handler()], then, [])]
+
+    def _missing_row_handler(self) -> ast.ExceptHandler:
+        """Return the clause `except _Missing: pass`."""
+        return ast.ExceptHandler(self._closure_variable("_Missing", (constant, runtime_support.LazyLookupMiss)), None, [ast.Pass()])
 
     def _for_row(self, scan: Scan, source: ast.expr, body: list[ast.stmt]) -> ast.stmt:
         """Return a loop that binds the target of a scan to each row of `source`."""
         body = self._filtered(scan, body)
         # The generated function may need the whole row even if the user's rule unpacks it or names it `_`.
         # In that case, the loop gets an extra variable for the row.
-        if self._is_own_scan(scan) and self._needs_row(self.variant) and self._row_name(scan) != scan.target:
+        if self._needs_row(self.variant) and self._is_own_scan(scan) and self._row_name(scan) != scan.target:
             unpack = [self._unpack(scan)] if isinstance(scan.target, tuple) else []
             return self._for(self._row_name(scan), source, [*unpack, *body], scan.span)
         return self._for(scan.target, source, body, scan.span)
@@ -273,9 +277,9 @@ class LoopWriter(ExpressionWriter):
         Among the recursive relations, it reads only rows with a lower rank than the candidate, so that rows cannot support each other in a
         cycle.
         """
-        row = user_name(self._row_name(scan)) if self._is_own_scan(scan) else None
-        if row is None:
+        if not self._needs_row(self.variant) or not self._is_own_scan(scan):
             return body
+        row = user_name(self._row_name(scan))
         if self.variant.exclusive and self.variant.driver is not None:
             position = next(i for i, clause in enumerate(self.query.body) if clause is scan)
             if position < self.variant.driver:
@@ -329,6 +333,5 @@ def _columns_read(name: str, expressions: Iterable[Expression]) -> Iterator[int]
     """Yield the positions of the columns that the expressions read from the row variable `name`."""
     for expression in expressions:
         for node in walk(expression):
-            match node:
-                case Field(RowVariable(row), _, index) if row == name:
-                    yield index
+            if type(node) is Field and type(node.row) is RowVariable and node.row.name == name:
+                yield node.index

@@ -17,12 +17,12 @@ from functools import cached_property
 from types import CodeType
 from typing import Any
 
-from attrs import evolve
-
 from bloompy.engine.names.references import classes_in_columns, named_by_query
+from bloompy.engine.planning.component_triggers import ComponentTriggers
 from bloompy.engine.planning.query_planner import Layouts, Sizes
 from bloompy.engine.planning.recomputed_views import with_recomputed_views
 from bloompy.engine.planning.rule_lowering import TICK, Component, LoweredProgram, LoweredRule, lower
+from bloompy.engine.planning.subquery_delta_joins import SubquerySite
 from bloompy.engine.planning.top_n import with_top_n_relations
 from bloompy.engine.planning.type_inference import TypeScope, column_types
 from bloompy.engine.rows.pending_changes import PendingChanges
@@ -72,6 +72,9 @@ class PreparedProgram:
         component_numbers: for each relation that rules fill, the number of its component.
         table_components: the numbers of the components that fill nothing but tables.
         tables_among_views: the tables that are in a recursion with a view.
+        triggers: says which relations wake which components.
+        sites: the cache of `Workspace.sites_of`.
+        derivations: the rules of all components, in order.
         needs_tick_row: whether some rule must run in every tick. Such rules read the relation TICK, which gets one row in each tick.
     """
 
@@ -95,7 +98,10 @@ class PreparedProgram:
         numbers = self.component_numbers = {name: i for i, component in enumerate(components) for name in component.relations}
         self.table_components = frozenset(i for i, component in enumerate(components) if self.tables.issuperset(component.relations))
         self.tables_among_views = [name for name, i in numbers.items() if name in self.tables and i not in self.table_components]
-        references = (reference for component in components for rule in component.derivations for reference in rule.references)
+        self.triggers = ComponentTriggers(self.lowered, numbers)
+        self.sites: dict[int, tuple[SubquerySite, ...]] = {}
+        self.derivations = [derivation for component in components for derivation in component.derivations]
+        references = (reference for rule in self.derivations for reference in rule.references)
         self.needs_tick_row = any(reference.collection == TICK for reference in references)
 
         # Maps (id of a rule, variant, closure) to a list of compiled functions, one for each combination of table sizes seen so far.
@@ -168,7 +174,7 @@ class PreparedProgram:
         if id(derivation) not in self._shared_rules:
             self._shared_rules[id(derivation)] = shared_rule(derivation, layouts)
         # An instance binds each template once. So each rule needs its own copy, even if the program has the same rule twice.
-        template = evolve(self._shared_rules[id(derivation)].template(variant, closure, layouts))
+        template = FunctionTemplate(*self._shared_rules[id(derivation)].template(variant, closure, layouts))
         candidates.append(template)
         self._template_list.append((derivation, variant, closure, template))
         return template

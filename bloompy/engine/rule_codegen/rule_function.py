@@ -36,17 +36,18 @@ from __future__ import annotations
 
 import ast
 import math
+from types import CodeType
 
 from bloompy.engine.planning.query_planner import Flatten, Step, plan
 from bloompy.engine.planning.subquery_delta_joins import with_head
 from bloompy.engine.rule_codegen.ast_builders import (
     assign,
     at,
+    attribute,
     fill_positions,
     function_syntax,
     internal_name,
     load_name,
-    parse,
     parse_target,
     statements,
     user_name,
@@ -105,16 +106,16 @@ class FunctionGenerator(HeadWriter):
         prologue = [assign(variable, value) for variable, value in self.prologue.items()]
         # For speed, the `append` methods of the result lists are looked up once. A function that fills a dict has no such list.
         if form is FunctionForm.PUT and self.derivation.counted:
-            prologue.insert(0, assign("_again", parse("_again.append")))
+            prologue.insert(0, assign("_again", attribute("_again", "append")))
         fills_dict = (
             form in (FunctionForm.PASS, FunctionForm.FIND)
             or (form is FunctionForm.GATHER and any(self._argument_lists()))
             or (form in (FunctionForm.LIST, FunctionForm.CONTRIBUTE) and self.aggregating)
         )
         if form is FunctionForm.PUT:
-            prologue.insert(0, assign("_add", parse("_new.append")))
+            prologue.insert(0, assign("_add", attribute("_new", "append")))
         elif not fills_dict:
-            prologue.insert(0, assign("_add", parse("_out.append")))
+            prologue.insert(0, assign("_add", attribute("_out", "append")))
 
         parameters = [*ARGUMENTS[form], *self._row_parameters()]
         function = function_syntax(function_name, [internal_name(name) for name in parameters], [*prologue, *body])
@@ -129,7 +130,8 @@ class FunctionGenerator(HeadWriter):
             raise UnsupportedStatement(
                 f"{self.rule.label}: {error.msg}", self.rule.span, hint="join a part of it in a temporary, and join that"
             ) from None
-        return FunctionTemplate(code, self.closure, tuple(self.outer.values()))
+        [factory_code] = [item for item in code.co_consts if isinstance(item, CodeType)]
+        return FunctionTemplate(factory_code, self.closure, tuple(self.outer.values()), {})
 
     # -- the body for each `FunctionForm`
 

@@ -31,6 +31,7 @@ import ast
 from collections.abc import Callable, Mapping
 from functools import partial
 
+from bloompy.base.syntax_trees import names_in
 from bloompy.engine.planning.expressions_to_python_ast import place, to_ast
 from bloompy.engine.planning.query_planner import Step
 from bloompy.engine.rule_codegen import runtime_support
@@ -38,7 +39,15 @@ from bloompy.engine.rule_codegen.ast_builders import assign, at, load_name, pars
 from bloompy.engine.rule_codegen.deferred_updates import key_of_row
 from bloompy.engine.rule_codegen.expressions import has_lazy_lookup
 from bloompy.engine.rule_codegen.function_variants import FunctionForm
-from bloompy.engine.rule_codegen.instance_value_getters import aggregate_of, check_of, constant, fitting_of
+from bloompy.engine.rule_codegen.instance_value_getters import (
+    aggregate_of,
+    check_of,
+    constant,
+    fitting_of,
+    head_check_of,
+    instance_attribute,
+    lift_of,
+)
 from bloompy.engine.rule_codegen.join_loops import LoopWriter
 from bloompy.ir.nodes import Aggregate, Const, Expression, Field, RowVariable, Scan, Variable
 from bloompy.ir.walk import has_aggregate, walk
@@ -62,6 +71,8 @@ class HeadWriter(LoopWriter):
 
     def _aggregate_nodes(self) -> list[Aggregate]:
         """Return all calls of aggregates in the head."""
+        if not self.aggregating:
+            return []
         return [node for expression in self.query.head for node in walk(expression) if isinstance(node, Aggregate)]
 
     # -- building and storing rows
@@ -79,9 +90,9 @@ class HeadWriter(LoopWriter):
         if not refuse_nan and not self.checked and not self.lifted:
             return [ast.Expr(ast.Call(load_name("_add"), [row], []))]
         if self.checked:
-            row = ast.Call(load_name("_check"), [row], [])
+            row = ast.Call(self._closure_variable("_check", (head_check_of, self.rule.head)), [row], [])
         elif self.lifted:
-            row = ast.Call(load_name("_lift"), [row], [])
+            row = ast.Call(self._closure_variable("_lift", (lift_of, self.rule.head)), [row], [])
         return [assign("_row", row), *statements(f"{refuse_nan}_add(_row)")]
 
     def _head_row(self) -> ast.expr:
@@ -114,11 +125,15 @@ class HeadWriter(LoopWriter):
         schema = self.schemas[self.derivation.head]
         build_row = [assign("_row", row), *(self._check_row() if self.checked else [])]
         span = self.query.head[0].span if self.query.head else self.query.span
-        # `_put_insertion` has a shortcut for a tuple that is a new object. A tuple of constants does not qualify, because Python builds it
-        # only once.
-        has_variables = any(isinstance(node, ast.Name) for node in ast.walk(row))
-        is_new_tuple = isinstance(row, ast.Tuple) and has_variables and not self.checked
-        insertion = self._pass_insertion(schema) if self.variant.form is FunctionForm.PASS else self._put_insertion(schema, is_new_tuple)
+        if self.variant.form is FunctionForm.PASS:
+            insertion = self._pass_insertion(schema)
+        else:
+            # `_put_insertion` has a shortcut for a tuple that is a new object. A tuple of constants does not qualify, because Python
+            # builds it only once.
+            is_new_tuple = isinstance(row, ast.Tuple) and not self.checked and bool(names_in(row))
+            insertion = self._put_insertion(schema, is_new_tuple)
+        if "_conflict" in insertion:
+            self.outer["_conflict"] = (instance_attribute, "conflict")
         return [at(statement, span) for statement in (*build_row, *statements(insertion))]
 
     def _check_row(self) -> list[ast.stmt]:
@@ -127,6 +142,7 @@ class HeadWriter(LoopWriter):
         The schema caches the result of its check for each combination of types. If that result is `FITS`, the row needs no check.
         If it is `FITS_IF_SOUND`, the row only has to be hashable and free of NaN. In all other cases, the code calls the full check.
         """
+        self.outer["_check"] = (head_check_of, self.rule.head)
         self.outer["_fits"] = (fitting_of,)
         # The builtins are passed as closure variables, because the user's module may redefine their names.
         for builtin in (tuple, map, type):
@@ -200,8 +216,9 @@ class HeadWriter(LoopWriter):
         if self.checked or self.rule.by_key or self.rule.kind == "invariant":
             return ""
         schema = self.schemas[self.rule.head]
-        self.outer["_refuse"] = (check_of, self.rule.head, self.rule.head)
         may_be_nan = [i for i in schema.nan_keys if not self._cannot_be_nan(self.query.head[i])]
+        if may_be_nan:
+            self.outer["_refuse"] = (check_of, self.rule.head, self.rule.head)
         return "".join(f"{indent}if _row[{i}] != _row[{i}]:\n{indent}    _refuse(_row)\n" for i in may_be_nan)
 
     def _cannot_be_nan(self, expression: Expression) -> bool:
@@ -309,8 +326,7 @@ class HeadWriter(LoopWriter):
         """Return the loops of a plan around the code `collect`. If a lookup in the head finds no row, the code skips that binding."""
         if not any(has_lazy_lookup(expression) for expression in self.query.head):
             return self._nest(steps, collect)
-        handler = ast.ExceptHandler(load_name("_Missing"), None, [ast.Pass()])
-        return self._nest(steps, [ast.Try(collect, [handler], [], [])])
+        return self._nest(steps, [ast.Try(collect, [self._missing_row_handler()], [], [])])
 
     def _argument(self, arguments: tuple[Expression, ...]) -> ast.expr:
         """Return the syntax for the value that an aggregate collects from a binding.

@@ -19,7 +19,8 @@ from attrs import frozen
 
 from bloompy.engine.planning.rule_lowering import LoweredRule
 from bloompy.engine.rows.tick_types import Scope
-from bloompy.ir.nodes import Condition, Const, Expression, Field, Global, Python, RowVariable, Scan
+from bloompy.ir.nodes import Condition, Const, Expression, Field, Global, Python, RowVariable, Scan, Select
+from bloompy.ir.query_cache import cached_per_query
 
 Column: TypeAlias = "tuple[str, int]"
 """The name of a relation, and the position of one of its columns."""
@@ -63,20 +64,29 @@ def selections(derivation: LoweredRule) -> Iterator[tuple[Column, SelectionTest]
     The search stops at the first clause that is neither a scan nor a selection test. That clause may raise an error, which would be hidden
     if a later test made us skip the rule.
     """
+    for column, operand, single in _leading_comparisons(derivation.query):
+        test = _selection_test(operand, single, derivation.rule.scope)
+        if test is not None:
+            yield column, test
+        # A global name may refer to any object, so a comparison with it may raise an error. So we stop after that test, too.
+        if test is None or test.scope:
+            return
+
+
+@cached_per_query
+def _leading_comparisons(query: Select) -> tuple[tuple[Column, Expression, bool], ...]:
+    """Return the conditions `column == operand` and `column in operand` that precede all others. The flag is True for `==`."""
+    comparisons = []
     scanned: dict[str, str] = {}
-    for clause in derivation.query.body:
+    for clause in query.body:
         match clause:
             case Scan(target=str(target), collection=collection):
                 scanned[target] = collection
             case Condition(Python("_0 == _1" | "_0 in _1" as form, (Field(RowVariable(name), index=index), operand))) if name in scanned:
-                test = _selection_test(operand, form == "_0 == _1", derivation.rule.scope)
-                if test is not None:
-                    yield (scanned[name], index), test
-                # A global name may refer to any object, so a comparison with it may raise an error. So we stop after that test, too.
-                if test is None or test.scope:
-                    return
+                comparisons.append(((scanned[name], index), operand, form == "_0 == _1"))
             case _:
-                return
+                break
+    return tuple(comparisons)
 
 
 def _selection_test(operand: Expression, single: bool, scope: str) -> SelectionTest | None:

@@ -7,12 +7,14 @@ of one instance, and gets a function that has them as closure variables.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from types import CodeType
-from typing import Any, TypeAlias
+from types import CodeType, FunctionType
+from typing import Any, NamedTuple, TypeAlias
 
 from attrs import Factory, frozen
 
 from bloompy.engine.planning.query_planner import Layouts
+from bloompy.engine.planning.rule_lowering import LoweredRule
+from bloompy.engine.planning.subquery_delta_joins import SubquerySite, sites
 from bloompy.engine.rows.relation import Relation
 from bloompy.engine.rows.tick_agenda import TickAgenda
 from bloompy.engine.rows.tick_types import Environment, PlainRow, Scope
@@ -43,6 +45,7 @@ class Workspace:
         environment: the instance's address, params, methods and scopes.
         constants: the time, number and random value of the current tick.
         agenda: records what the current tick changes.
+        known_sites: the cache of `sites_of`, by the id of the lowered rule. All instances of a prepared program share it.
         sized_plans: the cached functions whose plans depend on table sizes. Each is given as its rule's cache, and its key in that cache.
     """
 
@@ -52,11 +55,17 @@ class Workspace:
     environment: Environment
     constants: TickConstants
     agenda: TickAgenda
+    known_sites: dict[int, tuple[SubquerySite, ...]] = Factory(dict)
     sized_plans: list[tuple[dict[Any, Derive], Any]] = Factory(list)
 
+    def sites_of(self, derivation: LoweredRule) -> tuple[SubquerySite, ...]:
+        """Return the subqueries and lookups through which the expressions of one of the program's rules read relations."""
+        if id(derivation) not in self.known_sites:
+            self.known_sites[id(derivation)] = tuple(sites(derivation.query, self.schemas))
+        return self.known_sites[id(derivation)]
 
-@frozen
-class InstanceContext:
+
+class InstanceContext(NamedTuple):
     """The values that one instance supplies to the functions of one rule.
 
     Attributes:
@@ -79,12 +88,11 @@ Given: TypeAlias = tuple[Any, ...]
 """
 
 
-@frozen
-class FunctionTemplate:
+class FunctionTemplate(NamedTuple):
     """A compiled function of a rule, not yet bound to an instance.
 
     Attributes:
-        code: defines `_factory`, which takes the values of one instance and returns the function.
+        code: the code of `_factory`, which takes the values of one instance and returns the function.
         closure: the names of the rule's closure variables, if the user's class is defined inside a function.
             Their values are the factory's first arguments.
         outer: the recipes for the factory's other arguments, in order.
@@ -94,14 +102,14 @@ class FunctionTemplate:
     code: CodeType
     closure: tuple[str, ...]
     outer: tuple[Given, ...]
-    plan_sizes: Mapping[tuple[str, tuple[int, ...]], float] = Factory(dict)
+    plan_sizes: Mapping[tuple[str, tuple[int, ...]], float]
 
     def bind(self, instance: InstanceContext) -> Derive:
         """Return the function for one instance."""
-        # The function gets the user's module as its globals. The separate namespace keeps `_factory` out of that module.
-        namespace: dict[str, Any] = {}
-        exec(self.code, instance.scope.globals, namespace)
-        closure = [instance.scope.closure[name] for name in self.closure]
-        outer = [getter(instance, *arguments) for getter, *arguments in self.outer]
-        function: Derive = namespace["_factory"](*closure, *outer)
+        scope = instance.scope
+        values = [*map(scope.closure.__getitem__, self.closure)]
+        for getter, *arguments in self.outer:
+            values.append(getter(instance, *arguments))
+        # The function gets the user's module as its globals.
+        function: Derive = FunctionType(self.code, scope.globals)(*values)
         return function

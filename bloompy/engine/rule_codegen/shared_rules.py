@@ -81,7 +81,7 @@ class SharedRule:
         schemas = {name: relation.schema for name, relation in context.relations.items()}
         checked = context.relations[context.derivation.head].checked
         generator = FunctionGenerator(context.derivation, schemas, visible, closure, checked)
-        return evolve(generator.template(variant), plan_sizes=plan_sizes)
+        return generator.template(variant)._replace(plan_sizes=plan_sizes)
 
 
 def fitting_template(candidates: Iterable[FunctionTemplate], sizes: Sizes) -> FunctionTemplate | None:

@@ -24,7 +24,7 @@ from bloompy.base.stable_repr import stable_repr
 from bloompy.engine.names.references import hint_for
 from bloompy.engine.planning.query_planner import Find, ScanAll, Step, Test, plan
 from bloompy.engine.planning.rule_lowering import LoweredRule, taken
-from bloompy.engine.planning.subquery_delta_joins import SubquerySite, sites, with_head
+from bloompy.engine.planning.subquery_delta_joins import SubquerySite, with_head
 from bloompy.engine.rows.relation import Relation, RelationKind
 from bloompy.engine.rows.rule_tally import RuleCounts
 from bloompy.engine.rows.stale_views import is_engine_bug
@@ -121,7 +121,7 @@ class RuleRunner:
 
         A site's number is its position in this tuple.
         """
-        return tuple(sites(self.derivation.query, self.workspace.schemas))
+        return self.workspace.sites_of(self.derivation)
 
     @cached_property
     def read_sites(self) -> list[tuple[int, Relation]]:
@@ -165,7 +165,8 @@ class RuleRunner:
     @cached_property
     def taken(self) -> tuple[Relation, ...]:
         """The transient relations whose rows the PASS function takes as arguments."""
-        return tuple(self.workspace.relations[name] for name in taken(self.derivation, lambda name: self.workspace.relations[name].kind))
+        relations = self.workspace.relations
+        return tuple([relations[name] for name in taken(self.derivation, lambda name: relations[name].kind)])
 
     @cached_property
     def overlays_in_expressions(self) -> tuple[str, ...]:

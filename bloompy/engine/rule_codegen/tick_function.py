@@ -46,7 +46,7 @@ from __future__ import annotations
 import sys
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from functools import reduce
+from functools import lru_cache, reduce
 from types import CodeType
 
 from bloompy.engine.planning.rule_lowering import TICK, Component, DeclaredRelation, LoweredProgram, LoweredRule, taken
@@ -103,6 +103,12 @@ def _is_persistent_with_transient_rules(component: Component, relations: Mapping
     )
 
 
+@lru_cache(maxsize=32)
+def _compiled(source: str) -> CodeType:
+    """Compile a tick function. Programs have the same source if they differ only in params, methods or expressions of rules."""
+    return compile(source, "<a tick of bloompy>", "exec", dont_inherit=True)
+
+
 class TickFunctionWriter:
     """Writes the tick function of a program. The constructor chooses variables and cause bits; call `generate` once to get the code.
 
@@ -116,11 +122,13 @@ class TickFunctionWriter:
     Attributes:
         names: the variable of each transient relation that has one. All other relations keep their rows in a `Relation`.
         input_relations: the relations in `names` that get rows from outside, or from a `<+` of the previous tick.
+        accepted_inputs: the relations for which a tick may have transient input.
         input_bits: the cause bit of each relation in `input_relations`, by the name of its variable.
         variable_components: the numbers of the components whose relation is a variable.
-        filled: the relations that are computed by rules.
+        filled: the relations that are computed by rules, each with its component.
         shared: the relations in `names` that updates of the general path also read. Their rows must be stored in their `Relation` too.
         derivations: all lowered rules. The function calls the rule at position N as `_ruleN`.
+        rule_places: for each of these rules, the number of its component, and its position in that component.
         targets: for each collection that `<+`, `<-` or `<+-` changes, the statements that change it.
             A statement is listed once for each of its sinks.
         test_bits: the cause bit of each selection test (such as `r.op == "rm"`), by column and test.
@@ -133,6 +141,7 @@ class TickFunctionWriter:
         self.targets = {name: [rule for rule, parts in rules for _ in parts] for name, rules in lowered.pending.items()}
         self.derivations = [derivation for component in lowered.components for derivation in component.derivations]
         self.rule_numbers = {id(derivation): i for i, derivation in enumerate(self.derivations)}
+        self.rule_places = [(number, i) for number, component in enumerate(lowered.components) for i in range(len(component.derivations))]
         self.relation_numbers = {name: i for i, name in enumerate(self.relations)}
 
         # `generate` fills these four.
@@ -144,12 +153,14 @@ class TickFunctionWriter:
         # Choose the relations that become variables.
         components = [*enumerate(lowered.components)]
         self.variable_components = frozenset(number for number, component in components if _can_be_variable(component, lowered.relations))
-        self.filled = {name for _, component in components for name in component.relations}
+        self.filled = {name: component for _, component in components for name in component.relations}
         not_variables = {name for number, component in components if number not in self.variable_components for name in component.relations}
         transient = {name: f"r{i}" for name, i in self.relation_numbers.items() if self.relations[name].kind is RelationKind.TRANSIENT}
         # The variables are passed as keywords. Python finds an interned keyword among the parameters without comparing texts.
         self.names = {name: sys.intern(variable) for name, variable in transient.items() if name not in not_variables}
         self.input_relations = frozenset(name for name in self.names if name not in self.filled or name in lowered.pending)
+        not_standing = {name for name, relation in self.relations.items() if relation.kind is not RelationKind.STANDING}
+        self.accepted_inputs = self.input_relations | not_standing.difference(self.names)
         self.shared = self._shared()
         self.reader_counts = Counter(
             name for derivation in self.derivations for name in {read.collection for read in derivation.references if read.required}
@@ -199,7 +210,7 @@ class TickFunctionWriter:
             *(f"    {line}" for line in woken_checks(self.final_statements)),
             "    return",  # Without this line, a program without rules would have an empty body.
         ]
-        return compile("\n".join(lines), "<a tick of bloompy>", "exec", dont_inherit=True)
+        return _compiled("\n".join(lines))
 
     def _add(self, reads: Iterable[str], writes: Iterable[str], needed: Sequence[str], *lines: str) -> None:
         """Add a statement that runs if all conditions in `needed` are true. `reads` and `writes` restrict how it may be reordered."""
@@ -234,8 +245,10 @@ class TickFunctionWriter:
         The selection tests on all copies can then share one pass over the original column.
         """
         name, position = column
-        sources = {_copied_column(derivation, position) for derivation in self.derivations if derivation.head == name}
-        if name in self.input_relations or len(sources) != 1:
+        if name in self.input_relations or name not in self.filled:
+            return column
+        sources = {_copied_column(derivation, position) for derivation in self.filled[name].derivations if derivation.head == name}
+        if len(sources) != 1:
             return column
         source = sources.pop()
         if source is None:

@@ -12,7 +12,7 @@ transient rules.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from itertools import islice
 from typing import Protocol
 
@@ -70,7 +70,7 @@ def drivers(runner: RuleRunner) -> Iterable[tuple[int | None, Sequence[PlainRow]
 class ComponentFixpoint:
     """One component of an instance, with the strategies that keep it up to date.
 
-    The evaluator calls `update` in each tick in which one of the relations in `woken_by` has changed.
+    The evaluator calls `update` in each tick in which one of its triggers has changed (see `planning/component_triggers.py`).
 
     Args:
         component: the relations and their rules.
@@ -79,6 +79,7 @@ class ComponentFixpoint:
         touch: must be called with each relation that changes.
         conflict: builds the error for two different rows with the same key.
         backend: fills large views with numpy.
+        is_single_transient: whether the component is one plain transient relation, whose rules each run once and in full.
 
     Attributes:
         inside: the names of the component's relations.
@@ -89,7 +90,8 @@ class ComponentFixpoint:
         lattice_relations: the relations with lattice columns.
         parts: the strategies for standing rows, other than recursion.
         recursion: the strategy for recursive standing rules. It exists even if the component has no such rules, because it also runs the
-            transient rules. Only a single transient relation lacks this attribute, `recursive` and `lattice_relations`.
+            transient rules. A single transient relation and a single view lack this attribute, `inside`, `recursive` and
+            `lattice_relations`.
         recursive_view_rules: the standing rules that `recursion` maintains.
         backend_choice: decides whether numpy fills the views. None if numpy is never used for them.
     """
@@ -102,10 +104,9 @@ class ComponentFixpoint:
         touch: Touch,
         conflict: Conflict,
         backend: ColumnarBackend,
+        is_single_transient: bool,
     ) -> None:
         relations = [workspace.relations[name] for name in component.relations]
-        self.inside = frozenset(component.relations)
-        self.by_name = workspace.relations
         self.touch = touch
         self.conflict = conflict
         self.runners = [RuleRunner.of(derivation, workspace, compile) for derivation in component.derivations]
@@ -116,18 +117,11 @@ class ComponentFixpoint:
         self.overlays: Sequence[Relation] = ()
         self.recursive_view_rules: Sequence[RuleRunner] = ()
         self.backend_choice: BackendChoice | None = None
-        if self._is_single_transient():
+        if is_single_transient:
             # A large program has hundreds of these components. They need no strategy, so a new instance builds none.
             self.update = self._update_single_transient  # type: ignore[method-assign]
         else:
             self._choose_strategies(backend)
-
-    def _is_single_transient(self) -> bool:
-        """Return whether the component is one plain transient relation, whose rules each run once and in full."""
-        head = self.relations[0]
-        if len(self.relations) > 1 or head.kind is not RelationKind.TRANSIENT or head.lattice_schema is not None:
-            return False
-        return not self.component.recursive and not any(rule.standing or rule.overlays for rule in self.component.derivations)
 
     def _choose_strategies(self, backend: ColumnarBackend) -> None:
         """Create the strategies for a component that is more than a single transient relation."""
@@ -149,34 +143,29 @@ class ComponentFixpoint:
             view_class = LatticeView if relations[0].lattice_schema is not None else CountedView
             maintainer_class = DerivedTable if relations[0].kind is RelationKind.TABLE else view_class
             self.parts.append(maintainer_class(relations[0], view_rules, touch, conflict))
-        self.recursion = RecursiveViews(relations, view_rules if component.recursive else [], touch, conflict)
-        self.recursive_view_rules = self.recursion.runners
 
         # Views that always have only a few rows, and views of top rows, are never filled with numpy.
         fillable = [runner.derivation for runner in view_rules if not (runner.derivation.small_inputs == () or runner.derivation.top_ranks)]
         self.backend_choice = backend.backend_choice(fillable)
-        if component.recursive:
-            self.recursion.backend_choice = self.backend_choice
         for part in self.parts:
             if type(part) is CountedView:  # This excludes the subclass `LatticeView`.
                 part.backend_choice = self.backend_choice
 
-        self.recursive = [*self.recursion.recursive, *(runner for runner in self.transient if self._reads_inside(runner))]
-        self.lattice_relations = [relation for relation in relations if relation.lattice_schema is not None]
-
         # For speed, in two common cases we replace `update` with a specialised method that skips the general checks.
-        if len(self.parts) == 1 and not (self.recursion.runners or self.transient or self.overlays):
+        if len(self.parts) == 1 and not (component.recursive or self.transient or self.overlays):
             # Most of these components are a single view.
             self.update = self.parts[0].update  # type: ignore[method-assign]
-        elif self.recursion.runners and not (self.parts or self.recursion.tables or self.transient or self.overlays):
-            self.update = self._update_recursion  # type: ignore[method-assign]
+            return
 
-    @property
-    def needs_transient_input(self) -> bool:
-        """Whether the component is a single transient relation, and each of its rules requires rows of another transient relation."""
-        return self.update == self._update_single_transient and all(
-            any(relation.kind is RelationKind.TRANSIENT for relation in runner.required) for runner in self.runners
-        )
+        self.recursion = RecursiveViews(relations, view_rules if component.recursive else [], touch, conflict)
+        if component.recursive:
+            self.recursion.backend_choice = self.backend_choice
+        self.inside = self.recursion.inside
+        self.recursive_view_rules = self.recursion.runners
+        self.recursive = [*self.recursion.recursive, *(runner for runner in self.transient if self._reads_inside(runner))]
+        self.lattice_relations = self.recursion.lattice_relations
+        if self.recursion.runners and not (self.parts or self.recursion.tables or self.transient or self.overlays):
+            self.update = self._update_recursion  # type: ignore[method-assign]
 
     @property
     def has_state(self) -> bool:
@@ -204,40 +193,6 @@ class ComponentFixpoint:
     def bulk(self) -> str:
         """A text for `explain()` that says whether numpy fills the views, or why not. It is "" if numpy is never considered."""
         return self.backend_choice.description if self.backend_choice is not None else ""
-
-    def woken_by(self, order: Mapping[str, int]) -> Iterable[str]:
-        """Return the names of the relations whose changes must trigger an `update` of this component.
-
-        In general, these are all relations that its rules read. For transient rules, we return fewer relations, to avoid useless updates.
-
-        Args:
-            order: for each relation that rules fill, the position of its component in the order of evaluation.
-        """
-        triggers: dict[str, None] = {}
-        has_standing_recursion = self.component.recursive and any(
-            relation.kind is not RelationKind.TRANSIENT for relation in self.relations
-        )
-        for runner in self.runners:
-            derivation = runner.derivation
-            # A *gate* is a transient relation that the rule requires. The rule derives nothing while any gate is empty.
-            gates = [relation.name for relation in runner.required if relation.kind is RelationKind.TRANSIENT]
-            if not has_standing_recursion and not self.inside.isdisjoint(gates):
-                # The rule cannot fire until this component has a transient row. The first such row comes from another rule or from a
-                # caller, which triggers the update anyway.
-                continue
-            if derivation.standing or has_standing_recursion or not (derivation.overlays or gates):
-                triggers |= dict.fromkeys(reference.collection for reference in derivation.references)
-            elif derivation.overlays:
-                # The transient copy of a standing rule only processes the transient rows of its overlays.
-                triggers |= dict.fromkeys(sorted(derivation.overlays))
-            else:
-                # It is enough to watch one gate. We choose the gate that is computed last, because it rarely has rows when the others are
-                # empty.
-                triggers[max(gates, key=lambda name: order.get(name, -1))] = None
-        if self.parts or self.overlays or self.component.recursive:
-            # The component's own relations can be changed from outside, as when a caller deletes a row that a rule must restore.
-            triggers |= dict.fromkeys(self.component.relations)
-        return triggers
 
     def rederives(self, runner: RuleRunner) -> bool:
         """Return whether, after a deletion, this rule is used to check row by row what can still be derived.
