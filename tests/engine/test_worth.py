@@ -7,6 +7,7 @@ import pytest
 from benchmarks.operations import Files
 from benchmarks.replayed_leader import counted, recorded
 from bloompy import Bloom, agg, row, rule, scratch, table
+from bloompy.engine.planning.query_planner import layouts_of
 from bloompy.engine.planning.recomputed_views import with_recomputed_views
 from bloompy.engine.planning.rule_lowering import lower
 from bloompy.engine.planning.top_n import with_top_n_relations
@@ -39,7 +40,7 @@ MOST = {"commit": (13_790, 273), "stat": (3_570, 65), "mkdir": (9_020, 181)}
 def test_an_optimiser_changes_a_program_that_somebody_needs(optimiser):
     machine = machine_of(NEEDED_BY[optimiser]())
     lowered = lower(machine.program, frozenset(), False)
-    assert optimiser(lowered, machine.environment.parameters) != lowered
+    assert optimiser(lowered, layouts_of(lowered, machine.environment.parameters)) != lowered
 
 
 @pytest.mark.slow

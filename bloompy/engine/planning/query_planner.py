@@ -22,7 +22,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from collections.abc import Set as AbstractSet
-from typing import Any, TypeAlias
+from typing import Any, NamedTuple, TypeAlias
 
 from attrs import evolve, field, frozen
 
@@ -206,8 +206,7 @@ def plan(
     return planner.steps
 
 
-@frozen
-class _Equality:
+class _Equality(NamedTuple):
     """A condition, read as `column == value`, that could serve as a lookup for one scan.
 
     Attributes:
@@ -228,8 +227,7 @@ class _Equality:
     exact: bool
 
 
-@frozen
-class _Test:
+class _Test(NamedTuple):
     """A condition that the planner has not placed yet.
 
     Attributes:
@@ -242,12 +240,11 @@ class _Test:
     position: int
     condition: Condition
     needs: frozenset[str]
-    safe: bool = field(default=False)
-    is_expensive: bool = field(default=False)
+    safe: bool
+    is_expensive: bool
 
 
-@frozen(order=True)
-class _ClauseScore:
+class _ClauseScore(NamedTuple):
     """The cost of making a clause the next step.
 
     The planner first ranks clauses by their level, which is the kind of step they need (`_BY_KEY` to `_NOT_YET`).
@@ -523,11 +520,13 @@ class _Planner:
         scan_variables = set(target_names(scan.target))
         for position, test in self.tests.items():
             expression = test.condition.test
-            if isinstance(expression, Python) and expression.template == "_0 == _1":
+            if isinstance(expression, Python) and expression.template == "_0 == _1" and not scan_variables.isdisjoint(test.needs):
                 for column_side, value in (expression.parts, expression.parts[::-1]):
                     column = column_of(column_side, scan)
+                    if column is None:
+                        continue
                     needs = frozenset(free_names(value).keys() & names)
-                    if column is not None and not needs & scan_variables and not _contains_lookup(value):
+                    if not needs & scan_variables and not _contains_lookup(value):
                         exact = self._equals_itself(column_side) or self._equals_itself(value)
                         yield _Equality(position, column, value, needs, infer_type(value, self.scope).safe, exact)
 

@@ -16,16 +16,16 @@ import ast
 import math
 from collections.abc import Mapping
 from functools import lru_cache
-from typing import Any
 
 from attrs import evolve
 
 from bloompy.analysis.dependencies import ranks_rows
-from bloompy.engine.planning.query_planner import Drive, Find, Layouts, Probe, ScanAll, Step, Test, layouts_of, plan
+from bloompy.engine.planning.query_planner import Drive, Find, Layouts, Probe, ScanAll, Step, Test, plan
 from bloompy.engine.planning.rule_lowering import Component, LoweredProgram
 from bloompy.engine.rows.relation import RelationKind
 from bloompy.ir.ast_templates import hole, parsed
-from bloompy.ir.nodes import Condition, Exists, Expression, Global, Python, RowVariable, Scan, Select
+from bloompy.ir.nodes import Condition, Exists, Expression, Global, Iterate, Python, RowVariable, Scan, Select
+from bloompy.ir.query_cache import cached_per_query
 from bloompy.ir.walk import target_names, walk
 
 _MAX_BINDINGS = 4
@@ -34,14 +34,13 @@ _CHEAP_FUNCTIONS = frozenset({"abs", "bool", "float", "int", "isinstance", "len"
 """The functions that are known to be cheap. Any other function may be slow, so a view that calls one is never marked for recomputation."""
 
 
-def with_recomputed_views(lowered: LoweredProgram, parameters: Mapping[str, Any]) -> LoweredProgram:
+def with_recomputed_views(lowered: LoweredProgram, layouts: Layouts) -> LoweredProgram:
     """Return the program with `small_inputs` set in the rules of the views that should be recomputed.
 
     Args:
         lowered: the program to optimise.
-        parameters: the values of the instance's params.
+        layouts: its relations and types.
     """
-    layouts = layouts_of(lowered, parameters)
     # A relation without key columns has at most one row. `_marked` adds more bounds to `max_rows`. Components are in dependency order, so
     # each one sees the bounds of its inputs.
     max_rows = {name: 1 for name, layout in layouts.relations.items() if not layout.schema.key_indexes}
@@ -57,26 +56,24 @@ def _marked(component: Component, lowered: LoweredProgram, layouts: Layouts, max
     rules = component.derivations
     if head.kind is not RelationKind.STANDING or head.schema.lattices or component.recursive:
         return component
-    if any(ranks_rows(rule.query) for rule in rules):
+    if not all(_has_cheap_expressions(rule.query) for rule in rules):
+        return component
+    if not all(_has_cheap_subqueries(rule.query, layouts, max_rows) for rule in rules):
         return component
 
-    bindings = sum(math.inf if rule.aggregates else _max_bindings(rule.query, layouts, max_rows) for rule in rules)
+    bounds = [_max_bindings(rule.query, layouts, max_rows) for rule in rules]
+    bindings = math.inf if any(rule.aggregates for rule in rules) else sum(bounds)
     if bindings <= _MAX_BINDINGS:
         max_rows.setdefault(head.name, int(bindings))
         return evolve(component, derivations=tuple(evolve(rule, counted=False, small_inputs=()) for rule in rules))
 
-    drivers = [_driver(rule.query, layouts, max_rows) for rule in rules]
+    drivers = [_driver(rule.query, layouts, max_rows) for rule, bound in zip(rules, bounds, strict=True) if bound > _MAX_BINDINGS]
     small_inputs = tuple(dict.fromkeys(name for name in drivers if name))
     return component if None in drivers else evolve(component, derivations=tuple(evolve(rule, small_inputs=small_inputs) for rule in rules))
 
 
 def _driver(query: Select, layouts: Layouts, max_rows: Mapping[str, int]) -> str | None:
-    """Return the name of a scanned relation in which each row leads to only a few bindings, or None.
-
-    Return "" if the whole query has only a few bindings, whatever the sizes of its relations.
-    """
-    if _max_bindings(query, layouts, max_rows) <= _MAX_BINDINGS:
-        return ""
+    """Return the name of a scanned relation in which each row leads to only a few bindings, or None."""
     scans = [(i, clause.collection) for i, clause in enumerate(query.body) if isinstance(clause, Scan)]
     return next((name for i, name in scans if _max_bindings(query, layouts, max_rows, i) <= _MAX_BINDINGS), None)
 
@@ -84,16 +81,35 @@ def _driver(query: Select, layouts: Layouts, max_rows: Mapping[str, int]) -> str
 def _max_bindings(query: Select, layouts: Layouts, max_rows: Mapping[str, int], driver: int | None = None) -> float:
     """Return an upper bound on the bindings of a query. With a `driver`, the bound is for one row of the scan at that position.
 
-    The result is infinite if no bound is known, or if an expression or a subquery may be slow.
+    The result is infinite if no bound is known.
     """
-    variables = frozenset(name for clause in query.body for name in target_names(getattr(clause, "target", "_")))
-    expressions = [*query.head, *(clause.test for clause in query.body if isinstance(clause, Condition))]
-    subqueries = [node for expression in expressions for node in walk(expression) if isinstance(node, Exists)]
-    if not all(map(_is_cheap_expression, expressions)):
-        return math.inf
-    if not all(_is_cheap_subquery(subquery, layouts, max_rows, variables) for subquery in subqueries):
-        return math.inf
+    if driver is not None and sum(not isinstance(clause, Condition) for clause in query.body) == 1:
+        return 1  # The driver is the only loop, so we need no plan.
     return _max_bindings_of_plan(plan(query.body, layouts, driver), max_rows)
+
+
+def _expressions_of(query: Select) -> list[Expression]:
+    """Return the columns of a query's head, and its conditions."""
+    return [*query.head, *(clause.test for clause in query.body if isinstance(clause, Condition))]
+
+
+@cached_per_query
+def _has_cheap_expressions(query: Select) -> bool:
+    """Return whether a query has no rank, no flat map, and no expression that may be slow. Subqueries do not count."""
+    if ranks_rows(query) or any(isinstance(clause, Iterate) for clause in query.body):
+        return False
+    return all(map(_is_cheap_expression, _expressions_of(query)))
+
+
+@cached_per_query
+def _subqueries_of(query: Select) -> tuple[Exists, ...]:
+    return tuple(node for expression in _expressions_of(query) for node in walk(expression) if isinstance(node, Exists))
+
+
+def _has_cheap_subqueries(query: Select, layouts: Layouts, max_rows: Mapping[str, int]) -> bool:
+    """Return whether each subquery of a query reads only a few rows."""
+    variables = frozenset(name for clause in query.body for name in target_names(getattr(clause, "target", "_")))
+    return all(_is_cheap_subquery(subquery, layouts, max_rows, variables) for subquery in _subqueries_of(query))
 
 
 def _is_cheap_subquery(node: Exists, layouts: Layouts, max_rows: Mapping[str, int], variables: frozenset[str]) -> bool:

@@ -26,7 +26,7 @@ In the engine, a variable or attribute named `derivation` holds a `LoweredRule`.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from functools import cached_property
+from functools import cache, cached_property
 from typing import Any
 
 import attrs
@@ -97,8 +97,10 @@ class LoweredRule:
         rule's own head, which reads the rows of the previous round.
         """
         preferred = self.small_inputs or (self.head,)
-        scans = (i for i, clause in enumerate(self.query.body) if isinstance(clause, Scan) and clause.collection in preferred)
-        return next(scans, None)
+        for position, clause in enumerate(self.query.body):
+            if type(clause) is Scan and clause.collection in preferred:
+                return position
+        return None
 
     @property
     def driven_by(self) -> tuple[int, str] | None:
@@ -204,6 +206,7 @@ class _ProgramLowerer:
         self.staged = staged
         self.debug = debug
         self.schemas = {collection.name: collection.schema for collection in program.collections}
+        self._checked_sink_schemas: dict[str, Schema] = {}  # by the collection that the sinks change
         self.rules = [self._normalized(rule) for rule in program.rules]
         self.heads = [self._head(i, rule) for i, rule in enumerate(self.rules)]
         self.references = [tuple(references(rule, self.schemas)) for rule in self.rules]
@@ -213,13 +216,12 @@ class _ProgramLowerer:
     def lowered(self) -> LoweredProgram:
         """Return the lowered program."""
         self._classify()
-        derivations = [attrs.evolve(derivation, number=i) for i in range(len(self.rules)) for derivation in self._derivations(i)]
+        derivations = [derivation for i in range(len(self.rules)) for derivation in self._derivations(i)]
         relations = {relation.name: relation for relation in self._relations()}
         derivations += self._copy_rules(relations)
         components = tuple(
             component if component.recursive else _mark_counted(component, relations[component.relations[0]])
             for component in _components(relations, derivations)
-            if component.derivations
         )
         return LoweredProgram(relations, components, self._pending(), self._sends(), self._invariants())
 
@@ -240,15 +242,16 @@ class _ProgramLowerer:
         head = self._sink(f"·pending {number}", rule, None)
         return self._with_lattice_values(head, collection) if collection.schema.lattices and not rule.by_key else head
 
-    @staticmethod
-    def _sink(name: str, rule: Rule, collection: Collection | None) -> DeclaredRelation:
+    def _sink(self, name: str, rule: Rule, collection: Collection | None) -> DeclaredRelation:
         """Return a sink for the rows of a statement. Every column of a sink is a key column, so its rows cannot conflict.
 
         If `collection` is given and the statement yields whole rows of it, the rows are checked against the collection's column types.
         """
         if collection is None or len(rule.query.head) != collection.schema.width:
             return DeclaredRelation(name, RelationKind.TRANSIENT, _unchecked_schema(rule.query))
-        return DeclaredRelation(name, RelationKind.TRANSIENT, all_key(collection.schema, checked=True), checked=True)
+        if collection.name not in self._checked_sink_schemas:
+            self._checked_sink_schemas[collection.name] = all_key(collection.schema, checked=True)
+        return DeclaredRelation(name, RelationKind.TRANSIENT, self._checked_sink_schemas[collection.name], checked=True)
 
     @staticmethod
     def _with_lattice_values(head: DeclaredRelation, collection: Collection) -> DeclaredRelation:
@@ -266,7 +269,7 @@ class _ProgramLowerer:
         query = _with_joins(rule, self.schemas)
         if rule.kind == "bootstrap":
             query = attrs.evolve(query, body=(Scan("_", START), *query.body))
-        return attrs.evolve(rule, query=query)
+        return rule if query is rule.query else attrs.evolve(rule, query=query)
 
     # -- standing and transient
 
@@ -302,20 +305,18 @@ class _ProgramLowerer:
 
     def _classify_component(self, rules: list[int]) -> None:
         """Classify the heads of one component's rules. The rules may be recursive, so the flags are propagated until nothing changes."""
-        names = dict.fromkeys(self.heads[i].name for i in rules)
         # Compute `has_transient` first, because `_can_derive_standing` reads it.
-        while newly_marked := [
-            name for name in names if not self.has_transient[name] and self._any_rule(self._can_derive_transient, rules, name)
-        ]:
-            self.has_transient.update(dict.fromkeys(newly_marked, True))
-        while newly_marked := [
-            name for name in names if not self.has_standing[name] and self._any_rule(self._can_derive_standing, rules, name)
-        ]:
-            self.has_standing.update(dict.fromkeys(newly_marked, True))
+        self._propagate(self.has_transient, self._can_derive_transient, rules)
+        self._propagate(self.has_standing, self._can_derive_standing, rules)
 
-    def _any_rule(self, test: Callable[[int], bool], rules: list[int], name: str) -> bool:
-        """Return whether one of `rules` fills the relation `name` and passes `test`."""
-        return any(test(i) for i in rules if self.heads[i].name == name)
+    def _propagate(self, flags: dict[str, bool], test: Callable[[int], bool], rules: list[int]) -> None:
+        """Set the flag of each relation that is filled by a rule that passes `test`. A new flag may let more of the `rules` pass."""
+        has_changed = True
+        while has_changed:
+            has_changed = False
+            for i in rules:
+                if not flags[self.heads[i].name] and test(i):
+                    flags[self.heads[i].name] = has_changed = True
 
     def _can_derive_standing(self, i: int) -> bool:
         """Return whether rule `i` can derive standing rows, which depend only on other standing rows."""
@@ -343,23 +344,27 @@ class _ProgramLowerer:
         rule = self.rules[i]
         head = self.heads[i]
         reads = self.references[i]
-        aggregating = aggregates(rule.query)
+        aggregating = _aggregates(rule.query)
         if self._can_derive_standing(i):
-            query = rebuild(rule.query, self._read_standing_part)
-            name = self._standing_name(head.name) if head.kind is not RelationKind.TABLE else head.name
-            standing_reads = tuple(attrs.evolve(read, collection=self._standing_name(read.collection)) for read in reads)
-            yield LoweredRule(rule, name, query, standing=True, references=standing_reads, aggregates=aggregating)
-
             mixed = frozenset(read.collection for read in reads if self._is_mixed(read.collection))
+            query = _on_standing_parts(rule.query, mixed)
+            name = self._standing_name(head.name) if head.kind is not RelationKind.TABLE else head.name
+            standing_reads = tuple(
+                attrs.evolve(read, collection=f"{read.collection}!") if read.collection in mixed else read for read in reads
+            )
+            yield LoweredRule(rule, name, query, standing=True, references=standing_reads, aggregates=aggregating, number=i)
+
             if any(self.schemas[relation].lattices for relation in mixed if relation in self.schemas):
                 # A lattice merges standing and transient values into one row. There are no separate transient rows to start from, so the
                 # transient half of the rule runs in full in every tick.
-                transient = LoweredRule(rule, head.name, rule.query, standing=False, references=reads, aggregates=aggregating)
+                transient = LoweredRule(rule, head.name, rule.query, standing=False, references=reads, aggregates=aggregating, number=i)
                 yield self._in_every_tick(transient)
             elif mixed:
-                yield LoweredRule(rule, head.name, rule.query, standing=False, references=reads, overlays=mixed, aggregates=aggregating)
+                yield LoweredRule(
+                    rule, head.name, rule.query, standing=False, references=reads, overlays=mixed, aggregates=aggregating, number=i
+                )
         elif self._can_derive_transient(i):
-            transient = LoweredRule(rule, head.name, rule.query, standing=False, references=reads, aggregates=aggregating)
+            transient = LoweredRule(rule, head.name, rule.query, standing=False, references=reads, aggregates=aggregating, number=i)
             # If a rule needs a row of a purely transient relation, it runs only when that relation has rows.
             # Any other rule may fire in any tick.
             has_trigger = any(read.required and not read.within and not self.has_standing[read.collection] for read in reads)
@@ -368,21 +373,13 @@ class _ProgramLowerer:
     @staticmethod
     def _in_every_tick(derivation: LoweredRule) -> LoweredRule:
         """Return the rule joined with `TICK`, so that it runs in every tick."""
-        tick = Scan("_", TICK)
-        query = attrs.evolve(derivation.query, body=(*derivation.query.body, tick))
-        reference = Reference(TICK, monotone=True, scanned=True, required=True, span=tick.span)
+        query = _joined_with_tick(derivation.query)
+        reference = Reference(TICK, monotone=True, scanned=True, required=True, span=query.body[-1].span)
         return attrs.evolve(derivation, query=query, references=(*derivation.references, reference))
 
     def _standing_name(self, name: str) -> str:
         """Return the name of the relation that holds the standing rows of `name`."""
         return f"{name}!" if self._is_mixed(name) else name
-
-    def _read_standing_part(self, node: Any) -> Any:
-        """If a node of a query reads a mixed relation `name`, return a copy that reads `name!`. Other nodes stay equal."""
-        # Generated code tells scans apart by their identity, so each scan becomes a new object in any case.
-        if isinstance(node, Scan) or (hasattr(node, "collection") and self._is_mixed(node.collection)):
-            return attrs.evolve(node, collection=self._standing_name(node.collection))
-        return node
 
     def _copy_rules(self, relations: Mapping[str, DeclaredRelation]) -> Iterable[LoweredRule]:
         """Yield the rule `name <= name!` for every mixed scratch.
@@ -404,7 +401,7 @@ class _ProgramLowerer:
     def _relations(self) -> Iterable[DeclaredRelation]:
         """Yield all relations of the lowered program: `TICK` and `START`, the relations of the collections, and then the sinks."""
         for event in (TICK, START):
-            yield DeclaredRelation(event, RelationKind.TRANSIENT, schema_of([Column("no")]))
+            yield DeclaredRelation(event, RelationKind.TRANSIENT, _event_schema())
         heads = {head.name: head for head in self.heads}
         for collection in self.program.collections:
             name = collection.name
@@ -424,7 +421,7 @@ class _ProgramLowerer:
             # No rule reads a sink, so it needs no copy of the standing rows. For lattices, see `_copy_rules`.
             yield attrs.evolve(head, kind=RelationKind.TRANSIENT if is_sink or head.schema.lattices else RelationKind.OVERLAY)
         else:
-            yield attrs.evolve(head, kind=RelationKind.STANDING if self.has_standing[head.name] else RelationKind.TRANSIENT)
+            yield attrs.evolve(head, kind=RelationKind.STANDING) if self.has_standing[head.name] else head
 
     def _sink_parts(self, name: str) -> tuple[str, ...]:
         """Return the names of the relations that together hold the rows of a sink: two if the sink is mixed, otherwise one."""
@@ -475,9 +472,41 @@ def _with_joins(rule: Rule, schemas: Mapping[str, Schema]) -> Select:
     return rewritings[shapes]
 
 
+def _on_standing_parts(query: Select, mixed: frozenset[str]) -> Select:
+    """Return a query that reads `name!` in place of each relation `name` in `mixed`. Programs share the result, as with `_with_joins`."""
+
+    def redirect(node: Any) -> Any:
+        if getattr(node, "collection", None) in mixed:
+            return attrs.evolve(node, collection=f"{node.collection}!")
+        # Generated code tells scans apart by their identity, so each scan becomes a new object in any case.
+        return attrs.evolve(node) if isinstance(node, Scan) else node
+
+    rewritings = _rewritings_of(query)
+    if mixed not in rewritings:
+        rewritten = rebuild(query, redirect)
+        if rewritten is query:
+            return query  # In its own cache, the query would never be freed.
+        rewritings[mixed] = rewritten
+    return rewritings[mixed]
+
+
+@cached_per_query
+def _joined_with_tick(query: Select) -> Select:
+    return attrs.evolve(query, body=(*query.body, Scan("_", TICK)))
+
+
+_aggregates = cached_per_query(aggregates)
+
+
+@cache
+def _event_schema() -> Schema:
+    """Return the schema of `TICK` and `START`."""
+    return schema_of([Column("no")])
+
+
 @cached_per_query
 def _rewritings_of(query: Select) -> dict[object, Select]:
-    """Return the cache of `_with_joins` for one query."""
+    """Return the cache for one query. The keys of `_with_joins` are tuples, and those of `_on_standing_parts` are sets."""
     return {}
 
 
@@ -505,7 +534,7 @@ def all_key(schema: Schema, checked: bool) -> Schema:
 
 
 def _components(relations: Mapping[str, DeclaredRelation], derivations: Sequence[LoweredRule]) -> list[Component]:
-    """Return the strongly connected components of the dependency graph. Each comes after the components that it reads."""
+    """Return the strongly connected components that have rules. Each comes after the components that it reads."""
     inputs: dict[str, list[str]] = {name: [] for name in relations}
     rules_by_head: dict[str, list[LoweredRule]] = {name: [] for name in relations}
     for derivation in derivations:
@@ -514,10 +543,12 @@ def _components(relations: Mapping[str, DeclaredRelation], derivations: Sequence
     return [
         Component(tuple(names), tuple(derivation for name in names for derivation in rules_by_head[name]))
         for names in strongly_connected(inputs)
+        if rules_by_head[names[0]]
     ]
 
 
 def _mark_counted(component: Component, head: DeclaredRelation) -> Component:
-    """Return a copy of a non-recursive component. Its rules have `counted` set if `head` is a standing view."""
-    counted = head.kind is RelationKind.STANDING
-    return Component(component.relations, tuple(attrs.evolve(derivation, counted=counted) for derivation in component.derivations))
+    """Return a non-recursive component, with `counted` set in its rules if `head` is a standing view."""
+    if head.kind is not RelationKind.STANDING:
+        return component
+    return Component(component.relations, tuple(attrs.evolve(derivation, counted=True) for derivation in component.derivations))

@@ -13,7 +13,7 @@ from typing import Any
 
 from attrs import evolve
 
-from bloompy.engine.planning.query_planner import Find, Layouts, Test, layouts_of, plan
+from bloompy.engine.planning.query_planner import Find, Layouts, Test, plan
 from bloompy.engine.planning.rule_lowering import Component, DeclaredRelation, LoweredProgram, LoweredRule
 from bloompy.engine.rows.relation import RelationKind
 from bloompy.ir.equality_condition_classes import column_of, equal
@@ -29,17 +29,14 @@ _EXTRA_IF_RANK_ON_LEFT = {"_0 < _1": 0, "_0 <= _1": 1, "_0 == _1": 1}
 _EXTRA_IF_RANK_ON_RIGHT = {"_0 > _1": 0, "_0 >= _1": 1, "_0 == _1": 1}
 
 
-def with_top_n_relations(lowered: LoweredProgram, parameters: Mapping[str, Any]) -> LoweredProgram:
+def with_top_n_relations(lowered: LoweredProgram, layouts: Layouts) -> LoweredProgram:
     """Return the program with a separate relation for the top rows of each ranked view that can be optimised.
 
     Args:
         lowered: the program to optimise.
-        parameters: the values of the instance's params.
+        layouts: its relations and types.
     """
     ranked = [component for component in lowered.components if _rank_column(component, lowered.relations) is not None]
-    if not ranked:
-        return lowered
-    layouts = layouts_of(lowered, parameters)
     for component in ranked:
         [view] = component.relations
         [ranking_rule] = component.derivations

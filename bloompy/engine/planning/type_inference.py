@@ -13,7 +13,8 @@ from __future__ import annotations
 import ast
 import typing
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, TypeAlias
+from functools import lru_cache
+from typing import Any, NamedTuple, TypeAlias
 
 from attrs import field, frozen
 
@@ -29,7 +30,6 @@ from bloompy.ir.nodes import (
     Expression,
     Field,
     Get,
-    Iterate,
     Lookup,
     Member,
     Parameter,
@@ -61,8 +61,7 @@ _HASHABLE: Types = _NUMBERS | _TEXT | {bytes, type(None)}
 """Every value of these classes is hashable. `tuple` is missing, because a tuple may hold a list."""
 
 
-@frozen
-class InferredType:
+class InferredType(NamedTuple):
     """The possible classes of an expression's value, and whether the expression is safe (it cannot raise)."""
 
     types: Types = ANY
@@ -78,7 +77,7 @@ class TypeScope:
 
     Attributes:
         columns: the column types, by relation. If a relation is missing, its columns may have any type.
-        variables: the types of the variables that `for` clauses bind.
+        variables: the types of the variables that `for` clauses bind. If a variable is missing, it may have any type.
         parameters: the values of the instance's params.
     """
 
@@ -90,15 +89,16 @@ class TypeScope:
         """Return this scope, extended by the variables that the clauses bind."""
         bound: dict[str, Types] = {}
         for clause in body:
-            match clause:
-                # In `for a, b in self.c`, each variable has the type of its column. Nothing is known about any other variable.
-                case Scan(tuple() as target, collection):
-                    columns = self.of(collection)
-                    for i, part in enumerate(target):
-                        types = columns[i] if isinstance(part, str) and i < len(columns) else ANY
-                        bound.update(dict.fromkeys(target_names(part), types))
-                case Scan(target) | Iterate(target):
-                    bound.update(dict.fromkeys(target_names(target), ANY))
+            if isinstance(clause, Condition):
+                continue
+            # In `for a, b in self.c`, each variable has the type of its column. Nothing is known about any other variable.
+            if isinstance(clause, Scan) and isinstance(clause.target, tuple):
+                columns = self.of(clause.collection)
+                for i, part in enumerate(clause.target):
+                    types = columns[i] if isinstance(part, str) and i < len(columns) else ANY
+                    bound.update(dict.fromkeys(target_names(part), types))
+            elif bound or self.variables:  # Otherwise the new variables hide no known type.
+                bound.update(dict.fromkeys(target_names(clause.target), ANY))
         return TypeScope(self.columns, {**self.variables, **bound}, self.parameters) if bound else self
 
     def of(self, collection: str) -> tuple[Types, ...]:
@@ -138,6 +138,8 @@ def column_types(lowered: LoweredProgram, parameters: Mapping[str, Any]) -> Colu
         name = next(iter(worklist))
         del worklist[name]
         before = list(types[name])
+        if all(column == ANY for column in before):
+            continue  # No rule can widen these types.
         for derivation in rules_by_target[name]:
             head = lowered.relations[derivation.head]
             derived = _declared(head) if head.checked else _of_head(derivation, scope)
@@ -200,6 +202,11 @@ def equals_itself(possible: Types) -> bool:
 
 def infer_type(expression: Expression, scope: TypeScope) -> InferredType:
     """Infer the type of an expression, and whether the expression is safe."""
+    # Most nodes are of these two kinds, and a `match` would take several times as long.
+    if type(expression) is Field and type(expression.row) is RowVariable:
+        return InferredType(scope.column(expression.row.collection, expression.index), True)
+    if type(expression) is Python:
+        return _of_template(expression.template, *[infer_type(part, scope) for part in expression.parts])
     match expression:
         case Const(value):
             return InferredType(frozenset({type(value)}), True)
@@ -211,8 +218,6 @@ def infer_type(expression: Expression, scope: TypeScope) -> InferredType:
             return InferredType(frozenset({type(scope.parameters[name])}) if name in scope.parameters else ANY, True)
         case TickValue(name):
             return InferredType(frozenset({OF_TICK[name]}), True)
-        case Field(RowVariable(_, collection), _, index):
-            return InferredType(scope.column(collection, index), True)
         case Field(Lookup(collection), _, index):
             return InferredType(scope.column(collection, index))  # This is not safe, because the row may be missing.
         case Field(Get(collection, key, default), _, index):
@@ -226,8 +231,6 @@ def infer_type(expression: Expression, scope: TypeScope) -> InferredType:
             return (
                 _UNKNOWN if user else InferredType(_of_aggregate(function, [infer_type(argument, scope).types for argument in arguments]))
             )
-        case Python(template, parts):
-            return _of_python(parsed(template), [infer_type(part, scope) for part in parts])
     return _UNKNOWN
 
 
@@ -260,6 +263,12 @@ def _of_aggregate(function: str, arguments: Sequence[Types]) -> Types:
         return frozenset({int})
     numbers = _FLOATS if function == "avg" else _NUMBERS
     return numbers if function in ("sum", "avg") and arguments[0] <= _NUMBERS else ANY
+
+
+@lru_cache(maxsize=2048)
+def _of_template(template: str, *parts: InferredType) -> InferredType:
+    """Infer the type of a template, which follows from the types of its placeholders alone."""
+    return _of_python(parsed(template), parts)
 
 
 def _of_python(node: ast.expr, parts: Sequence[InferredType]) -> InferredType:

@@ -19,12 +19,12 @@ from typing import Any
 
 from bloompy.engine.names.references import classes_in_columns, named_by_query
 from bloompy.engine.planning.component_triggers import ComponentTriggers
-from bloompy.engine.planning.query_planner import Layouts, Sizes
+from bloompy.engine.planning.query_planner import Layouts, Sizes, layouts_of
 from bloompy.engine.planning.recomputed_views import with_recomputed_views
 from bloompy.engine.planning.rule_lowering import TICK, Component, LoweredProgram, LoweredRule, lower
 from bloompy.engine.planning.subquery_delta_joins import SubquerySite
 from bloompy.engine.planning.top_n import with_top_n_relations
-from bloompy.engine.planning.type_inference import TypeScope, column_types
+from bloompy.engine.planning.type_inference import TypeScope
 from bloompy.engine.rows.pending_changes import PendingChanges
 from bloompy.engine.rows.relation import RelationKind
 from bloompy.engine.rule_codegen.disk_cache import program_cache_entry
@@ -41,7 +41,8 @@ from bloompy.user_code.objects import SCALARS
 OPTIMISERS = (with_top_n_relations, with_recomputed_views)
 """The optimisers, in the order in which they run.
 
-Each takes a lowered program and the values of its params, and returns a program with the same results.
+Each takes a lowered program and its `Layouts`, and returns a program with the same results.
+The types of columns are inferred again only if an optimiser replaces the mapping `relations`.
 For each optimiser, `tests/engine/test_worth.py` names a program that needs it.
 """
 
@@ -187,12 +188,15 @@ def _prepare(program: Program, staged: frozenset[str], debug: bool, parameters: 
     function (None).
     """
     lowered = lower(program, staged, debug)
+    layouts = layouts_of(lowered, parameters)
     for optimiser in OPTIMISERS:
-        lowered = optimiser(lowered, parameters)
+        lowered = optimiser(lowered, layouts)
+        if lowered.relations is not layouts.relations:
+            layouts = layouts_of(lowered, parameters)
     constants = frozenset(name for name, value in parameters.items() if type(value) in SCALARS)
     has_classes = bool(classes_in_columns(program))
     names = {i: names for i, component in enumerate(lowered.components) if (names := _watched_names(component, constants, has_classes))}
-    return lowered, column_types(lowered, parameters), names, [], None
+    return lowered, layouts.scope.columns, names, [], None
 
 
 def _packed_relations(lowered: LoweredProgram, tables: Iterable[str]) -> frozenset[str]:
@@ -234,7 +238,7 @@ def _watched_names(component: Component, constants: frozenset[str], has_classes:
     The params in `constants` are left out, because their values cannot change. If `has_classes`, columns hold objects of the user.
     An attribute of a row's value may then be a method.
     """
-    uses = [(rule.rule.scope, named_by_query(rule.query)) for rule in component.derivations if rule.standing]
+    uses = [(rule.rule.scope, named_by_query(rule.rule.query)) for rule in component.derivations if rule.standing]
     # A transient rule keeps no rows between ticks, so a change to one of its names rarely leaves a stale result.
     # But the tick function caches the results of tests such as `r.op in ON_FILES`, so we watch the names in these tests.
     tests = (test for rule in component.derivations if not rule.standing for _, test in selections(rule))
