@@ -11,15 +11,15 @@ from pathlib import Path
 
 import pytest
 
-from bloompy import Bloom
-from bloompy.engine.rule_codegen import disk_cache
-from bloompy.engine.rule_codegen.disk_cache import MIN_CACHED_RULES, DiskCacheEntry, program_cache_entry
+from bloompy import Bloom, exec_source
+from bloompy.engine.rule_codegen import disk_cache, shared_rules
+from bloompy.engine.rule_codegen.disk_cache import MIN_CACHED_RULES, DiskCacheEntry, GrowingCacheEntry, program_cache_entry
 from bloompy.engine.rule_codegen.prepared_program import PreparedProgram
 from bloompy.std.routing import Routing
 from bloompy_fs.rules.namenode import NameNode
 from bloompy_mr.jobtracker import JobTracker
 from bloompy_paxos.kvs import ReplicatedKeyValueStore
-from tests.engine.text_programs import written
+from tests.engine.text_programs import after, written
 
 STEPS = "\n".join([
     "from bloompy import Bloom, agg, interface, param, rule, scratch\n\nclass Steps(Bloom):",
@@ -67,12 +67,17 @@ print("made", *dict.fromkeys(made))
 
 
 @pytest.fixture
-def start(tmp_path: Path) -> Callable[[], subprocess.Popen[str]]:
+def start(tmp_path: Path, tmp_path_factory: pytest.TempPathFactory) -> Callable[[], subprocess.Popen[str]]:
     """Starts a process with programs of its own and of this distribution; all keep what they make in one folder."""
     (tmp_path / "steps.py").write_text(STEPS)
     (tmp_path / "main.py").write_text(MAIN)
+    # The tests share Python's own bytecode, which takes seconds to compile. Each begins without any file of bloompy.
+    cache = tmp_path_factory.getbasetemp() / "bytecode"
+    for path in list(cache.rglob("*")):
+        if path.is_file() and path.suffix != ".pyc":
+            path.unlink()
     environment = {name: value for name, value in os.environ.items() if name != "PYTHONDONTWRITEBYTECODE"}
-    environment |= {"PYTHONPYCACHEPREFIX": str(tmp_path / "cache"), "PYTHONPATH": str(Path(__file__).parents[2])}
+    environment |= {"PYTHONPYCACHEPREFIX": str(cache), "PYTHONPATH": str(Path(__file__).parents[2])}
     command = [sys.executable, str(tmp_path / "main.py")]
     return lambda: subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 
@@ -139,6 +144,16 @@ def test_the_collector_runs_again_if_another_thread_ends_its_pause_during_a_save
     assert gc.isenabled()
 
 
+def test_each_writer_keeps_the_values_that_others_have_added(writing: None) -> None:
+    first, second = GrowingCacheEntry(file()), GrowingCacheEntry(file())
+    for entry, values in ((first, [1, 2]), (second, [2, pytest.Item, 3])):
+        for value in values:
+            entry.add("numbers", value)
+        entry.save()
+    assert list(GrowingCacheEntry(file()).take("numbers")) == [1, 2, 3]
+    assert not GrowingCacheEntry(file(b"o" * 32)).found
+
+
 # --- what counts for which program
 
 
@@ -177,3 +192,15 @@ def test_classes_that_may_change_unseen_are_not_kept(writing: None) -> None:
     assert program_cache_entry(Routing.program_ir, "").load() is DiskCacheEntry
     program_cache_entry(Routing.program_ir, "").save(pytest.Item)
     assert program_cache_entry(Routing.program_ir, "").load() is DiskCacheEntry
+
+
+def test_a_subclass_takes_the_functions_in_the_file_of_its_base_class(writing: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    source = tmp_path / "steps.py"
+    source.write_text(STEPS)
+    exec_source(STEPS, name=str(source))["Steps"]()._machine.compile_ahead()
+    # From here on, the test is like a later process that cannot compile.
+    monkeypatch.setattr(shared_rules, "_SHARED_RULES", {})
+    monkeypatch.delattr(shared_rules.SharedRule, "_generate")
+    base = exec_source(STEPS, name=str(source))["Steps"]
+    base().tick()
+    assert list(after(type("Subclass", (base,), {})(), "asked.insert(1)").total) == [(6,)]

@@ -36,7 +36,7 @@ class Scaled(Bloom):
 def made(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     """What was made, in order."""
     found: list[str] = []
-    for owner, name in ((rule_lowering._ProgramLowerer, "lowered"), (FunctionGenerator, "template")):
+    for owner, name in ((rule_lowering._ProgramLowerer, "lowered"), (shared_rules.SharedRule, "_generate"), (FunctionGenerator, "template")):
         function: Any = getattr(owner, name)
         monkeypatch.setattr(owner, name, lambda *given, name=name, function=function: found.append(name) or function(*given))
     return found
@@ -44,6 +44,7 @@ def made(monkeypatch: pytest.MonkeyPatch) -> list[str]:
 
 def test_later_instances_lower_and_compile_nothing(made: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(shared_rules, "_SHARED_RULES", {})  # Other tests may have compiled the rules of `Scaled`.
+    monkeypatch.setattr(shared_rules, "_SHARED_CODE", {})
 
     class Own(Scaled):
         pass
@@ -146,8 +147,11 @@ def test_functions_are_shared_by_instances_of_like_sizes_only(made: list[str]) -
         made.clear()
         program = after(Joined(), f"few.insert(*((i, i) for i in range({few}))); many.insert(*((i, i) for i in range({many})))", "asked.insert(1)")
         assert list(program.found) == [(1, 1)]
-        return made.count("template")
+        return made.count("_generate")
 
     assert compiled(10, 20_000) > 0
     assert compiled(11, 21_000) == 0
     assert compiled(20_000, 10) > 0
+    assert "template" not in made  # The new plan equals the old one.
+    after(Joined(), "few.insert((1, 1)); many.insert(*((1, i) for i in range(500)))", "asked.insert(1)")
+    assert "template" in made

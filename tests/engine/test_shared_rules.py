@@ -5,13 +5,15 @@ from __future__ import annotations
 import gc
 import traceback
 import weakref
-from typing import Any
+from typing import Any, get_args
 
 import attrs
 import pytest
 
 from bloompy import Bloom, exec_source, interface, param, rule, scratch, table
+from bloompy.engine.planning.query_planner import Step
 from bloompy.engine.planning.rule_lowering import DeclaredRelation, LoweredRule
+from bloompy.engine.planning.timeout_conditions import Deadline
 from bloompy.engine.rule_codegen.function_variants import FunctionForm, FunctionVariant
 from bloompy.engine.rule_codegen.prepared_program import PreparedProgram, prepared
 from bloompy.engine.rule_codegen.rule_function import FunctionGenerator
@@ -53,7 +55,7 @@ def checked_templates(instance: Bloom) -> dict[str, FunctionTemplate]:
         for derivation in component.derivations:
             checked = layouts.relations[derivation.head].checked
             unshared = FunctionGenerator(derivation, program.schemas, layouts, (), checked).template(variant)
-            template = templates[derivation.rule.label] = program.template(derivation, variant, (), layouts)
+            template = templates[derivation.rule.label] = program.functions.template(derivation, variant, (), layouts)
             assert template.code == unshared.code, derivation.rule.place
     return templates
 
@@ -76,7 +78,20 @@ def test_a_subclass_shares_inherited_rules_even_if_their_numbers_differ() -> Non
 
 
 def test_a_param_of_another_type_changes_only_the_rules_that_read_it() -> None:
-    assert shared_with_shop(Shop(limit=2.5)) == {"Shop.want", "Shop.remember"}
+    class Typed(Shop):
+        limit = param(None)
+
+        @rule
+        def want(self):
+            self.wanted <= self.stock
+
+    with_number = checked_templates(Typed(limit=10))
+    with_text = checked_templates(Typed(limit="ten"))
+    assert {label for label in with_number if with_number[label].code is not with_text[label].code} == {"Shop.report"}
+
+
+def test_other_types_need_no_new_code_if_the_plans_stay_the_same() -> None:
+    assert shared_with_shop(Shop(limit=2.5)) == {"Shop.want", "Shop.report", "Shop.remember"}
 
 
 def test_a_rule_is_not_shared_if_its_input_has_another_lifetime() -> None:
@@ -161,6 +176,6 @@ def test_shared_functions_go_with_their_last_program() -> None:
 
 def test_a_context_covers_the_fields_that_comparisons_ignore() -> None:
     """A context has `span`, and the part of `made` that errors show. The generator reads neither `once` nor `taken`."""
-    node_classes = [cls for cls in vars(rules).values() if isinstance(cls, type) and attrs.has(cls)]
+    node_classes = [cls for cls in (*vars(rules).values(), *get_args(Step), Deadline) if isinstance(cls, type) and attrs.has(cls)]
     ignored = {field.name for cls in (*node_classes, LoweredRule, DeclaredRelation) for field in attrs.fields(cls) if not field.eq}
     assert ignored == {"span", "made", "once", "taken"}

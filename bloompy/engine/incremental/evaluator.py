@@ -274,9 +274,9 @@ class IncrementalEvaluator:
         graph = self._state.graph
         graph.compile_ahead(wanted)
         if self._state.fast_path.is_enabled:
-            graph.prepared.compile_tick_function()
+            graph.prepared.functions.tick_code(counting=self._state.transaction.tally is not None)
         # A server is often killed, and then no exit handler saves the cache.
-        graph.prepared.save_if_changed()
+        graph.prepared.functions.file.save()
 
     # -- reading the results of the last tick
 

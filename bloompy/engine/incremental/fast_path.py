@@ -108,9 +108,9 @@ class FastPath:
 
     def counting_preparation(self) -> Callable[[], object] | None:
         """Return a function that generates the code for `count_in`, or None if that needs no new code."""
-        prepared = self._graph.prepared
-        # `counting_tick_code` is a cached property: reading it generates the function, and stores it in `vars(prepared)`.
-        return None if self._kept_runner is None or "counting_tick_code" in vars(prepared) else lambda: prepared.counting_tick_code
+        functions = self._graph.prepared.functions
+        is_compiled = True in functions.tick_codes
+        return None if self._kept_runner is None or is_compiled else lambda: functions.tick_code(counting=True)
 
     def forget_selections(self) -> None:
         """Clear the cached results of selections, because a function or constant that the rules use has changed."""

@@ -43,7 +43,7 @@ class RuleFunctions:
         """Return the generated function for one variant of a rule, bound to the relations of this instance."""
         head = self._workspace.relations[derivation.head]
         scope = self._workspace.environment.scopes.get(derivation.rule.scope, _EMPTY_SCOPE)
-        template = self._prepared.template(derivation, variant, tuple(scope.closure), self._workspace.layouts)
+        template = self._prepared.functions.template(derivation, variant, tuple(scope.closure), self._workspace.layouts)
         # The id is a safe key, because `_prepared` keeps the template alive.
         function = self._functions.get(id(template))
         if function is None:
@@ -58,4 +58,4 @@ class RuleFunctions:
         for derivation in derivations:
             scope = self._workspace.environment.scopes.get(derivation.rule.scope, _EMPTY_SCOPE)
             for variant in expected_variants(derivation, self._workspace):
-                self._prepared.template(derivation, variant, tuple(scope.closure), layouts)
+                self._prepared.functions.template(derivation, variant, tuple(scope.closure), layouts)

@@ -96,7 +96,7 @@ class TickRunner:
 
     def count(self, counts: RuleCounts | None) -> None:
         """Create the tick function `run`. It adds the number of each rule's new rows to `counts`, unless that is None."""
-        code = self._prepared.compile_tick_function() if counts is None else self._prepared.counting_tick_code
+        code = self._prepared.functions.tick_code(counting=counts is not None)
         self._globals["_tally"] = counts
         self._selection_masks = []  # The generated code fills this again, by calling `_new_selection_masks`.
         exec(code, self._globals)

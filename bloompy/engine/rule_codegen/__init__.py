@@ -8,6 +8,7 @@ Functions are compiled once per program, and then bound to each instance.
 - `tick_function.py` writes the function for a whole tick, with the help of `statement_guards.py`, `selection_dispatch.py` and
   `deferred_updates.py`.
 - `shared_closure_factories.py` and `instance_value_getters.py` bind a compiled function to an instance.
-- `prepared_program.py` holds all compiled functions of a program, and `disk_cache.py` saves them for the next process.
+- `prepared_program.py` holds what all instances of a program share, and `program_functions.py` its compiled functions.
+  `disk_cache.py` saves both for the next process.
 - `shared_rules.py` lets different programs, such as a class and its subclass, share the functions of their common rules.
 """

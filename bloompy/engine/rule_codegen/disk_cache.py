@@ -10,12 +10,13 @@ version. A file counts as a cache miss if it has a different key, is damaged or 
 
 from __future__ import annotations
 
-import copyreg
+import atexit
 import io
 import marshal
 import os
 import pickle
 import sys
+import weakref
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import cache
@@ -28,8 +29,10 @@ from typing import Any
 import attrs
 
 from bloompy.base.gc_pause import gc_disabled
-from bloompy.ir.nodes import Condition, Program
-from bloompy.schema import Schema, schema_of
+from bloompy.base.source_span import Span
+from bloompy.ir.nodes import Condition, Program, Select
+from bloompy.ir.query_cache import cached_per_query
+from bloompy.schema import Column, Schema, schema_of
 from bloompy.user_code.ownership import OUR_PACKAGES, Owner, owner_of
 
 MIN_CACHED_RULES = 20
@@ -80,10 +83,10 @@ class DiskCacheEntry:
             # Whatever went wrong, the caller can compute the value again.
             return None
 
-    def save(self, value: Any) -> None:
-        """Write a value to the file, if possible. The file is replaced atomically, so a concurrent reader never sees a partial one."""
+    def save(self, value: Any) -> bool:
+        """Write a value to the file, and return whether that worked. The file is replaced atomically, so nobody reads a partial one."""
         if self._path is None or not self.key or sys.dont_write_bytecode:
-            return
+            return False
         temporary = self._path.with_name(f"{self._path.name}.{os.getpid()}")
         # The folder may be read-only, the disk full, or the value impossible to pickle. We ignore all of these, because the program also
         # works without the cache.
@@ -95,6 +98,12 @@ class DiskCacheEntry:
                 temporary.replace(self._path)
             finally:
                 temporary.unlink(missing_ok=True)
+            return True
+        return False
+
+    def beside(self, suffix: str) -> DiskCacheEntry:
+        """Return the entry of a second file, which has another suffix and is valid under the same key."""
+        return DiskCacheEntry(self._path and self._path.with_suffix(f".{suffix}"), self.key, ())
 
     def _read(self) -> bytes:
         """Return the pickle in the file. Return b"" if the file is missing, has a different key, or is damaged."""
@@ -108,6 +117,60 @@ class DiskCacheEntry:
         checksum = data[_DIGEST_BYTES : 2 * _DIGEST_BYTES]
         body = data[2 * _DIGEST_BYTES :]
         return body if key == self.key and checksum == _hash(body) else b""
+
+
+class GrowingCacheEntry:
+    """A cache file that holds lists of values by name, and to which each process adds its own values.
+
+    Each value is pickled by itself. So a process unpickles only the values that it needs, and pickles only those that it has added.
+    The exit of the process saves them, if this object still exists.
+
+    Args:
+        file: the file, or None to turn caching off.
+
+    Attributes:
+        found: whether the file had any values.
+    """
+
+    def __init__(self, file: DiskCacheEntry | None) -> None:
+        self._file = file
+        self._pickles: dict[int | str, list[bytes]] = (file.load() if file else None) or {}
+        self._unsaved: list[tuple[int | str, Any]] = []
+        self.found = bool(self._pickles)
+        if file is not None:
+            atexit.register(_save_at_exit, weakref.ref(self))
+
+    def take(self, name: int | str) -> Iterator[Any]:
+        """Yield the values that the file had under a name. A second call yields nothing."""
+        for body in self._pickles.pop(name, ()):
+            with suppress(Exception):  # The caller can compute the value again.
+                yield pickle.loads(body)
+
+    def add(self, name: int | str, value: Any) -> None:
+        """Keep a value for the next `save`."""
+        if self._file is not None:
+            self._unsaved.append((name, value))
+
+    def save(self) -> None:
+        """Write the added values. If two processes do so at the same moment, the values of one are lost, and will be computed again."""
+        if self._file is None or not self._unsaved or sys.dont_write_bytecode:
+            return
+        unsaved, self._unsaved = self._unsaved, []
+        # Another process may have added values since this one has read the file.
+        pickles = self._file.load() or {}
+        for name, value in unsaved:
+            with suppress(Exception):  # The value may refer to a class of the user.
+                body = _pickled((), value)
+                if body not in pickles.setdefault(name, []):
+                    pickles[name].append(body)
+        self._file.save(pickles)
+
+
+def _save_at_exit(reference: weakref.ref[GrowingCacheEntry]) -> None:
+    """Save an entry if it still exists. The reference is weak, so that the exit handler keeps no values alive."""
+    entry = reference()
+    if entry is not None:
+        entry.save()
 
 
 def rules_cache_entry(cls: type) -> DiskCacheEntry:
@@ -190,46 +253,68 @@ def _sources(folder: str) -> Iterator[tuple[str, int, int]]:
 # --- hashing a program ------------------------------------------------------------------------------------------
 
 
-@cache
-def _attrs_reducer(cls: type) -> Callable[[Any], tuple[Any, ...]]:
-    """Return a pickle reducer for an attrs class. The reducer describes an instance by its class and its constructor's arguments."""
+class _ArgumentGetters(dict[type, Callable[[Any], tuple[Any, ...]] | None]):
+    """Maps an attrs class to a function that returns the constructor's arguments for an instance. Maps any other class to None."""
+
+    def __missing__(self, cls: type) -> Callable[[Any], tuple[Any, ...]] | None:
+        getter = _argument_getter(cls) if attrs.has(cls) else None
+        # A class of the user is not kept, so that it can be garbage collected.
+        if _is_fixed(cls):
+            self[cls] = getter
+        return getter
+
+
+_ARGUMENT_GETTERS = _ArgumentGetters()
+
+
+def _argument_getter(cls: type) -> Callable[[Any], tuple[Any, ...]]:
     names = [attribute.name for attribute in attrs.fields(cls) if attribute.init]
-    # We need a tuple. But `attrgetter` returns a bare value for one name, and fails for no names.
-    if len(names) == 1:
-        get_value = attrgetter(names[0])
-        return lambda node: (cls, (get_value(node),))
-    get_values = attrgetter(*names) if names else lambda _: ()
-    return lambda node: (cls, get_values(node))
+    # `attrgetter` returns a bare value for one name, and fails for no names.
+    return attrgetter(*names) if len(names) > 1 else lambda node: tuple(getattr(node, name) for name in names)
 
 
-class _ReducerTable(dict[type, Any]):
-    """A pickle dispatch table that creates the reducer of an attrs class on first use. It creates no reducer for `Schema`."""
-
-    def __missing__(self, cls: type) -> Any:
-        if cls is Schema or not attrs.has(cls):
-            raise KeyError(cls)
-        reducer = self[cls] = _attrs_reducer(cls)
-        return reducer
+def _is_fixed(cls: type) -> bool:
+    """Return whether a class belongs to bloompy or to Python, so that it cannot change unless the cache key changes too."""
+    return cls.__module__.partition(".")[0] == "bloompy" or owner_of(cls) is Owner.PYTHON
 
 
 def _program_key(program: Program, variant: str) -> bytes:
-    """Return the cache key of a program: a hash of its pickle, `variant` and the sources. Return b"" if the program cannot be pickled."""
-    stream = io.BytesIO()
-    writer = pickle.Pickler(stream, 5)
-    # The standard table is needed for column types such as `str | None`.
-    writer.dispatch_table = _ReducerTable({**copyreg.dispatch_table, Schema: _reduce_schema})
+    """Return the cache key of a program: a hash of its content, `variant` and the sources. Return b"" if it cannot be pickled."""
     try:
-        with gc_disabled():
-            writer.dump((program, variant, _sources_hash()))
-            writer.clear_memo()  # This frees the reducers' tuples before the collector sees them.
+        return _digest(program, variant, _sources_hash())
     except Exception:
         return b""
-    return _hash(stream.getvalue())
 
 
-def _reduce_schema(schema: Schema) -> tuple[Any, ...]:
-    """Reduce a schema to its columns and the name of its row class. This is enough for hashing, but cannot restore the schema."""
-    return tuple, ((*schema.columns, schema.row.__name__),)
+def _digest(*roots: Any) -> bytes:
+    """Return a hash of some trees of attrs objects and tuples. It covers the fields that `==` ignores, too.
+
+    We list the trees breadth-first, because a flat list is much faster to pickle. Each node adds two items, from which the number
+    of its children follows. So different trees give different lists.
+    """
+    flat: list[Any] = []
+    queue = [*roots]
+    for node in queue:
+        cls = type(node)
+        if cls is tuple:
+            flat += (tuple, len(node))
+            queue += node
+        elif (get_arguments := _ARGUMENT_GETTERS[cls]) is None:
+            flat += (None, node)
+        elif cls is Span or cls is Column:  # These are frequent, and have no children.
+            flat += (cls, get_arguments(node))
+        elif cls is Select:
+            flat += (cls, _query_digest(node))
+        else:
+            flat += (cls, None)
+            queue += (node.columns, node.row.__name__) if cls is Schema else get_arguments(node)
+    return _hash(pickle.dumps(flat, 5))
+
+
+@cached_per_query
+def _query_digest(query: Select) -> bytes:
+    """Return the hash of a query. It is cached, because a subclass has most queries of its base class."""
+    return _digest(*attrs.astuple(query, recurse=False))
 
 
 # --- pickling a cached value ------------------------------------------------------------------------------------
@@ -259,7 +344,6 @@ class _CachePickler(pickle.Pickler):
     def __init__(self, stream: io.BytesIO, parts: Sequence[Any]) -> None:
         super().__init__(stream, 5)
         self._positions = {id(part): position for position, part in enumerate(parts)}
-        self._classes = _ReducerTable()
 
     def reducer_override(self, part: Any) -> Any:
         """Say how to pickle an object that needs special handling. Return `NotImplemented` for all other objects."""
@@ -267,8 +351,6 @@ class _CachePickler(pickle.Pickler):
         if id(part) in self._positions:
             return _part_of_reader, (self._positions[id(part)],)
         cls = type(part)
-        if cls in self._classes:
-            return self._classes[cls](part)
         if cls is CodeType:
             return marshal.loads, (marshal.dumps(part),)
         if cls is Schema:
@@ -278,10 +360,11 @@ class _CachePickler(pickle.Pickler):
             return (Schema, (part.columns, part.row)) if reader_has_row_class else (schema_of, (list(part.columns),))
         if isinstance(part, type):
             # A cached value must not refer to a user-defined class, because the cache key does not change when that class changes.
-            if part.__module__.partition(".")[0] != "bloompy" and owner_of(part) is not Owner.PYTHON:
+            if not _is_fixed(part):
                 raise pickle.PicklingError(f"{part} may change, and nobody would see it")
             return NotImplemented
-        return self._classes[cls](part) if attrs.has(cls) else NotImplemented
+        get_arguments = _ARGUMENT_GETTERS[cls]
+        return NotImplemented if get_arguments is None else (cls, get_arguments(part))
 
 
 class _CacheUnpickler(pickle.Unpickler):

@@ -16,12 +16,13 @@ from __future__ import annotations
 
 import ast
 from abc import abstractmethod
-from collections.abc import Mapping
-from functools import lru_cache
+from collections.abc import Callable, Mapping, Sequence
+from functools import lru_cache, partial
+from typing import NamedTuple
 
 from bloompy.base.source_span import Span
 from bloompy.engine.planning.expressions_to_python_ast import place, to_ast
-from bloompy.engine.planning.query_planner import Layouts
+from bloompy.engine.planning.query_planner import Layouts, Step, plan
 from bloompy.engine.planning.rule_lowering import LoweredRule
 from bloompy.engine.rows.relation import RelationKind
 from bloompy.engine.rule_codegen import runtime_support
@@ -56,6 +57,13 @@ from bloompy.ir.walk import walk
 from bloompy.schema import Schema
 
 
+class UsedPlan(NamedTuple):
+    """A plan from which code was generated. `replan` plans the same query for other layouts."""
+
+    steps: list[Step]
+    replan: Callable[[Layouts], list[Step]]
+
+
 class ExpressionWriter:
     """Translates expressions, and holds the state of the function that is being generated.
 
@@ -84,6 +92,7 @@ class ExpressionWriter:
         exists_bound: the variables that the enclosing `any(…)` and `all(…)` provide.
         around: the clauses of the query and of the enclosing subqueries.
         hoisted: for each row variable, the columns that are copied into local variables for speed.
+        plans: the plans of the query and its subqueries, in the order in which they were made.
         name_count: a counter that makes new variable names unique.
     """
 
@@ -100,7 +109,7 @@ class ExpressionWriter:
         self.rule = derivation.rule
         self.query = derivation.query
         self.schemas = schemas
-        self.layouts = layouts
+        self._layouts = layouts
         self.closure = closure
         self.checked = checked
         self.lifted = bool(schemas[derivation.head].lattices) and not checked
@@ -113,7 +122,20 @@ class ExpressionWriter:
         self.exists_bound: set[str] = set()
         self.around = self.query.body
         self.hoisted: dict[str, set[int]] = {}
+        self.plans: list[UsedPlan] = []
         self.name_count = 0
+
+    def _plan(
+        self, body: Sequence[Clause], driver: int | None = None, bound: frozenset[str] = frozenset(), around: Sequence[Clause] = ()
+    ) -> list[Step]:
+        """Call `query_planner.plan`, and record the result.
+
+        Inferred types, params and sizes must affect generated code only through this method. `shared_rules.py` relies on that.
+        """
+        replan = partial(plan, body, driver=driver, bound=bound, around=around)
+        steps = replan(self._layouts)
+        self.plans.append(UsedPlan(steps, replan))
+        return steps
 
     # -- expressions
 
@@ -237,7 +259,7 @@ class ExpressionWriter:
 
         A PASS function gets the rows of all transient relations as arguments.
         """
-        return self.variant.form is FunctionForm.PASS and self.layouts.relations[collection].kind is RelationKind.TRANSIENT
+        return self.variant.form is FunctionForm.PASS and self._layouts.relations[collection].kind is RelationKind.TRANSIENT
 
     def _row_parameters(self) -> list[str]:
         """Return the names of the parameters that hold the rows of transient relations. Their order matches `rule_lowering.taken`."""

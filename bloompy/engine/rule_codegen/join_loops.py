@@ -23,7 +23,7 @@ from collections.abc import Callable, Iterable, Iterator
 
 from bloompy.base.source_span import Span
 from bloompy.engine.planning.expressions_to_python_ast import place
-from bloompy.engine.planning.query_planner import Drive, Find, Flatten, Probe, ScanAll, Step, Test, plan
+from bloompy.engine.planning.query_planner import Drive, Find, Flatten, Probe, ScanAll, Step, Test
 from bloompy.engine.planning.rule_lowering import TICK
 from bloompy.engine.planning.timeout_conditions import ROW, Deadline
 from bloompy.engine.rule_codegen import runtime_support
@@ -237,7 +237,7 @@ class LoopWriter(ExpressionWriter):
         # Switch to the scope of the helper. Hoisted columns are local to the enclosing function, so the helper cannot use them.
         outer_bound, self.exists_bound = self.exists_bound, self.exists_bound | set(needs) | subquery_variables
         outer_hoisted, self.hoisted = self.hoisted, {}
-        steps = plan(node.body, self.layouts, bound=frozenset(needs), around=self.around)
+        steps = self._plan(node.body, bound=frozenset(needs), around=self.around)
         outer_around, self.around = self.around, (*self.around, *node.body)
         self.frames.append({})
         body = self._nest(steps, [ast.Return(ast.Constant(not node.negated))])

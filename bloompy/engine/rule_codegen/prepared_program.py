@@ -10,28 +10,24 @@ are the same. Different programs share the functions of their common rules, thro
 
 from __future__ import annotations
 
-import atexit
 import weakref
 from collections.abc import Iterable, Mapping
 from functools import cached_property
-from types import CodeType
 from typing import Any
 
 from bloompy.engine.names.references import classes_in_columns, named_by_query
 from bloompy.engine.planning.component_triggers import ComponentTriggers
 from bloompy.engine.planning.query_planner import Layouts, Sizes, layouts_of
 from bloompy.engine.planning.recomputed_views import with_recomputed_views
-from bloompy.engine.planning.rule_lowering import TICK, Component, LoweredProgram, LoweredRule, lower
+from bloompy.engine.planning.rule_lowering import TICK, Component, LoweredProgram, lower
 from bloompy.engine.planning.subquery_delta_joins import SubquerySite
 from bloompy.engine.planning.top_n import with_top_n_relations
 from bloompy.engine.planning.type_inference import TypeScope
 from bloompy.engine.rows.pending_changes import PendingChanges
 from bloompy.engine.rows.relation import RelationKind
-from bloompy.engine.rule_codegen.disk_cache import program_cache_entry
-from bloompy.engine.rule_codegen.function_variants import FunctionVariant
+from bloompy.engine.rule_codegen.disk_cache import GrowingCacheEntry, program_cache_entry
+from bloompy.engine.rule_codegen.program_functions import ProgramFunctions
 from bloompy.engine.rule_codegen.selection_dispatch import selections
-from bloompy.engine.rule_codegen.shared_closure_factories import FunctionTemplate
-from bloompy.engine.rule_codegen.shared_rules import SharedRule, fitting_template, shared_rule
 from bloompy.engine.rule_codegen.tick_function import TickFunctionWriter
 from bloompy.ir.nodes import Program
 from bloompy.schema import Schema
@@ -61,6 +57,7 @@ class PreparedProgram:
 
     Attributes:
         lowered: the lowered and optimised program.
+        functions: its compiled functions.
         schemas: the schemas of all relations, by name.
         collection_positions: for each relation that users see as a collection, its position among all relations.
         packed: the relations that store their rows in packed pages once they are large.
@@ -83,8 +80,13 @@ class PreparedProgram:
         types = [f"{cls.__module__}.{cls.__qualname__}" for cls in map(type, parameters.values())]
         self._file = program_cache_entry(program, repr((sorted(staged), debug, types)))
         cached = self._file.load()
-        self.lowered, self._column_types, self.names, templates, tick_code = cached or _prepare(program, staged, debug, parameters)
-        self._tick_code: CodeType | None = tick_code
+        content = cached or _prepare(program, staged, debug, parameters)
+        self.lowered, self._column_types, self.names = content
+        # A program that cannot be saved may depend on a class of the user, and so may its functions.
+        is_saved = cached or self._file.save(content)
+        functions_file = GrowingCacheEntry(self._file.beside("functions") if is_saved else None)
+        parameter_types = {name: type(value) for name, value in parameters.items()}
+        self.functions = ProgramFunctions(self.lowered, self._column_types, parameter_types, functions_file)
         self.schemas = {relation.name: relation.schema for relation in self.lowered.relations.values()}
         relations = enumerate(self.lowered.relations.values())
         self.collection_positions = {relation.name: position for position, relation in relations if relation.collection is not None}
@@ -105,35 +107,6 @@ class PreparedProgram:
         references = (reference for rule in self.derivations for reference in rule.references)
         self.needs_tick_row = any(reference.collection == TICK for reference in references)
 
-        # Maps (id of a rule, variant, closure) to a list of compiled functions, one for each combination of table sizes seen so far.
-        self._templates: dict[Any, list[FunctionTemplate]] = {}
-        for derivation, variant, closure, template in templates:
-            self._templates.setdefault((id(derivation), variant, closure), []).append(template)
-        # The same templates in a form that can be saved. The keys of `_templates` contain ids, which mean nothing to another process.
-        self._template_list: list[tuple[LoweredRule, FunctionVariant, tuple[str, ...], FunctionTemplate]] = templates
-        self._shared_rules: dict[int, SharedRule] = {}  # by the id of the lowered rule
-        self._saved_count = self._compiled_count
-        if self._file.used:
-            if not cached:
-                self.save()
-            # The reference is weak, so that the exit handler does not keep the program alive.
-            atexit.register(_save_at_exit, weakref.ref(self))
-
-    def save(self) -> None:
-        """Write the lowered program and all functions compiled so far to the disk cache."""
-        self._saved_count = self._compiled_count
-        self._file.save((self.lowered, self._column_types, self.names, self._template_list, self._tick_code))
-
-    def save_if_changed(self) -> None:
-        """Write the disk cache if functions have been compiled since it was last loaded or written."""
-        if self._compiled_count > self._saved_count:
-            self.save()
-
-    @property
-    def _compiled_count(self) -> int:
-        """The number of compiled functions, including the tick function."""
-        return len(self._template_list) + (self._tick_code is not None)
-
     @cached_property
     def variables(self) -> TickFunctionWriter:
         """A `TickFunctionWriter` that is never asked to write code.
@@ -142,51 +115,13 @@ class PreparedProgram:
         """
         return TickFunctionWriter(self.lowered)
 
-    def compile_tick_function(self) -> CodeType:
-        """Return the code that defines the tick function, which evaluates all rules for one tick. The first call generates it."""
-        if self._tick_code is None:
-            self._tick_code = TickFunctionWriter(self.lowered).generate()
-        return self._tick_code
-
-    @cached_property
-    def counting_tick_code(self) -> CodeType:
-        """The code that defines a version of the tick function that also counts the new rows of each rule."""
-        return TickFunctionWriter(self.lowered, counting=True).generate()
-
     def layouts(self, parameters: Mapping[str, Any], sizes: Sizes) -> Layouts:
         """Return what the planner needs to know about an instance with these params and table sizes."""
         return Layouts(self.lowered.relations, TypeScope(self._column_types, parameters=parameters), sizes)
 
-    def template(self, derivation: LoweredRule, variant: FunctionVariant, closure: tuple[str, ...], layouts: Layouts) -> FunctionTemplate:
-        """Return a compiled function of a rule.
-
-        Reuse the function of an earlier instance if the table sizes that its plan depends on are the same.
-
-        Args:
-            derivation: a rule of `self.lowered`.
-            variant: which function of the rule is needed.
-            closure: the names of the rule's closure variables. A rule has these if the user's class is defined inside a function.
-            layouts: the types and sizes of the instance that needs the function.
-        """
-        candidates = self._templates.setdefault((id(derivation), variant, closure), [])
-        template = fitting_template(candidates, layouts.sizes)
-        if template is not None:
-            return template
-        if id(derivation) not in self._shared_rules:
-            self._shared_rules[id(derivation)] = shared_rule(derivation, layouts)
-        # An instance binds each template once. So each rule needs its own copy, even if the program has the same rule twice.
-        template = FunctionTemplate(*self._shared_rules[id(derivation)].template(variant, closure, layouts))
-        candidates.append(template)
-        self._template_list.append((derivation, variant, closure, template))
-        return template
-
 
 def _prepare(program: Program, staged: frozenset[str], debug: bool, parameters: Mapping[str, Any]) -> Any:
-    """Lower and optimise a program, and return the tuple that `PreparedProgram.save` would store for it.
-
-    Its items are the lowered program, the column types, the Python names that each component uses, no templates (`[]`), and no tick
-    function (None).
-    """
+    """Lower and optimise a program. Return the result, its column types, and the Python names that each component uses."""
     lowered = lower(program, staged, debug)
     layouts = layouts_of(lowered, parameters)
     for optimiser in OPTIMISERS:
@@ -196,7 +131,7 @@ def _prepare(program: Program, staged: frozenset[str], debug: bool, parameters: 
     constants = frozenset(name for name, value in parameters.items() if type(value) in SCALARS)
     has_classes = bool(classes_in_columns(program))
     names = {i: names for i, component in enumerate(lowered.components) if (names := _watched_names(component, constants, has_classes))}
-    return lowered, layouts.scope.columns, names, [], None
+    return lowered, layouts.scope.columns, names
 
 
 def _packed_relations(lowered: LoweredProgram, tables: Iterable[str]) -> frozenset[str]:
@@ -221,13 +156,6 @@ def _can_be_packed(schema: Schema) -> bool:
     """Return whether a schema suits packed pages: it has a key, the key columns come first, and no column is a lattice."""
     keys = schema.key_indexes
     return bool(keys) and tuple(keys) == tuple(range(len(keys))) and not schema.lattices
-
-
-def _save_at_exit(reference: weakref.ref[PreparedProgram]) -> None:
-    """Save the newly compiled functions of a prepared program, if that program still exists."""
-    program = reference()
-    if program is not None:
-        program.save_if_changed()
 
 
 def _watched_names(component: Component, constants: frozenset[str], has_classes: bool) -> tuple[tuple[str, Names], ...]:

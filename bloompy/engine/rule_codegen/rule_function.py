@@ -38,7 +38,7 @@ import ast
 import math
 from types import CodeType
 
-from bloompy.engine.planning.query_planner import Flatten, Step, plan
+from bloompy.engine.planning.query_planner import Flatten, Step
 from bloompy.engine.planning.subquery_delta_joins import with_head
 from bloompy.engine.rule_codegen.ast_builders import (
     assign,
@@ -89,7 +89,7 @@ class FunctionGenerator(HeadWriter):
 
     def _planned(self, driver: int | None) -> list[Step]:
         """Plan the rule's query, beginning with the scan at position `driver`. Also choose the columns to copy into local variables."""
-        steps = plan(self.query.body, self.layouts, driver)
+        steps = self._plan(self.query.body, driver)
         self.hoisted = self._columns_to_hoist(steps)
         return steps
 
@@ -177,7 +177,7 @@ class FunctionGenerator(HeadWriter):
         scans = [clause for clause in self.query.body if isinstance(clause, Scan)]
         rest = [clause for clause in self.query.body if not isinstance(clause, Scan)]
         bound = frozenset(name for scan in scans for name in target_names(scan.target))
-        body = self._list_body(plan(rest, self.layouts, bound=bound))
+        body = self._list_body(self._plan(rest, bound=bound))
         rows = [self._row_name(scan) for scan in scans]
         binding = ast.Tuple([ast.Name(name, ast.Store()) for name in rows], ast.Store())
         unpack = [self._unpack(scan) for scan in scans if isinstance(scan.target, tuple)]
@@ -188,7 +188,7 @@ class FunctionGenerator(HeadWriter):
 
         Each binding is a tuple with one row for each scan.
         """
-        steps = plan((*self.query.body, *self.variant.inner), self.layouts, self.variant.driver)
+        steps = self._plan((*self.query.body, *self.variant.inner), self.variant.driver)
         scans = [clause for clause in self.query.body if isinstance(clause, Scan)]
         binding = ast.Tuple([user_name(self._row_name(scan)) for scan in scans], ast.Load())
         return self._nest(steps, [ast.Assign([ast.Subscript(load_name("_out"), binding, ast.Store())], ast.Constant(None))])
@@ -208,7 +208,7 @@ class FunctionGenerator(HeadWriter):
         """
         body, names = with_head(self.query)
         self.head_tests = body[len(self.query.body) :]
-        steps = plan(body, self.layouts, bound=frozenset(names))
+        steps = self._plan(body, bound=frozenset(names))
         unpack = ast.Assign([ast.Tuple([ast.Name(name, ast.Store()) for name in names], ast.Store())], load_name("_held"))
         self.frames.append({})
         nest = self._nest(steps, [ast.Return(ast.Constant(True))])

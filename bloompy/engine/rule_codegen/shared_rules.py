@@ -4,11 +4,13 @@ A subclass has most rules of its base class, and a param of another type changes
 `RuleContext` holds everything that the generated code of a rule depends on, and programs share the functions of equal contexts.
 
 The generator sees only the relations and params that the context lists. So the rest of a program cannot affect the shared code.
+
+Other types or sizes often lead to the same plans, and so to the same code. `_CodeByPlans` then saves all work except the planning.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
 from weakref import WeakValueDictionary
 
@@ -18,6 +20,7 @@ from bloompy.base.source_span import Span
 from bloompy.engine.planning.query_planner import Layouts, Sizes
 from bloompy.engine.planning.rule_lowering import DeclaredRelation, LoweredRule
 from bloompy.engine.planning.type_inference import ColumnTypes, TypeScope
+from bloompy.engine.rule_codegen.expressions import UsedPlan
 from bloompy.engine.rule_codegen.function_variants import FunctionVariant
 from bloompy.engine.rule_codegen.rule_function import FunctionGenerator
 from bloompy.engine.rule_codegen.shared_closure_factories import FunctionTemplate
@@ -51,19 +54,45 @@ class RuleContext:
     derivation: LoweredRule = field(hash=False)
 
 
+class _CodeByPlans:
+    """The functions of all contexts that differ only in the types of columns and params, each with the plans that it follows."""
+
+    def __init__(self) -> None:
+        self._functions: dict[tuple[FunctionVariant, tuple[str, ...]], list[tuple[list[UsedPlan], FunctionTemplate]]] = {}
+
+    def template(self, derivation: LoweredRule, variant: FunctionVariant, closure: tuple[str, ...], layouts: Layouts) -> FunctionTemplate:
+        """Return a function that follows the plans for these layouts, and compile it if there is none."""
+        functions = self._functions.setdefault((variant, closure), [])
+        for plans, template in functions:
+            # Up to the first plan that differs, the generator would plan the same queries. So this measures no additional size.
+            if all(used.replan(layouts) == used.steps for used in plans):
+                return template
+        schemas = {name: relation.schema for name, relation in layouts.relations.items()}
+        generator = FunctionGenerator(derivation, schemas, layouts, closure, layouts.relations[derivation.head].checked)
+        template = generator.template(variant)
+        functions.append((generator.plans, template))
+        return template
+
+
 class SharedRule:
     """The functions that have been compiled for one context."""
 
-    def __init__(self, context: RuleContext) -> None:
+    def __init__(self, context: RuleContext, code: _CodeByPlans) -> None:
         self._context = context
+        self._code = code
         self._templates: dict[tuple[FunctionVariant, tuple[str, ...]], list[FunctionTemplate]] = {}
 
-    def template(self, variant: FunctionVariant, closure: tuple[str, ...], layouts: Layouts) -> FunctionTemplate:
-        """Return a function of the rule, compiled on first use. The arguments are those of `PreparedProgram.template`."""
+    def template(
+        self, variant: FunctionVariant, closure: tuple[str, ...], layouts: Layouts, saved: Iterable[FunctionTemplate]
+    ) -> FunctionTemplate:
+        """Return a function of the rule. On first use, take a fitting one from `saved`, or else compile it.
+
+        The other arguments are those of `ProgramFunctions.template`.
+        """
         candidates = self._templates.setdefault((variant, closure), [])
         template = fitting_template(candidates, layouts.sizes)
         if template is None:
-            template = self._generate(variant, closure, layouts)
+            template = fitting_template(saved, layouts.sizes) or self._generate(variant, closure, layouts)
             candidates.append(template)
         return template
 
@@ -78,10 +107,7 @@ class SharedRule:
         context = self._context
         parameters = {name: layouts.scope.parameters[name] for name in context.parameter_types}
         visible = Layouts(context.relations, TypeScope(context.column_types, parameters=parameters), recording_sizes)
-        schemas = {name: relation.schema for name, relation in context.relations.items()}
-        checked = context.relations[context.derivation.head].checked
-        generator = FunctionGenerator(context.derivation, schemas, visible, closure, checked)
-        return generator.template(variant)._replace(plan_sizes=plan_sizes)
+        return self._code.template(context.derivation, variant, closure, visible)._replace(plan_sizes=plan_sizes)
 
 
 def fitting_template(candidates: Iterable[FunctionTemplate], sizes: Sizes) -> FunctionTemplate | None:
@@ -98,16 +124,23 @@ def fitting_template(candidates: Iterable[FunctionTemplate], sizes: Sizes) -> Fu
 
 _SHARED_RULES: WeakValueDictionary[RuleContext, SharedRule] = WeakValueDictionary()
 """An entry lasts while some prepared program holds its value."""
+_SHARED_CODE: WeakValueDictionary[RuleContext, _CodeByPlans] = WeakValueDictionary()
+"""The keys are contexts without types. An entry lasts while some `SharedRule` holds its value."""
 
 
-def shared_rule(derivation: LoweredRule, layouts: Layouts) -> SharedRule:
-    """Return the functions of a rule in the program that `layouts` describes. Others find them while the caller keeps the result."""
-    contents = _contents_of(derivation.query)
-    context = _context_of(derivation, contents, layouts)
-    if contents.has_objects:
+def shared_rule(
+    derivation: LoweredRule, relations: Mapping[str, DeclaredRelation], column_types: ColumnTypes, parameter_types: Mapping[str, type]
+) -> SharedRule:
+    """Return the functions of a rule in a program with these relations and types. Others find them while the caller keeps the result."""
+    context = _context_of(derivation, relations, column_types, parameter_types)
+    if _contents_of(derivation.query).has_objects:
         # The functions hold these objects, and an equal object of another program may behave differently.
-        return SharedRule(context)
-    return _SHARED_RULES.setdefault(context, SharedRule(context))
+        return SharedRule(context, _CodeByPlans())
+    shared = _SHARED_RULES.get(context)
+    if shared is None:
+        code = _SHARED_CODE.setdefault(evolve(context, column_types={}, parameter_types={}), _CodeByPlans())
+        shared = _SHARED_RULES[context] = SharedRule(context, code)
+    return shared
 
 
 class _QueryContents(NamedTuple):
@@ -136,21 +169,23 @@ def _contents_of(query: Select) -> _QueryContents:
     )
 
 
-def _context_of(derivation: LoweredRule, contents: _QueryContents, layouts: Layouts) -> RuleContext:
-    """Cut the part that a rule mentions out of a program's layouts."""
+def _context_of(
+    derivation: LoweredRule, all_relations: Mapping[str, DeclaredRelation], column_types: ColumnTypes, parameter_types: Mapping[str, type]
+) -> RuleContext:
+    """Cut the part that a rule mentions out of a program's relations and types."""
+    contents = _contents_of(derivation.query)
     rule = derivation.rule
     # An invariant has no collection on its left side.
-    relations = {name: layouts.relations[name] for name in (*contents.relations, rule.head) if name in layouts.relations}
+    relations = {name: all_relations[name] for name in (*contents.relations, rule.head) if name in all_relations}
     head = derivation.head
     if head not in relations:
         head = _ANY_HEAD
-        relations[head] = evolve(layouts.relations[derivation.head], name=head)
-    parameters = layouts.scope.parameters
+        relations[head] = evolve(all_relations[derivation.head], name=head)
     return RuleContext(
         place=rule.place,
         spans=(rule.span, *contents.spans),
         relations=relations,
-        column_types={name: layouts.scope.of(name) for name in contents.relations},
-        parameter_types={name: type(parameters[name]) for name in contents.parameters if name in parameters},
+        column_types={name: column_types[name] for name in contents.relations},
+        parameter_types={name: parameter_types[name] for name in contents.parameters if name in parameter_types},
         derivation=evolve(derivation, head=head, number=-1),
     )

@@ -98,11 +98,11 @@ def test_a_server_has_compiled_what_a_failover_needs(monkeypatch: pytest.MonkeyP
 
     server = replica_node(Store("a", members=("a", "b", "c"), **RHYTHM))
     prepared = machine_of(server.program).evaluator._state.graph.prepared
-    assert prepared._tick_code is not None
+    assert prepared.functions.tick_codes
 
     group = group_of_servers(0, store=Store)
     assert all(machine_of(node.program).evaluator._state.graph.prepared is prepared for node in group.replicas)
-    compiled_before = len(prepared._template_list)
+    compiled = []
+    monkeypatch.setattr(prepared.functions.file, "add", lambda position, function: compiled.append(function))
     rounds_of_failover(group)
-    compiled = [(rule.head, variant) for rule, variant, _, _ in prepared._template_list[compiled_before:]]
     assert len(compiled) <= 3, compiled
