@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any, TypeVar
 
 from bloompy.base.limits import Limits
@@ -41,10 +42,9 @@ def replica_node(program: P, **options: Any) -> Node[P]:
     options.setdefault("users", user_may_send)
     machine = current_machine()
     node = machine.node(_node_class(program), program, limits=Limits(linger_s=LINGER_S, idle_linger_s=IDLE_LINGER_S), **options)
-    # Otherwise a follower would compile a leader's rules after the leader's death. That takes ten times as long as the election.
     # Processes that share an interpreter also share its compiled rules, and would only write the same cache again and again.
     if machine.owns_interpreter:
-        machine_of(program).compile_ahead(_belongs_to_replication)
+        _compile_ahead(node, listens=bool(options.get("listen")))
     node.about.keeps(node.store, program.me if ":" in program.me else options.get("listen") or "")
     if isinstance(node.transport, TcpTransport):
         if node.transport.tls is not None:
@@ -58,6 +58,16 @@ def replica_node(program: P, **options: Any) -> Node[P]:
     health.listen(node.about)
     node.about.checks.append(health)
     return node
+
+
+def _compile_ahead(node: Node[P], listens: bool) -> None:
+    """Let a replica compile a leader's rules before it serves. After the leader's death, that takes ten times as long as the election."""
+    compile_rules = partial(machine_of(node.program).compile_ahead, _belongs_to_replication)
+    if listens and isinstance(node.transport, TcpTransport):
+        # An evaluator depends on the node's address. If we created it before the node has opened its port, it would need a second one.
+        node.transport.on_start.append(compile_rules)
+    else:
+        compile_rules()
 
 
 def _node_class(program: P) -> type[Node[P]]:

@@ -12,6 +12,7 @@ import pytest
 from click.testing import CliRunner
 
 from bloompy.base.limits import Limits
+from bloompy.engine.incremental.evaluator import IncrementalEvaluator
 from bloompy.errors import ParameterError, StoreError, TransportError, UsageError
 from bloompy.program import machine_of
 from bloompy.sim import Simulation
@@ -75,6 +76,14 @@ def test_a_namenode_listens_on_all_interfaces_and_has_an_address(tmp_path: Path,
         assert node.address == address
         client.mkdir("/made")
         assert client.exists("/made")
+
+
+def test_a_replica_builds_one_evaluator_and_compiles_ahead_with_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    compiling = []
+    monkeypatch.setattr(IncrementalEvaluator, "compile_ahead", lambda evaluator, wanted: compiling.append(evaluator))
+    members = free_addresses(3)
+    with namenode_server(members[0], tmp_path / "names.db", members=members) as node:
+        assert compiling == [machine_of(node.program).evaluator]
 
 
 # --- whose a store is --------------------------------------------------------------------------------------------
