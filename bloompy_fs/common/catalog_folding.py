@@ -19,6 +19,8 @@ def folded(rule: Rule, catalog: OperationCatalog) -> Rule | None:
     """Return a rule with the catalog's values in its conditions, or None if the rule can never apply."""
     if rule.module:  # Its `self` is of another class.
         return rule
+    if not any(map(_ends_in_catalog, rule.query.body)):
+        return rule
     clauses = [_folded_clause(clause, catalog) for clause in rule.query.body]
     if all(new is old for new, old in zip(clauses, rule.query.body, strict=True)):
         return rule
@@ -26,6 +28,16 @@ def folded(rule: Rule, catalog: OperationCatalog) -> Rule | None:
         return None
     body = tuple(clause for clause in clauses if not isinstance(clause, bool))
     return attrs.evolve(rule, query=attrs.evolve(rule.query, body=body))
+
+
+def _ends_in_catalog(clause: Clause) -> bool:
+    """Return whether a clause is a condition whose last operand comes from `_ops`. This is much faster than trying each pattern below."""
+    operand = clause.test if isinstance(clause, Condition) else None
+    while isinstance(operand, Python) and operand.parts:
+        if operand.template == "_0._ops":
+            return True
+        operand = operand.parts[-1]
+    return False
 
 
 def _folded_clause(clause: Clause, catalog: OperationCatalog) -> Clause | bool:
