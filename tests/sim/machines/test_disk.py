@@ -275,6 +275,15 @@ def test_a_killed_process_loses_its_buffers_and_locks_and_changes_nothing_more(t
     assert (os.listdir(tmp_path), files.pread(reopened, 99, 0)) == (["f"], b"written")
 
 
+def test_a_file_has_one_inode_after_a_link_has_replaced_its_directory(tmp_path: Path, files: SimulatedFiles) -> None:
+    old, new = tmp_path / "old", tmp_path / "new"
+    files.mkdir(old)
+    write(files, old / "f", b"a")
+    files.replace(old, new)
+    old.symlink_to(new)
+    assert files.stat(old / "f").st_ino == files.stat(new / "f").st_ino
+
+
 def test_each_change_shows_in_the_status_even_if_made_by_hand(tmp_path: Path, files: SimulatedFiles) -> None:
     path = tmp_path / "f"
     write(files, path, b"a")
