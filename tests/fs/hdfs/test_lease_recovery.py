@@ -1,4 +1,4 @@
-"""A log over `hdfs://` with real processes: every client sees each flush, and the file keeps it, whoever is killed."""
+"""A log over `hdfs://` with real servers: every client sees each flush, and the file keeps it, whoever is killed."""
 
 from __future__ import annotations
 
@@ -12,34 +12,39 @@ from typing import Any
 
 import pytest
 
+from bloompy.program.param_values import param_defaults
 from bloompy.tools.serving.launchers import wait_for
-from bloompy_fs import ChunkLost, Client
-from bloompy_fs.commands.supervisor import LOOPBACK, ServedDirectory
+from bloompy_fs import ChunkLost, Client, NameNode
+from bloompy_fs.cluster import QUICK, LocalCluster
+from bloompy_fs.commands.supervisor import HEARTBEAT_S, LOOPBACK, ServedDirectory
 from bloompy_fs.errors import FsTimeout
 from tests.fs.hdfs import hadoop
 from tests.fs.hdfs.datanode_client import APPEND
 from tests.fs.hdfs.datanode_client import Client as Transfer
 from tests.fs.hdfs.rpc_client import ByHand
+from tests.fs.patience import PATIENT
 
 CALLS = count(1)
 LIMITS = {"soft_limit_s": 1.0, "hard_limit_s": 3_600.0, "tend_s": 0.2, "sweep_s": 0.1, "pipeline_patience_s": 0.3, "repair_s": 0.2}
 
 
 @pytest.fixture(scope="module")
-def served(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ServedDirectory]:
-    with ServedDirectory(tmp_path_factory.mktemp("fs") / "files", datanodes=2, hdfs=LOOPBACK, **LIMITS) as served:
+def served() -> Iterator[LocalCluster]:
+    """Servers in threads, for the tests that kill none of them. Their timers are those of `bloompy fs serve`."""
+    timers = {name: param_defaults(NameNode)[name] for name in QUICK} | PATIENT | LIMITS
+    with LocalCluster(2, hdfs=True, web=True, secret="", heartbeat_s=HEARTBEAT_S, most_replicas=2, **timers) as served:
         yield served
 
 
 @pytest.fixture
-def fs(served: ServedDirectory) -> Iterator[Client]:
+def fs(served: LocalCluster) -> Iterator[Client]:
     with served.client() as fs:
         yield fs
         for one in fs.ls("/"):
             fs.rm(one.path)
 
 
-def call(served: ServedDirectory, method: str, **said: Any) -> dict[str, Any]:
+def call(served: LocalCluster, method: str, **said: Any) -> dict[str, Any]:
     hand = ByHand(served.hdfs[0])
     with hand.socket:
         return hand.call(next(CALLS), method, **said)
@@ -52,7 +57,7 @@ def address_of(node: dict[str, Any]) -> str:
 class Log:
     """A writer that calls `hflush` after each record, and tells the NameNode nothing of it. It appends as Rust and Go do."""
 
-    def __init__(self, served: ServedDirectory, name: str = "writer", appends: bool = False) -> None:
+    def __init__(self, served: LocalCluster, name: str = "writer", appends: bool = False) -> None:
         mine = {"src": "/log", "client": name}
         if not appends:
             call(served, "create", **mine, permission={"bits": 0o644}, flags=1, replication=2, block_size=2**20)
@@ -68,7 +73,7 @@ class Log:
         self.length += len(data)
 
 
-def blocks(served: ServedDirectory) -> list[dict[str, Any]]:
+def blocks(served: LocalCluster) -> list[dict[str, Any]]:
     return list(call(served, "getBlockLocations", src="/log", offset=0, length=2**40)["located"]["blocks"])
 
 
@@ -77,7 +82,7 @@ def read_block(located: dict[str, Any]) -> bytes:
         return transfer.read({name: located[name] for name in ("block", "token")}, 0, located["block"]["length"])
 
 
-def restart_datanodes(served: ServedDirectory, while_down: Any = lambda: None) -> None:
+def restart_datanodes(served: LocalCluster, while_down: Any = lambda: None) -> None:
     names = list(served.datanodes)
     for name in names:
         served.kill_datanode(name)
@@ -87,7 +92,7 @@ def restart_datanodes(served: ServedDirectory, while_down: Any = lambda: None) -
 
 
 @pytest.mark.parametrize("client", ["ours", "WebHDFS", "by hand", "Rust", "Go"])
-def test_every_client_sees_each_flush_at_once(client: str, served: ServedDirectory, fs: Client, tmp_path: Path) -> None:
+def test_every_client_sees_each_flush_at_once(client: str, served: LocalCluster, fs: Client, tmp_path: Path) -> None:
     def over_http() -> bytes:
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         with opener.open(f"http://{served.web[0]}/webhdfs/v1/log?op=OPEN") as response:
@@ -110,7 +115,7 @@ def test_every_client_sees_each_flush_at_once(client: str, served: ServedDirecto
         assert (read(), fs.stat("/log").size) == (flushed, len(flushed))
 
 
-def test_listings_show_the_length_that_the_writer_has_announced(served: ServedDirectory, fs: Client) -> None:
+def test_listings_show_the_length_that_the_writer_has_announced(served: LocalCluster, fs: Client) -> None:
     Log(served).flush(b"flushed")
     assert [one.size for one in fs.ls("/")] == [0]
     call(served, "fsync", src="/log", client="writer", length=7)
@@ -120,7 +125,7 @@ def test_listings_show_the_length_that_the_writer_has_announced(served: ServedDi
 
 
 @pytest.mark.parametrize("way", ["recover", "recoverLease", "append", "append over hdfs://"])
-def test_each_way_of_recovery_keeps_the_flushes_and_stops_the_writer(way: str, served: ServedDirectory, fs: Client) -> None:
+def test_each_way_of_recovery_keeps_the_flushes_and_stops_the_writer(way: str, served: LocalCluster, fs: Client) -> None:
     log = Log(served)
     log.flush(b"a" * 4_096)
     if way == "recover":
@@ -138,7 +143,7 @@ def test_each_way_of_recovery_keeps_the_flushes_and_stops_the_writer(way: str, s
 
 
 @pytest.mark.slow
-def test_a_block_keeps_its_id_and_its_readers_through_appends_and_recoveries(served: ServedDirectory, fs: Client) -> None:
+def test_a_block_keeps_its_id_and_its_readers_through_appends_and_recoveries(served: LocalCluster, fs: Client) -> None:
     fs.put(b"first", "/log", replication=2)
     seen = blocks(served)
     for record in (b" second", b" third"):
@@ -157,9 +162,7 @@ def test_a_block_keeps_its_id_and_its_readers_through_appends_and_recoveries(ser
 
 
 @pytest.mark.slow
-def test_while_no_replica_answers_the_file_stays_open_and_loses_nothing(served: ServedDirectory, fs: Client) -> None:
-    Log(served).flush(b"flushed, and not synced")
-
+def test_while_no_replica_answers_the_file_stays_open_and_loses_nothing(tmp_path: Path) -> None:
     def ask_in_vain() -> None:
         with served.client(timeout_s=1.5) as hasty:
             with pytest.raises(FsTimeout):
@@ -170,9 +173,11 @@ def test_while_no_replica_answers_the_file_stays_open_and_loses_nothing(served: 
         served.kill_namenode()
         served.start_namenode()
 
-    restart_datanodes(served, ask_in_vain)
-    wait_for(lambda: not fs.stat("/log").is_open, "the recovery to go on by itself")
-    assert fs.read("/log") == b"flushed, and not synced"
+    with ServedDirectory(tmp_path / "files", datanodes=2, hdfs=LOOPBACK, **LIMITS) as served, served.client() as fs:
+        Log(served).flush(b"flushed, and not synced")
+        restart_datanodes(served, ask_in_vain)
+        wait_for(lambda: not fs.stat("/log").is_open, "the recovery to go on by itself")
+        assert fs.read("/log") == b"flushed, and not synced"
 
 
 WRITER = """
