@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import shutil
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -11,7 +10,6 @@ from pathlib import Path
 
 import pytest
 
-import bloompy_fs.commands.backups  # noqa: F401  # in Python 3.11, pytest may fail to load a module while servers run in threads
 from bloompy.tools.serving.launchers import ThreadServer, free_addresses, wait_for
 from bloompy_fs import Client
 from bloompy_fs.cluster import QUICK, LocalCluster
@@ -30,25 +28,6 @@ CALM = {"pulse_s": 0.1, "election_s": 0.5}
 
 def chunk_files(directory: Path) -> set[int]:
     return {int(path.name) for path in (directory / "datanode0").iterdir() if path.name.isdigit()}
-
-
-@pytest.fixture(scope="module")
-def lost(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A stopped file system with two NameNodes. The very first change after its backup, `early`, has added a chunk to /open."""
-    directory = tmp_path_factory.mktemp("lost")
-    with LocalCluster(1, directory, namenodes=2, secret="", **CALM) as cluster, cluster.client(replication=1) as fs:
-        fs.put(b"before", "/a")
-        with fs.open("/open", "ab") as file:
-            done("fs", "backup", directory / "early", "--namenode", cluster.namenode)
-            file.write(b"while open")
-        fs.put(b"after", "/b")
-        done("fs", "backup", directory / "late", "--namenode", cluster.namenode)
-    return directory
-
-
-@pytest.fixture
-def copy(lost: Path, tmp_path: Path) -> Path:
-    return Path(shutil.copytree(lost, tmp_path / "fs"))
 
 
 @contextmanager
@@ -154,14 +133,14 @@ def test_partitions_are_refused_however_they_are_named(tmp_path: Path) -> None:
         assert "do not work with partitions" in run("fs", "restore", store, tmp_path / "new.db").stderr
 
 
-def test_an_interrupted_restore_does_not_start_and_can_be_repeated(lost: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_interrupted_restore_does_not_start_and_can_be_repeated(stopped: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with monkeypatch.context() as patched, pytest.raises(ZeroDivisionError):
         patched.setattr("bloompy_paxos.backups.restored_group.Path.chmod", lambda *_: 1 // 0)
-        run("fs", "restore", lost / "late", tmp_path / "new.db")
+        run("fs", "restore", stopped / "late", tmp_path / "new.db")
     with pytest.raises(WrongStore, match=r"the restore of .* was interrupted"):
         namenode_server("127.0.0.1:0", tmp_path / "new.db")
-    done("fs", "restore", lost / "late", tmp_path / "new.db")
-    assert set(backup_at(tmp_path / "new.db").tables["inode"]) == set(backup_at(lost / "late").tables["inode"])
+    done("fs", "restore", stopped / "late", tmp_path / "new.db")
+    assert set(backup_at(tmp_path / "new.db").tables["inode"]) == set(backup_at(stopped / "late").tables["inode"])
 
 
 def test_a_lost_store_is_restored_beside_its_owner_file(copy: Path) -> None:

@@ -25,25 +25,11 @@ SEVERAL = {"namenodes": 2, "pulse_s": 0.2, "election_s": 1.0}
 """As few as can be several. They share this process, and say less to each other than they would."""
 
 
-@pytest.fixture(scope="module")
-def stopped(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The directory of one with two NameNodes, and a file."""
-    directory = tmp_path_factory.mktemp("fs")
-    with LocalCluster(1, directory, **SEVERAL) as cluster, cluster.client(replication=1) as client:
-        client.put(b"before", "/f")
-    return directory
-
-
-@pytest.fixture
-def copy(stopped: Path, tmp_path: Path) -> Path:
-    """A copy of it."""
-    return Path(shutil.copytree(stopped, tmp_path / "copy"))
-
-
 @pytest.mark.slow
-def test_a_copy_runs_beside_the_original(stopped: Path, copy: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    with LocalCluster(1, stopped, **SEVERAL) as original, original.client(replication=1) as ours:
-        assert ours.read("/f") == b"before"
+def test_a_copy_runs_beside_the_original(stopped: Path, copy: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    directory = shutil.copytree(stopped, tmp_path / "original")
+    with LocalCluster(1, directory, **SEVERAL) as original, original.client(replication=1) as ours:
+        assert ours.read("/a") == b"before"
         ours.put(b"ours", "/g")
         with monkeypatch.context() as cut_off, pytest.raises(ZeroDivisionError):
             cut_off.setattr("bloompy_fs.servers.relocation.NameNodeStoreOwner", lambda *_, **__: 1 // 0)
@@ -53,10 +39,10 @@ def test_a_copy_runs_beside_the_original(stopped: Path, copy: Path, monkeypatch:
             namenode_server(owner.address, store, members=",".join(owner.groups[0]))
         with LocalCluster(1, copy, **SEVERAL) as moved, moved.client(replication=1) as theirs:  # which ends what was begun
             assert not set(original.namenodes) & set(moved.namenodes)
-            assert [one.path for one in theirs.ls("/")] == ["/f"]
+            assert [one.path for one in theirs.ls("/")] == ["/a", "/b", "/open"]
             theirs.put(b"theirs", "/g")
-            theirs.rm("/f")
-            assert (ours.read("/g"), theirs.read("/g"), ours.read("/f")) == (b"ours", b"theirs", b"before")
+            theirs.rm("/a")
+            assert (ours.read("/g"), theirs.read("/g"), ours.read("/a")) == (b"ours", b"theirs", b"before")
 
 
 @pytest.mark.slow
@@ -77,7 +63,7 @@ def test_it_starts_again_with_the_namenodes_that_it_had_by_then(copy: Path) -> N
         cluster.remove_namenode(removed)
         added = cluster.add_namenode()
     with LocalCluster(1, copy, **SEVERAL) as cluster, cluster.client() as client:
-        assert client.read("/f") == b"before"
+        assert client.read("/a") == b"before"
         assert (added in cluster.namenodes, removed in cluster.namenodes) == (True, False)
 
 
