@@ -15,7 +15,7 @@ from bloompy_fs import Client
 from bloompy_fs.cluster import LocalCluster
 from bloompy_fs.commands import fs as commands
 from tests.fs.patience import PATIENT
-from tests.fs.rules.ticks import POOL
+from tests.pooled_simulations import POOL
 
 
 @pytest.fixture(scope="module")

@@ -10,15 +10,14 @@ import shutil
 import tempfile
 import time
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from random import Random
 from unittest.mock import patch
 
 import bloompy_fs
-from bloompy.search.running import run_once
-from bloompy.sim import EvaluatorPool, Faults, SimNode, Simulation
+from bloompy.sim import Faults, SimNode, Simulation
 from bloompy_mr import Job, LocalCluster, count
 from bloompy_mr.io.file_systems import TaskFileSystem, files_of
 from tests.stack.searches import Search
@@ -204,9 +203,3 @@ def a_job_on_the_file_system(sim: Simulation) -> None:
 
 
 SEARCHES = [Search(a_job_on_local_files, FAULTS, 60), Search(a_job_with_outages_in_its_commit, FAULTS, 30), Search(a_job_on_the_file_system, FAULTS, 20)]
-
-
-def digests(seeds: Iterable[int]) -> list[str]:
-    options = {"pool": EvaluatorPool()}
-    outcomes = (run_once(a_job_on_the_file_system, seed=seed, faults=FAULTS, options=options) for seed in seeds)
-    return [outcome.sim.trace.digest for outcome in outcomes]

@@ -64,7 +64,9 @@ class Mistake(NamedTuple):
             for package in (path.parent for path in ROOT.glob("bloompy*/__init__.py")):
                 shutil.copytree(package, Path(directory, package.name))
             Path(directory, self.file).write_text(self.edited_source(), encoding="utf-8")
-            script = f"from tests.stack.mistakes import first_failure; print(first_failure({self.module!r}, {workload!r}, {first_seed}))"
+            search = f"first_failure({self.module!r}, {workload!r}, {first_seed})"
+            # Without the freeze, Python would scan all compiled programs for garbage at its exit.
+            script = f"import gc; from tests.stack.mistakes import first_failure; print({search}); gc.freeze()"
             environment = os.environ | {"PYTHONPATH": os.pathsep.join([directory, str(ROOT)])}
             done = subprocess.run([sys.executable, "-c", script], cwd=directory, env=environment, capture_output=True, text=True)
         assert done.returncode == 0, done.stderr

@@ -6,7 +6,9 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from bloompy.search.campaign import Campaign, campaign
-from bloompy.sim import Faults, Simulation
+from bloompy.sim import EvaluatorPool, Faults, Simulation
+
+_POOL = EvaluatorPool()
 
 
 class Search(NamedTuple):
@@ -24,5 +26,5 @@ class Search(NamedTuple):
     def run(self, first_seed: int = 0, runs: int | None = None) -> Campaign:
         """Search until the first failure. Shrinking it would take minutes, so that is left to whoever replays its token."""
         return campaign(
-            self.workload, runs=runs or self.runs, first_seed=first_seed, faults=self.faults, shrink_runs=0, processes=1
+            self.workload, runs=runs or self.runs, first_seed=first_seed, faults=self.faults, shrink_runs=0, processes=1, options={"pool": _POOL}
         )

@@ -1,19 +1,15 @@
-"""The real file system keeps its promises under random faults, and its runs repeat. As a script, this prints the digests of some seeds."""
+"""The real file system keeps its promises under random faults, and its runs repeat."""
 
 from __future__ import annotations
 
-import os
-import subprocess
-import sys
 from operator import attrgetter
-from pathlib import Path
 
 import pytest
 
-from bloompy.search.running import run_once
-from bloompy.sim import EvaluatorPool, Simulation
+from bloompy.sim import Simulation
 from bloompy_fs import LocalCluster
 from tests.stack.file_workloads import SEARCHES, SHORT_FAULTS, Users, cut_power, soon
+from tests.stack.repetition import assert_traces_repeat
 
 
 @pytest.mark.slow
@@ -33,27 +29,7 @@ def clients_at_once(sim: Simulation) -> None:
         users.run(users.read())
 
 
-def digests(seeds: list[int]) -> list[str]:
-    options = {"pool": EvaluatorPool()}
-    texts = []
-    for seed in seeds:
-        outcome = run_once(clients_at_once, seed=seed, faults=SHORT_FAULTS, options=options)
-        assert outcome.error is None, seed
-        texts.append(outcome.sim.trace.digest)
-        outcome.sim.close()
-    return texts
-
-
 @pytest.mark.slow
 @pytest.mark.campaign(size=3)
 def test_another_process_with_another_hash_seed_has_the_same_traces(seeds):
-    numbers = list(seeds)
-    # The other process runs the seeds backwards, so no run may depend on those before it either.
-    command = [sys.executable, "-m", "tests.stack.test_files_under_faults", *map(str, reversed(numbers))]
-    printed = subprocess.check_output(command, cwd=Path(__file__).parents[2], env=os.environ | {"PYTHONHASHSEED": "81"}, text=True)
-    assert printed.split()[::-1] == digests(numbers)
-    assert len(set(printed.split())) == len(numbers)
-
-
-if __name__ == "__main__":
-    print(*digests([int(seed) for seed in sys.argv[1:]]))
+    assert_traces_repeat(clients_at_once, SHORT_FAULTS, seeds)

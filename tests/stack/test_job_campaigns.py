@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-import os
-import subprocess
-import sys
 from operator import attrgetter
-from pathlib import Path
 
 import pytest
 
-from tests.stack.job_workloads import SEARCHES, digests
+from tests.stack.job_workloads import FAULTS, SEARCHES, a_job_on_the_file_system
+from tests.stack.repetition import assert_traces_repeat
 
 
 @pytest.mark.slow
@@ -24,9 +21,4 @@ def test_a_job_ends_with_the_right_output(search, seeds):
 @pytest.mark.slow
 @pytest.mark.campaign(size=1)
 def test_another_process_with_another_hash_seed_has_the_same_traces(seeds):
-    chosen = list(seeds)
-    # The other process takes the seeds backwards, so that nothing may leak from one run into the next.
-    script = f"from tests.stack.job_workloads import digests; print(*digests({chosen[::-1]}))"
-    environment = os.environ | {"PYTHONHASHSEED": str(seeds.first % 1000 + 81)}
-    printed = subprocess.check_output([sys.executable, "-c", script], cwd=Path(__file__).parents[2], env=environment, text=True)
-    assert printed.split()[::-1] == digests(chosen)
+    assert_traces_repeat(a_job_on_the_file_system, FAULTS, seeds)

@@ -3,10 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-import os
-import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 
@@ -16,8 +13,9 @@ from bloompy.search.running import replay, run_once
 from bloompy.search.shrinking import shrink
 from bloompy.sim import Faults, Simulation
 from bloompy_paxos import AsyncClient, LocalCluster
-from tests.pooled_simulations import POOL, pooled_sim_fixture
-from tests.stack.store_workloads import digests, writes_are_read_back
+from tests.pooled_simulations import POOL, pooled_sim_fixture, simulation
+from tests.stack.repetition import assert_traces_repeat
+from tests.stack.store_workloads import writes_are_read_back
 
 pytestmark = pooled_sim_fixture
 
@@ -29,9 +27,7 @@ def test_acknowledged_writes_survive_a_search():
 
 
 def test_another_process_with_another_hash_seed_has_the_same_traces():
-    command = [sys.executable, "-m", "tests.stack.store_workloads"]
-    printed = subprocess.check_output(command, cwd=Path(__file__).parents[2], env=os.environ | {"PYTHONHASHSEED": "81"}, text=True)
-    assert printed.split() == digests()
+    assert_traces_repeat(writes_are_read_back, Faults.mix(), range(4))
 
 
 def no_replica_restarts(sim):
@@ -81,7 +77,7 @@ def test_a_replica_that_has_lost_its_disk_stays_out(sim):
 
 
 def test_a_server_that_dies_of_an_error_fails_the_run():
-    with pytest.raises(ZeroDivisionError), LocalCluster(1, sim=Simulation()) as cluster:
+    with pytest.raises(ZeroDivisionError), LocalCluster(1, sim=simulation()) as cluster:
         cluster.servers[cluster.leader()].served.abort(ZeroDivisionError())
         cluster.leader()
 

@@ -24,7 +24,10 @@ from bloompy.ui.cluster.simulation_source import SimulationSource
 from bloompy.ui.notebook_requests import answer
 from bloompy_fs.extending import READ, SOMETHING, WRITE, read, write
 from bloompy_paxos import LocalCluster, ReplicatedKeyValueStore
+from tests.pooled_simulations import pooled_sim_fixture
 from tests.ui.browser import browser, expect
+
+pytestmark = pooled_sim_fixture
 
 
 class ForgetfulTags(bloompy_fs.NameNode):

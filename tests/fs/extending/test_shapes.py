@@ -21,7 +21,7 @@ from tests.campaigns.seeds import Seeds
 from tests.fs.extending.directories import mkdir_on
 from tests.fs.extending.examples import Allowances, Audit, Everything, Expiry, Note, Notes, Tags, WriteOnce
 from tests.fs.rules.hidden_features import HiddenFeatures
-from tests.fs.rules.ticks import POOL
+from tests.pooled_simulations import POOL
 
 pytestmark = pytest.mark.slow
 

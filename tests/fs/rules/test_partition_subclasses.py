@@ -17,7 +17,7 @@ from bloompy_fs.rules.several.lending import Lending
 from tests.fs.rules.bare_partitions import RequestSender, addresses
 from tests.fs.rules.namenode_checks import at_rest, tree
 from tests.fs.rules.test_partitions_crash import furnish
-from tests.fs.rules.ticks import POOL
+from tests.pooled_simulations import POOL
 
 
 @dataclass(frozen=True)

@@ -18,7 +18,7 @@ from tests.campaigns.seeds import Seeds
 from tests.fs.rules.bare_partitions import RequestSender, join, start
 from tests.fs.rules.namenode_checks import at_rest, tree
 from tests.fs.rules.story_runner import parse
-from tests.fs.rules.ticks import POOL
+from tests.pooled_simulations import POOL
 
 BEGUN = 1_000  # decrees before the test begins
 

@@ -21,6 +21,7 @@ from tests.fs.rules.searching import check_under_faults
 from tests.fs.rules.simulated_cluster import User, polled
 from tests.fs.rules.test_lease_recovery import FAULTS, FAULTY_S
 from tests.fs.rules.world import World
+from tests.pooled_simulations import simulation
 
 ARGUMENTS_OF_0_1 = {
     "mkdir": 2, "create": 6, "begin": 4, "rm": 2, "rename": 4, "addchunk": 4, "commit": 5, "abandon": 2, "append": 7, "close": 1,
@@ -100,7 +101,7 @@ def test_a_quota_that_the_earlier_version_would_misread_waits(plain_sim, monkeyp
 
 @pytest.mark.parametrize("command", [(0, "symlink", "/a", ("/b",)), (0, "mkdir", "/a", (-1, "", "one more")), (0, "mkdir", "/a"), 7])
 def test_a_namenode_stops_at_an_entry_that_it_does_not_understand(command):
-    sim = Simulation()
+    sim = simulation()
     node = sim.add(ReplicatedNameNode, "a", members=("a",))
     sim.run_until(lambda: len(node.leads))
     node.log.propose.insert(("of a later version", 1, command))
@@ -109,7 +110,7 @@ def test_a_namenode_stops_at_an_entry_that_it_does_not_understand(command):
 
 
 def test_a_namenode_stops_beside_a_member_that_would_pass_over_its_leap():
-    sim = Simulation(allow="unknown nodes")
+    sim = simulation(allow="unknown nodes")
     upgraded = sim.add(ReplicatedNameNode, "p0a", members=("p0a", "p0b", "p0c"), leap=5)
     upgraded.adoption.greeting.upsert(("p0a", FEATURES), ("p0b", ()), ("p0c", ()))
     upgraded.cluster.insert(("founded by a version without leaps",))

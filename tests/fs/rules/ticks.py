@@ -7,13 +7,12 @@ from weakref import finalize
 
 from bloompy import Bloom, invariant, rule, scratch
 from bloompy.program import machine_of
-from bloompy.sim import EvaluatorPool
 from bloompy_fs.common.paths import ROOT_PARENT, TRASH
 from bloompy_fs.namenode import NameNode
+from tests.pooled_simulations import POOL
 
 LENGTH = 100
 """Of chunks, where it does not matter."""
-POOL = EvaluatorPool()
 P = TypeVar("P", bound=Bloom)
 
 

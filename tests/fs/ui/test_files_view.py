@@ -26,6 +26,7 @@ from bloompy_fs.ui import files_and_replicas_view as seen
 from bloompy_fs.ui.files_and_replicas_view import files
 from tests.fs.rules.simulated_cluster import CHUNK, User
 from tests.fs.rules.world import World
+from tests.pooled_simulations import POOL
 from tests.ui.browser import Page, browser, expect
 
 FILES = {"/logs/a": (3, 3), "/logs/b": (2, 1), "/logs/old/c": (1, 1), "/odd <b>\"'\x07": (3, 1)}
@@ -52,7 +53,7 @@ class Shown(World):
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[Shown]:
     """Its DataNode d1 went; d0, d2 and d3 are left, and copying has begun."""
-    with closing(Simulation(trace=False)) as sim:
+    with closing(Simulation(trace=False, pool=POOL)) as sim:
         found = Shown(sim, FILES)
         found.before = files(found.read, {})
         assert found.before["short"] == 0
