@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import suppress
-from functools import lru_cache, partial
+from functools import cached_property, lru_cache, partial
 from typing import Any, NamedTuple
 
 from bloompy.base.human_readable_text import printable
@@ -55,7 +55,11 @@ class CallNotices:
         self._calls = calls
         self._outbox = outbox
         self._after_input = after_input
-        self._is_prompt = lru_cache(maxsize=100)(self._analyse)
+
+    @cached_property
+    def _is_prompt(self) -> Callable[[str, str, tuple[str, ...]], bool]:
+        """`_analyse` with a cache. Most nodes never need it."""
+        return lru_cache(maxsize=100)(self._analyse)
 
     def _analyse(self, request: str, reply: str, matched: tuple[str, ...]) -> bool:
         if not self._program.rules:

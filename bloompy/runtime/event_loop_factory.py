@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Coroutine
+from functools import cache
 from typing import Any, TypeVar
 
 from bloompy.base.traceback_logger import traceback_logger
@@ -31,6 +32,7 @@ def run(
             raise
 
 
+@cache  # Python does not remember a failed import, and would search all of `sys.path` for each loop.
 def _factory() -> Callable[[], asyncio.AbstractEventLoop] | None:
     """Return uvloop's loop factory, or None to get asyncio's default loop."""
     try:

@@ -17,6 +17,8 @@ _LOG = logging.getLogger("bloompy.node")
 def stdio_inputs(program: Program) -> list[str]:
     """Return the sorted names of the `stdio` collections that at least one rule reads."""
     stdio_names = {collection.name for collection in program.collections if collection.kind == "stdio"}
+    if not stdio_names:
+        return []
     scanned_names = {clause.collection for rule in program.rules for clause in rule.query.body if isinstance(clause, Scan)}
     return sorted(stdio_names & scanned_names)
 

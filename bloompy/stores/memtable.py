@@ -46,8 +46,8 @@ class Memtable:
     _older: _Changes = field(init=False)
     _take_all: bool = field(init=False, default=False)  # the argument of the last `turn`
     # A filter of the keys in the main file, indexed by hash. A 0 means that the key is certainly not there, so it need not be deleted.
-    # All slots are 1 until `know` is called.
-    _key_filter: bytearray = field(init=False, factory=lambda: bytearray(b"\1") * _FILTER_SLOTS)
+    # Until `know` is called, all keys share a single slot, which is 1.
+    _key_filter: bytearray = field(init=False, factory=lambda: bytearray(b"\1"))
 
     def __attrs_post_init__(self) -> None:
         self._younger = {name: {} for name in self.schemas}
@@ -82,10 +82,11 @@ class Memtable:
                 file.
         """
         may_be_stored = self._key_filter
+        slots = len(may_be_stored)
         self._take_all = whole
         latest = {name: self._older[name] | changes if name in self._older else changes for name, changes in self._younger.items()}
         self._older = {
-            name: {key: row for key, row in changes.items() if row is not None or may_be_stored[hash(key) % _FILTER_SLOTS]}
+            name: {key: row for key, row in changes.items() if row is not None or may_be_stored[hash(key) % slots]}
             for name, changes in latest.items()
         }
         self._younger = {name: {} for name in self.schemas}
@@ -108,7 +109,7 @@ class Memtable:
                 # Skipping a key that has changed again is safe even if the node crashes: the log keeps the younger change, and recovery
                 # replays it.
                 if self._take_all or key not in younger:
-                    self._key_filter[hash(key) % _FILTER_SLOTS] = 1
+                    self._key_filter[hash(key) % len(self._key_filter)] = 1
                     yield name, key, row
             del self._older[name]
 

@@ -66,6 +66,8 @@ RECORD_BYTES = _HEAD_BYTES + _ARRAY.size
 
 _STEP_BYTES = 2**20
 """The file grows, shrinks, and is filled with zeros in steps of this size."""
+_FIRST_STRETCH_BYTES = 2**16
+"""A new log is filled with zeros in smaller steps, beginning with this size."""
 _SPARE_BYTES = 16 * 2**20
 """`free` shortens the file if it has more unused room than this."""
 _KEPT_RESERVE_DIVISOR = 10
@@ -170,9 +172,10 @@ class WriteAheadLog:
     def _write(self, data: bytes, offset: int) -> None:
         """Write all of `data` at `offset`, without an fsync."""
         # If this write reaches space that was allocated but never written, append a stretch of zeros to it.
-        # The next records then overwrite existing blocks.
+        # The next records then overwrite existing blocks. The stretch grows with the log, because many logs stay small.
         if offset + len(data) > self._written_end:
-            data += bytes(max(0, min(_STEP_BYTES, self._length - offset - len(data))))
+            stretch_bytes = min(_FIRST_STRETCH_BYTES + offset, _STEP_BYTES)
+            data += bytes(max(0, min(stretch_bytes, self._length - offset - len(data))))
             self._written_end = offset + len(data)
         written = os.pwrite(self._file, data, offset)
         # A nearly full disk writes only a part, and reports the error only at the next call.

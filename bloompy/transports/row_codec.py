@@ -13,10 +13,10 @@ In both directions, a fast path lets msgspec handle all rows at once. If that fa
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Sequence
-from functools import cached_property, partial
+from collections.abc import Callable, Mapping, Sequence
+from functools import cached_property, lru_cache, partial
 from operator import itemgetter
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
 
 import msgspec
 from msgspec.msgpack import Decoder
@@ -40,6 +40,10 @@ _ROW_ERRORS = (msgspec.MsgspecError, WireError, RowError, RecursionError, Overfl
 UNSENDABLE = (TypeError, OverflowError, RecursionError, UnicodeEncodeError)
 """The errors that msgspec's encoder raises for a value. UnicodeEncodeError means a lone surrogate, which can occur in a file name."""
 _MALFORMED = (msgspec.MsgspecError, RecursionError, UnicodeDecodeError)
+_UNTYPED: Decoder[Any] = Decoder()
+
+_ColumnTypes: TypeAlias = tuple[tuple[Any, bool], ...]
+"""For each column, its declared type, and whether it is in the key."""
 
 
 class RowCodec:
@@ -63,33 +67,21 @@ class RowCodec:
         self._keeps_names = keeps_names
         self._pack = partial(pack, keeps_names=True) if keeps_names else pack
         self._class_columns: dict[int, ClassColumnCodec] = {}  # by position
-        self._types: list[Any] = []  # the type as which msgspec decodes each column; Any stands for a dynamic column
         for position, column in enumerate(schema.columns):
-            value_type = type_of_values(column.type)
             # The schema does not check that a lattice has the `values` that it declares, so such a column cannot be exact.
-            if has_classes(column) or (is_lattice(column.type) and _is_exact(value_type)):
+            if has_classes(column) or (is_lattice(column.type) and _is_exact(type_of_values(column.type))):
                 from bloompy.transports.classes import column_codec  # imported late, because most programs do not need it
 
                 self._class_columns[position] = column_codec.ClassColumnCodec(name, column, position, guarded, is_committed)
-                self._types.append(self._class_columns[position].untagged_type)
-            else:
-                self._types.append(value_type if _is_exact(value_type) else Any)
+        column_types = tuple((column.type, column.key) for column in schema.columns)
+        untagged_types = {position: column.untagged_type for position, column in self._class_columns.items()}
+        decoders = _decoders_for(column_types, untagged_types) if untagged_types else _shared_decoders_for(column_types)
+        self._types, self._typed, self._plain, self._valid_after_decode, self._valid_after_unpack = decoders
         added = sorted({re.escape(ENCODER.encode(field)) for column in self._class_columns.values() for field in column.subclass_fields})
         self._find_subclass_field = re.compile(b"|".join(added)).search if added else None
         self._has_untagged_form = all(column.untagged_type is not None for column in self._class_columns.values())
         self._dynamic_indexes = tuple(i for i, wire_type in enumerate(self._types) if wire_type is Any)
         self._dynamic_getters = tuple(map(itemgetter, self._dynamic_indexes))
-        # msgspec misses only two kinds of invalid value: NaN in a key, and unhashable values.
-        # Neither can occur in an exact column, except that a float column in the key can hold NaN.
-        exact = [_is_exact(column.type) and not (column.key and float in members(column.type)) for column in schema.columns]
-        self._valid_after_decode = all(exact)
-        # `unpack` returns only hashable values. So a column of type `Any` needs no further check either, unless it is in the key.
-        self._valid_after_unpack = all(
-            is_exact or (column.type is Any and not column.key) for is_exact, column in zip(exact, schema.columns, strict=True)
-        )
-        self._typed: Decoder[list[PlainRow]] = Decoder(list[tuple[tuple(self._types)]])  # type: ignore[misc]
-        self._untyped: Decoder[Any] = Decoder()
-        self._plain = self._plain_decoder()
         # Choosing the methods here saves plain rows a test in every call.
         self.packed = self._packer()
         """Returns the rows with their values packed for `ENCODER`, or raises WireError if a value cannot be sent.
@@ -103,23 +95,6 @@ class RowCodec:
     def for_committed_rows(self) -> RowCodec:
         """This codec with `is_committed=True`."""
         return RowCodec(self.name, self.schema, keeps_names=self._keeps_names, is_committed=True) if self._class_columns else self
-
-    def _plain_decoder(self) -> Decoder[list[PlainRow]] | None:
-        """Return a decoder for rows whose dynamic columns hold only a `PlainValue`.
-
-        The rows that it decodes need no unpacking and no further check.
-
-        Return None if the schema does not need such a decoder, or if the decoded rows could still be invalid.
-        """
-        plain_types = {Any: PlainValue, tuple: tuple[PlainValue, ...]}
-        types = [
-            wire_type if wire_type is not Any else plain_types.get(column.type)
-            for wire_type, column in zip(self._types, self.schema.columns, strict=True)
-        ]
-        # A key column of type `Any` or `float` could hold NaN, which the decoder would not notice.
-        if self._valid_after_decode or None in types or any(column.key and column.type in (Any, float) for column in self.schema.columns):
-            return None
-        return Decoder(list[tuple[tuple(types)]])  # type: ignore[misc]
 
     # -- encoding
 
@@ -244,7 +219,7 @@ class RowCodec:
     def _decode_slowly(self, data: bytes | msgspec.Raw, refuse: Refuse) -> list[PlainRow]:
         """Decode row by row, so that the valid rows are kept even if one row is invalid. Large integers also need this path."""
         try:
-            rows = self._untyped.decode(data)
+            rows = _UNTYPED.decode(data)
         except _MALFORMED as error:
             refuse(WireError(f"{self.name}: malformed: {error}"))
             return []
@@ -276,6 +251,61 @@ class RowCodec:
             return unpack(written, guarded=self._guarded)
         # The only extension that an exact column can hold is a large integer. The conversion is strict, so a str is not taken as an int.
         return msgspec.convert(unpack(written) if type(written) is msgspec.msgpack.Ext else written, wire_type)
+
+
+class _Decoders(NamedTuple):
+    """The fast path for decoding the rows of a schema.
+
+    Attributes:
+        types: the type as which msgspec decodes each column. `Any` stands for a dynamic column.
+        typed: decodes rows of these types.
+        plain: decodes rows whose dynamic columns hold only a `PlainValue`. They need no unpacking and no further check.
+            It is None if the schema does not need it, or if the rows could still be invalid.
+        valid_after_decode: whether all rows from `typed` fit the schema.
+        valid_after_unpack: whether they fit it once their dynamic columns are unpacked.
+    """
+
+    types: tuple[Any, ...]
+    typed: Decoder[list[PlainRow]]
+    plain: Decoder[list[PlainRow]] | None
+    valid_after_decode: bool
+    valid_after_unpack: bool
+
+
+@lru_cache(maxsize=1024)
+def _shared_decoders_for(columns: _ColumnTypes) -> _Decoders:
+    """Return the decoders for a schema without class columns. They have no state, and hold only built-in types, which cannot change."""
+    return _decoders_for(columns, {})
+
+
+def _decoders_for(columns: _ColumnTypes, untagged_types: Mapping[int, Any]) -> _Decoders:
+    """Build the decoders for a schema. `untagged_types` has the `untagged_type` of each class column, by position."""
+    value_types = [type_of_values(declared) for declared, _ in columns]
+    types = tuple(untagged_types.get(i, value_type if _is_exact(value_type) else Any) for i, value_type in enumerate(value_types))
+    # msgspec misses only two kinds of invalid value: NaN in a key, and unhashable values.
+    # Neither can occur in an exact column, except that a float column in the key can hold NaN.
+    unchecked = [(declared, is_key) for declared, is_key in columns if not _is_exact(declared) or (is_key and float in members(declared))]
+    return _Decoders(
+        types=types,
+        typed=Decoder(list[tuple[types]]),  # type: ignore[valid-type]
+        plain=_plain_decoder(columns, types) if unchecked else None,
+        valid_after_decode=not unchecked,
+        # `unpack` returns only hashable values. So a column of type `Any` needs no further check either, unless it is in the key.
+        valid_after_unpack=all(declared is Any and not is_key for declared, is_key in unchecked),
+    )
+
+
+def _plain_decoder(columns: _ColumnTypes, wire_types: Sequence[Any]) -> Decoder[list[PlainRow]] | None:
+    """Return the decoder for `_Decoders.plain`, or None if its rows could still be invalid."""
+    plain_types = {Any: PlainValue, tuple: tuple[PlainValue, ...]}
+    types = [
+        wire_type if wire_type is not Any else plain_types.get(declared)
+        for wire_type, (declared, _) in zip(wire_types, columns, strict=True)
+    ]
+    # A key column of type `Any` or `float` could hold NaN, which the decoder would not notice.
+    if None in types or any(is_key and declared in (Any, float) for declared, is_key in columns):
+        return None
+    return Decoder(list[tuple[tuple(types)]])  # type: ignore[misc]
 
 
 def _is_exact(annotation: Any) -> bool:

@@ -16,7 +16,7 @@ import dataclasses
 from collections.abc import Callable, Sequence
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
-from functools import cache
+from functools import cache, lru_cache
 from types import CodeType
 from typing import Any, TypeAlias
 from uuid import UUID
@@ -66,6 +66,12 @@ def untagged_check(annotation: Any, position: int, otherwise: Packer) -> Packer 
         return None
 
 
+@lru_cache(maxsize=256)
+def _compiled(source: str) -> CodeType:
+    """Compile a test. Many columns have the same source, because it finds their classes in the namespace in which it runs."""
+    return compile(source, "<string>", "exec")
+
+
 class _CheckGenerator:
     """Writes the source of the tests. Only the names of fields come from the user. Its methods raise TypeError for an unfit type."""
 
@@ -80,7 +86,7 @@ class _CheckGenerator:
 
     def _function(self, argument: str, lines: list[str]) -> str:
         name = self._name_for(None)
-        exec("\n    ".join([f"def {name}({argument}):", *lines]), self._namespace)
+        exec(_compiled("\n    ".join([f"def {name}({argument}):", *lines])), self._namespace)
         return name
 
     def packer(self, info: inspect.Type, position: int, otherwise: Packer) -> Packer:
