@@ -96,10 +96,11 @@ def test_a_replica_names_a_certificate_that_it_does_not_trust(replicas: Replicas
     pytest.importorskip("cryptography")
     from tests.certificates.issuing import Certificates
 
-    urls = [replicas.start(number, secret=credentials_of(None, Certificates(tmp_path / f"tls{number}").server())) for number in range(2)]
+    directories = [Certificates(tmp_path / issuer, issuer).server() for issuer in ("ours", "other")]
+    urls = [replicas.start(number, secret=credentials_of(None, directory)) for number, directory in enumerate(directories)]
     assert f"it cannot reach {replicas.at[1]} (" in says(urls[0], "certificate")
     with pytest.raises(UsageError, match="only to servers, and this is the certificate of the user 'ann'"):
-        cluster_site(replicas.at, credentials_of(None, Certificates(tmp_path / "users").user("ann")))
+        cluster_site(replicas.at, credentials_of(None, Certificates(tmp_path / "users", "third").user("ann")))
 
 
 def test_a_replica_names_a_version_that_refuses_it(replicas: Replicas) -> None:

@@ -234,7 +234,7 @@ def test_only_servers_fetch_map_output(certificates: Certificates, tmp_path: Pat
         run = cluster.trackers[0].program.data_address, jobid, 0, 0, 0
         with closing(ShuffleFetcher(cluster.secret)) as server:
             assert server.fetch(*run)
-        foreign = Certificates(tmp_path / "foreign").server()
+        foreign = Certificates(tmp_path / "foreign", "other").server()
         for directory, why in [(certificates.user("ann"), "has no output"), (foreign, "is not accepted")]:
             with closing(ShuffleFetcher(cluster_secret_of(None, directory))) as fetcher, pytest.raises(FetchFailed, match=why):
                 fetcher.fetch(*run)

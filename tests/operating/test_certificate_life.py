@@ -24,20 +24,25 @@ from bloompy.tools.commands import main
 from bloompy.tools.serving.launchers import wait_for
 from bloompy.transports import TLS, tcp, tls_files, tls_renewal
 from bloompy.transports.revocations import Revocations
+from tests.certificates.issuing import Certificates, loaded
 from tests.groups.shop import Shop, ShopMessages
 
 needs_openssl = pytest.mark.skipif(not shutil.which("openssl"), reason="it takes openssl")
 
 
+@pytest.fixture
+def certificates(tmp_path):
+    return Certificates(tmp_path / "issued")
+
+
 @pytest.fixture(autouse=True)
-def authority(tmp_path, monkeypatch):
+def authority(certificates, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(tls_renewal, "LOOK_S", 0.0)
     monkeypatch.setattr(tcp, "LOOK_S", 0.02)
-    made = Authority.create("ca")
-    made.issue_for_server("h", ["127.0.0.1"])
-    made.issue_for_user("ann", "ann")
-    return made
+    certificates.server("127.0.0.1").rename("h")
+    certificates.user("ann").rename("ann")
+    return Authority.load(certificates.authority.directory.rename("ca"))
 
 
 @pytest.fixture
@@ -51,7 +56,7 @@ def ask(client, server):
 
 
 def is_served(server, directory):
-    with Node(ShopMessages(), tls=directory) as client:
+    with Node(ShopMessages(), tls=loaded(Path(directory).absolute())) as client:
         return ask(client, server).no == 1
 
 
@@ -73,8 +78,8 @@ def test_a_renewal_file_by_file_fails_no_request(server, authority):
 
 
 @pytest.mark.parametrize("wrong", ["ann", "elsewhere"])
-def test_a_server_keeps_its_certificate_if_the_new_one_does_not_fit(server, authority, caplog, wrong):
-    authority.issue_for_server("elsewhere", ["h2"])
+def test_a_server_keeps_its_certificate_if_the_new_one_does_not_fit(server, certificates, caplog, wrong):
+    certificates.server("h2").rename("elsewhere")
     shutil.copytree(wrong, "h", dirs_exist_ok=True)
     wait_for(lambda: "keeps its earlier certificates" in caplog.text, "a warning", 60)
     assert "cannot use the new files" in server.about.health().why
@@ -93,10 +98,10 @@ def test_a_server_warns_before_the_end_and_is_unhealthy_after_it(server, monkeyp
 
 
 @pytest.mark.parametrize("what", ["ann", "ann/cert.pem", "ann --by-name"])
-def test_a_revocation_ends_the_connections_of_one_user(server, authority, what):
-    authority.issue_for_user("bob", "bob")
-    with Node(ShopMessages(), tls="ann") as ann, Monitor(server, "127.0.0.1:0", tls="h") as monitor:
-        browser = HTTPSConnection(monitor.url.split("/")[2], context=TLS.from_directory("ann").client, timeout=60)
+def test_a_revocation_ends_the_connections_of_one_user(server, authority, certificates, what):
+    anns_tls = TLS.from_directory("ann")
+    with Node(ShopMessages(), tls=anns_tls) as ann, Monitor(server, "127.0.0.1:0", tls="h") as monitor:
+        browser = HTTPSConnection(monitor.url.split("/")[2], context=anns_tls.client, timeout=60)
         browser.request("GET", "/health")
         assert browser.getresponse().read()
         ask(ann, server)
@@ -108,7 +113,7 @@ def test_a_revocation_ends_the_connections_of_one_user(server, authority, what):
         browser.request("GET", "/health")
         with pytest.raises(ConnectionError):
             browser.getresponse()
-    assert is_served(server, "bob")
+    assert is_served(server, certificates.user("bob"))
     assert not server.program.stock
     authority.issue_for_server("later", ["h2"])
     assert Revocations.read(Path("later")) == Revocations.read(Path("ca"))
@@ -116,7 +121,7 @@ def test_a_revocation_ends_the_connections_of_one_user(server, authority, what):
 
 @pytest.mark.parametrize("what", ["carl", "ca/ca.pem", "ann/key.pem", "stranger"])
 def test_nothing_is_revoked_by_mistake(what):
-    Authority.create("other").issue_for_user("stranger", "ann")
+    Certificates(Path("other"), "other").user("ann").rename("stranger")
     assert cert(f"revoke {what} --authority ca").exit_code
     assert not Path("ca/revoked.txt").exists()
 

@@ -103,12 +103,19 @@ def scene(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, dict[str, str
     }  # fmt: skip
 
 
+@pytest.fixture(scope="module")
+def before(scene: tuple[Path, dict[str, str]]) -> object:
+    """All that the scene's directory holds before the first command."""
+    return all_bytes(scene[0])
+
+
 @pytest.mark.parametrize("line", [" ".join(line.split()) for line in REJECTED.strip().splitlines()])
-def test_a_rejected_command_changes_nothing(line: str, scene: tuple[Path, dict[str, str]], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_rejected_command_changes_nothing(
+    line: str, scene: tuple[Path, dict[str, str]], before: object, monkeypatch: pytest.MonkeyPatch
+) -> None:
     directory, names = scene
     monkeypatch.chdir(directory)
     command, _, words = line.format(**names).partition(" | ")
-    before = all_bytes(directory)
     result = run(*shlex.split(command))
     assert result.exit_code in (1, 2)
     assert words in result.stderr

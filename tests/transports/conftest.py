@@ -2,16 +2,28 @@
 
 import pytest
 
-from bloompy.certificates.authority import Authority
+from tests.certificates.issuing import Certificates, loaded
+
+
+@pytest.fixture(scope="session")
+def shared_certificates(tmp_path_factory):
+    return Certificates(tmp_path_factory.mktemp("certificates"))
+
+
+@pytest.fixture
+def server_tls(shared_certificates):
+    return loaded(shared_certificates.server())
+
+
+@pytest.fixture
+def ann_tls(shared_certificates):
+    return loaded(shared_certificates.user("ann"))
 
 
 @pytest.fixture(params=["nothing", "a secret", "a server's certificate", "a user's certificate"])
-def credentials(request, tmp_path):
+def credentials(request, server_tls, ann_tls):
     """The options of a server, and those of a client."""
     if "certificate" not in request.param:
         return [{"secret": "ours" if request.param == "a secret" else None}] * 2
-    authority = Authority.create(tmp_path / "ca")
-    authority.issue_for_server(tmp_path / "h", ["127.0.0.1"])
-    authority.issue_for_user(tmp_path / "ann", "ann")
-    of_server = {"tls": tmp_path / "h", "users": lambda user, name, row: user.owns(row.client)}
-    return of_server, {"tls": tmp_path / ("ann" if "user" in request.param else "h")}
+    of_server = {"tls": server_tls, "users": lambda user, name, row: user.owns(row.client)}
+    return of_server, {"tls": ann_tls if "user" in request.param else server_tls}

@@ -60,23 +60,23 @@ async def test_servers_may_send_everything_and_users_what_the_node_allows(ours):
         assert set(server.program.data) == {("bob/k", "v"), ("ann/k", b"x" * 300_000)}
 
 
-async def test_a_check_that_raises_rejects_the_row(ours):
-    async with Node(KeyValue(), LOCAL, tls=ours.server(), users=lambda user, channel, row: row.value[0]) as server:
-        async with Node(Protocol(), LOCAL, tls=ours.user("ann")) as ann:
+async def test_a_check_that_raises_rejects_the_row(server_tls, ann_tls):
+    async with Node(KeyValue(), LOCAL, tls=server_tls, users=lambda user, channel, row: row.value[0]) as server:
+        async with Node(Protocol(), LOCAL, tls=ann_tls) as ann:
             ann.send("put", (server.address, ann.address, 1, "k", 7))
             await until(lambda: server.counters.refused["forbidden"] == 1)
         assert not server.program.data
 
 
-async def test_by_default_users_cannot_connect_and_are_told(ours):
-    async with Node(KeyValue(), LOCAL, tls=ours.server()) as server, Node(Protocol(), LOCAL, tls=ours.user("ann")) as ann:
+async def test_by_default_users_cannot_connect_and_are_told(server_tls, ann_tls):
+    async with Node(KeyValue(), LOCAL, tls=server_tls) as server, Node(Protocol(), LOCAL, tls=ann_tls) as ann:
         assert "only servers may connect here, and the caller is the user 'ann'" in await trouble_of(ann, server.address)
         assert not server.program.data
 
 
-async def test_users_cannot_ask_a_node_for_its_tables(ours):
-    async with Node(KeyValue(), LOCAL, tls=ours.server(), users=lambda *_: True) as server:
-        async with ProtocolPeer(observer_protocol.MESSAGES, TcpTransport(LOCAL, tls=ours.user("ann"))) as ann:
+async def test_users_cannot_ask_a_node_for_its_tables(ours, server_tls, ann_tls):
+    async with Node(KeyValue(), LOCAL, tls=server_tls, users=lambda *_: True) as server:
+        async with ProtocolPeer(observer_protocol.MESSAGES, TcpTransport(LOCAL, tls=ann_tls)) as ann:
             ann.send(observer_protocol.ASK, (server.address, ann.address, 1, "tables", ()))
             await until(lambda: server.counters.refused["forbidden"] == 1)
             assert ann.counters.frames_received == 0
@@ -86,21 +86,21 @@ async def test_users_cannot_ask_a_node_for_its_tables(ours):
 
 
 @pytest.mark.parametrize("claimed", ["127.0.0.1:4001", "@127.0.0.1:4001", "bob@127.0.0.1:4001"])
-async def test_a_user_cannot_claim_the_address_of_another(ours, claimed):
-    async with server_of(ours.server()) as server, Node(Protocol(), LOCAL, tls=ours.user("ann")) as ann:
+async def test_a_user_cannot_claim_the_address_of_another(server_tls, ann_tls, claimed):
+    async with server_of(server_tls) as server, Node(Protocol(), LOCAL, tls=ann_tls) as ann:
         ann.transport.address = claimed
         assert "claims the address" in await trouble_of(ann, server.address)
 
 
 @pytest.mark.parametrize("owner", ["ann@", "@", ""])
-async def test_nothing_is_sent_to_a_user_who_listens_at_the_address_of_another(ours, owner):
-    async with Node(Protocol(), LOCAL, tls=ours.server()) as server, Node(KeyValue(), LOCAL, tls=ours.user("bob")) as bob:
+async def test_nothing_is_sent_to_a_user_who_listens_at_the_address_of_another(ours, server_tls, owner):
+    async with Node(Protocol(), LOCAL, tls=server_tls) as server, Node(KeyValue(), LOCAL, tls=ours.user("bob")) as bob:
         await trouble_of(server, bob.address.replace("bob@", owner))
         assert bob.counters.frames_received == 0
 
 
-async def test_a_caller_checks_that_the_certificate_names_the_host(ours):
-    async with server_of(ours.server("127.0.0.1")) as server, Node(Protocol(), LOCAL, tls=ours.user("ann")) as ann:
+async def test_a_caller_checks_that_the_certificate_names_the_host(ours, ann_tls):
+    async with server_of(ours.server("127.0.0.1")) as server, Node(Protocol(), LOCAL, tls=ann_tls) as ann:
         assert "Hostname mismatch" in await trouble_of(ann, server.address.replace("127.0.0.1", "localhost"))
 
 
@@ -109,9 +109,9 @@ async def test_a_server_does_not_start_with_a_certificate_for_another_host(ours)
         await start_and_stop(KeyValue(), LOCAL, tls=ours.server("h1"))
 
 
-async def test_each_side_says_whose_authority_is_not_trusted(ours, tmp_path):
-    theirs = Certificates(tmp_path / "theirs")
-    async with server_of(ours.server()) as server:
+async def test_each_side_says_whose_authority_is_not_trusted(ours, server_tls, tmp_path):
+    theirs = Certificates(tmp_path / "theirs", "other")
+    async with server_of(server_tls) as server:
         async with Node(Protocol(), LOCAL, tls=theirs.user("ann")) as ann:
             assert "the certificate of the peer that was called is not accepted" in await trouble_of(ann, server.address)
         async with Node(Protocol(), LOCAL, tls=trust(theirs.user("ann"), theirs, ours)) as ann:
@@ -120,22 +120,22 @@ async def test_each_side_says_whose_authority_is_not_trusted(ours, tmp_path):
 
 
 async def test_two_authorities_are_accepted_at_once(ours, tmp_path):
-    new = Certificates(tmp_path / "new")
+    new = Certificates(tmp_path / "new", "other")
     async with server_of(trust(ours.server(), ours, new)) as server:
         for number, directory in enumerate([ours.user("ann"), trust(new.user("ann"), ours, new)]):
             async with Node(Protocol(), LOCAL, tls=directory) as ann:
                 await put(ann, server, number, key="ann/k")
 
 
-async def test_tls_at_one_side_only_is_named(ours):
-    async with server_of(ours.server()) as server, Node(Protocol(), LOCAL) as plain:
+async def test_tls_at_one_side_only_is_named(server_tls, ann_tls):
+    async with server_of(server_tls) as server, Node(Protocol(), LOCAL) as plain:
         assert "this node requires TLS" in await trouble_of(plain, server.address)
-    async with Node(KeyValue(), LOCAL) as server, Node(Protocol(), LOCAL, tls=ours.user("ann")) as ann:
+    async with Node(KeyValue(), LOCAL) as server, Node(Protocol(), LOCAL, tls=ann_tls) as ann:
         assert "does not use TLS" in await trouble_of(ann, server.address)
 
 
-async def test_a_secret_is_still_checked_if_both_are_given(ours):
-    async with server_of(ours.server(), secret="s") as server, Node(Protocol(), LOCAL, tls=ours.user("ann"), secret="t") as ann:
+async def test_a_secret_is_still_checked_if_both_are_given(server_tls, ann_tls):
+    async with server_of(server_tls, secret="s") as server, Node(Protocol(), LOCAL, tls=ann_tls, secret="t") as ann:
         assert "does not know the secret" in await trouble_of(ann, server.address)
 
 
@@ -160,10 +160,10 @@ async def relay(target, seen, piece_bytes):
 
 
 @pytest.mark.parametrize("piece_bytes", [7, 65_536])
-async def test_the_wire_shows_neither_data_nor_the_user(ours, piece_bytes):
+async def test_the_wire_shows_neither_data_nor_the_user(ours, server_tls, piece_bytes):
     seen = bytearray()
     async with (
-        server_of(ours.server()) as server,
+        server_of(server_tls) as server,
         relay(server.address, seen, piece_bytes) as address,
         Node(Protocol(), LOCAL, tls=ours.user("annabelle")) as ann,
     ):
@@ -194,7 +194,7 @@ def test_a_damaged_directory_is_an_error_that_names_the_file(ours, tmp_path, nam
     whole = file.read_bytes()
     file.unlink()
     if damage == "of another authority":
-        shutil.copy(Certificates(tmp_path / "theirs").server() / name, file)
+        shutil.copy(Certificates(tmp_path / "theirs", "other").server() / name, file)
     elif damage != "missing":
         file.write_bytes(whole[: len(whole) // 2 if damage == "half" else 0])
     with pytest.raises(CertificateError) as raised:

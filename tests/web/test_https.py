@@ -88,7 +88,7 @@ def test_plain_http_is_told_to_use_https(certificates: Certificates) -> None:
 
 
 def test_a_certificate_of_another_authority_is_rejected(certificates: Certificates, tmp_path: Path) -> None:
-    other = Certificates(tmp_path / "other")
+    other = Certificates(tmp_path / "other", "other")
     with served(tls=certificates.server()) as server, pytest.raises((ssl.SSLError, ConnectionError)):
         asked(server.url, context_of(certificates, trust(other.server(), certificates)))
 

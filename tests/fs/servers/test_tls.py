@@ -36,7 +36,7 @@ from bloompy_fs.files import Holder
 from bloompy_fs.rules.several.partitioned import ReplicatedPartition
 from bloompy_fs.servers import DataNodeServer, namenode_server
 from bloompy_fs.servers.user_message_filter import FOR_HDFS, user_may_send
-from tests.certificates.issuing import Certificates, trust
+from tests.certificates.issuing import Certificates, loaded, trust
 from tests.fs.hdfs import datanode_client
 from tests.fs.hdfs.rpc_client import ByHand
 from tests.fs.hdfs.test_protocol import Writer
@@ -56,7 +56,7 @@ class Secured:
     ben: Client
 
     def credentials(self, user: str) -> Credentials:
-        return credentials_of(None, self.certificates.user(user, "staff"))
+        return credentials_of(None, loaded(self.certificates.user(user, "staff")))
 
     def ask(self, user: str, op: str, path: str, *args: Any) -> Any:
         """One operation, as the client of a user sends it."""
@@ -183,7 +183,7 @@ def test_a_server_acts_as_any_user_and_superusers_are_named_by_certificates(secu
 
 
 def test_clients_without_a_trusted_certificate_are_told_why(secured: Secured, tmp_path: Path) -> None:
-    other = Certificates(tmp_path)
+    other = Certificates(tmp_path, "other")
     stranger = trust(other.user("ann"), other, secured.certificates)
     for tls, why in ((None, "requires TLS"), (stranger, "does not trust the authority")):
         with Client(secured.cluster.namenode, tls=tls) as fs, pytest.raises(CertificateError, match=why):
