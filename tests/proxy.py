@@ -64,6 +64,15 @@ class Proxy:
         for link in self.links:
             link.silent.update(directions)
 
+    def has_silenced(self, connection):
+        """Return whether a socket is connected to one of the silent links."""
+        addresses = (connection.getsockname(), connection.getpeername())
+        for end in [end for link in self.links if link.silent for end in (link.caller, link.listener)]:
+            with suppress(OSError):  # This end is no longer connected.
+                if (end.getpeername(), end.getsockname()) == addresses:
+                    return True
+        return False
+
     def close_links(self):
         for link in self.links:
             link.close()
@@ -91,7 +100,8 @@ class Proxy:
     def _pump(self, link, direction, source, sink):
         with suppress(OSError):
             while data := source.recv(4096):
-                time.sleep(len(data) / self.bytes_per_s)  # This is the throttle; no test waits for a result by it.
+                if pause_s := len(data) / self.bytes_per_s:
+                    time.sleep(pause_s)  # This is the throttle; no test waits for a result by it.
                 if direction not in link.silent:
                     link.carried_bytes[direction] += len(data)
                     sink.sendall(data)

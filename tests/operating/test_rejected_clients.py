@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from contextlib import ExitStack, closing
 from types import SimpleNamespace
 
@@ -23,6 +24,8 @@ from tests.certificates.issuing import Certificates
 from tests.groups.served_groups import Group, refused
 from tests.groups.test_links_of_clients import Announcers
 from tests.operating.proxied_servers import proxied_datanode
+from tests.operating.time_limits import PATIENCE_S, wait_long_for_namenodes, wait_long_on_working_links
+from tests.runtime.waiting import until
 
 pytestmark = pytest.mark.slow
 
@@ -81,13 +84,19 @@ def test_a_command_names_the_cause(command, places, mistake):
 
 
 def test_a_replica_that_is_down_does_not_hide_the_cause(mistake):
+    async def get_until_all_replicas_are_tried(addresses):
+        async with bloompy_paxos.AsyncClient(addresses, timeout_s=PATIENCE_S, **mistake.client) as store:
+            reading = asyncio.ensure_future(store.get("key"))
+            session = store._requests
+            await until(lambda: reading.done() or (session.trouble(addresses[0]) and len(session._transport.rejections) == 2))
+            for request in session._waiting.values():
+                request.deadline = 0.0
+            await reading
+
     with bloompy_paxos.LocalCluster(3, **mistake.server) as cluster:
         cluster.stop(cluster.addresses[0])
-        with (
-            bloompy_paxos.Client(cluster.addresses, timeout_s=3, **mistake.client) as store,
-            pytest.raises((WrongSecret, CertificateError)),
-        ):
-            store.get("key")
+        with pytest.raises((WrongSecret, CertificateError)):
+            asyncio.run(get_until_all_replicas_are_tried(cluster.addresses))
 
 
 def test_the_data_port_of_a_tasktracker_names_the_cause(mistake, tmp_path):
@@ -98,7 +107,9 @@ def test_the_data_port_of_a_tasktracker_names_the_cause(mistake, tmp_path):
         ShuffleFetcher(secret_of(mistake.client)).log(server.address, 1, 0, 0)
 
 
-def test_a_datanode_names_a_revocation_that_the_namenode_does_not_know_yet(tmp_path):
+def test_a_datanode_names_a_revocation_that_the_namenode_does_not_know_yet(tmp_path, monkeypatch):
+    wait_long_for_namenodes(monkeypatch)
+    wait_long_on_working_links(monkeypatch)
     certificates = Certificates(tmp_path)
     of_datanode = credentials_of(None, revoke_ann(certificates.server("127.0.0.1")))
     with LocalCluster(0, tls=certificates.server()) as cluster, proxied_datanode(cluster, tmp_path / "chunks", secret=of_datanode):

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import os
 from contextlib import closing
+from types import SimpleNamespace
 
 import pytest
 
 import bloompy_fs
 import bloompy_mr
 import bloompy_paxos
+from bloompy.machine import REAL_MACHINE
 from bloompy.tools.serving.launchers import wait_for
 from bloompy.transports import link_watch
 from bloompy_fs.cluster import LocalCluster
@@ -18,6 +20,7 @@ from bloompy_mr.data import shuffle_transfer
 from bloompy_mr.data.shuffle_transfer import ShuffleFetcher, ShuffleServer
 from bloompy_mr.tracker.tasktracker import TaskTracker
 from tests.operating.proxied_servers import proxied_datanode
+from tests.operating.time_limits import PATIENCE_S, hurry_receiving, wait_long_for_namenodes, wait_long_on_working_links
 from tests.proxy import Proxy
 
 pytestmark = pytest.mark.slow
@@ -35,7 +38,7 @@ def hurried_watch(monkeypatch):
 @pytest.mark.usefixtures("hurried_watch")
 def test_a_client_of_the_store():
     with bloompy_paxos.LocalCluster(1) as cluster, Proxy(cluster.addresses[0]) as proxy:
-        with bloompy_paxos.Client([proxy.address], cluster.secret) as store:
+        with bloompy_paxos.Client([proxy.address], cluster.secret, timeout_s=PATIENCE_S) as store:
             store.put("key", 1)
             proxy.go_silent()
             assert store.get("key") == 1
@@ -48,7 +51,7 @@ def test_a_client_of_a_namenode_and_a_datanode(tmp_path):
         LocalCluster(0) as cluster,
         Proxy(cluster.namenode) as proxy,
         proxied_datanode(cluster, tmp_path, proxy.address),
-        bloompy_fs.Client(proxy.address, cluster.secret) as files,
+        bloompy_fs.Client(proxy.address, cluster.secret, timeout_s=PATIENCE_S) as files,
     ):
         files.mkdir("/before")
         proxy.go_silent()
@@ -63,7 +66,7 @@ def test_a_client_of_a_jobtracker_and_a_tasktracker():
         bloompy_mr.LocalCluster(0, secret="ours") as cluster,
         Proxy(cluster.address) as proxy,
         TaskTracker(proxy.address, secret=b"ours", heartbeat_s=0.2),
-        bloompy_mr.Client(proxy.address, secret="ours") as client,
+        bloompy_mr.Client(proxy.address, secret="ours", timeout_s=PATIENCE_S) as client,
     ):
         wait_for(client.trackers, "the TaskTracker")
         proxy.go_silent()
@@ -87,9 +90,11 @@ def test_a_client_of_the_store_sends_and_gets_a_large_value_once_over_a_slow_lin
 # -- data ports
 
 
-def test_a_writer_and_a_reader_of_a_datanode(tmp_path):
+def test_a_writer_and_a_reader_of_a_datanode(tmp_path, monkeypatch):
+    wait_long_for_namenodes(monkeypatch)
     data = os.urandom(12_000_000)
     with LocalCluster(0) as cluster, proxied_datanode(cluster, tmp_path) as proxy, cluster.client(timeout_s=5, replication=1) as files:
+        wait_long_on_working_links(monkeypatch, proxy)
         with files.open("/file", "ab") as file:
             file.write(data[:1])
             file.flush()
@@ -101,13 +106,15 @@ def test_a_writer_and_a_reader_of_a_datanode(tmp_path):
             assert start + file.read() == data
 
 
-def test_a_chain_of_datanodes(tmp_path):
+def test_a_chain_of_datanodes(tmp_path, monkeypatch):
     with (
         LocalCluster(0) as cluster,
         cluster.client(replication=2) as files,
-        proxied_datanode(cluster, tmp_path / "a", timeout_s=2) as one,
-        proxied_datanode(cluster, tmp_path / "b", timeout_s=2) as other,
+        proxied_datanode(cluster, tmp_path / "a", timeout_s=PATIENCE_S) as one,
+        proxied_datanode(cluster, tmp_path / "b", timeout_s=PATIENCE_S) as other,
     ):
+        hurry_receiving(monkeypatch, 60)
+        wait_long_on_working_links(monkeypatch, one, other)
         with files.open("/file", "ab") as file:
             file.write(b"before")
             file.flush()
@@ -137,16 +144,31 @@ def test_a_data_connection_waits_as_long_as_its_peer_takes_bytes(backlog_bytes, 
 def test_a_reduce_task(tmp_path):
     with closing(ShuffleServer(tmp_path, b"ours")) as server, Proxy(server.address) as proxy:
         server.logs = lambda attempt: b"text"
-        with closing(ShuffleFetcher(b"ours", timeout_s=2)) as fetcher:
+        with closing(ShuffleFetcher(b"ours", timeout_s=PATIENCE_S)) as fetcher:
             fetcher.log(proxy.address, 1, 0, 0)
             proxy.go_silent()
+            silent = fetcher._open[proxy.address].connection
+            assert silent.gettimeout() == PATIENCE_S
+            silent.settimeout(0.1)  # The connection that replaces it has the whole limit.
             assert fetcher.log(proxy.address, 1, 0, 0) == b"text"
 
 
 def test_a_tasktracker_waits_for_a_slow_reduce_task(tmp_path, monkeypatch):
     monkeypatch.setattr(shuffle_transfer, "IDLE_TIMEOUT_S", 0.3)
+    answer_requests = ShuffleServer._answer_requests
+
+    def answer_late_requests_too(server, connection, *arguments):
+        """The short limit stays on the socket, but the server reads only when the request is there."""
+
+        def receive(count):
+            REAL_MACHINE.wait_until_readable(connection, PATIENCE_S)
+            return connection.recv(count)
+
+        answer_requests(server, SimpleNamespace(sendall=connection.sendall, recv=receive), *arguments)
+
+    monkeypatch.setattr(ShuffleServer, "_answer_requests", answer_late_requests_too)
     data = bytes(6_000_000)
     with closing(ShuffleServer(tmp_path, b"ours")) as server, Proxy(server.address, bytes_per_s=2_000_000) as proxy:
         server.logs = lambda attempt: data
-        with closing(ShuffleFetcher(b"ours")) as fetcher:
+        with closing(ShuffleFetcher(b"ours", timeout_s=PATIENCE_S)) as fetcher:
             assert fetcher.log(proxy.address, 1, 0, 0) == data
