@@ -145,6 +145,8 @@ def _output_text(tick: Tick) -> str:
 
 def shown(value: Any) -> str:
     """Format a value like `repr`, but sort sets and mappings. Then the text does not depend on hash seeds or memory addresses."""
+    if type(value) in (str, int, float):  # Most values are these, and the test for a mapping is slow.
+        return stable_text(value)
     if isinstance(value, frozenset | set):
         return "{" + ", ".join(sorted(map(shown, value))) + "}"
     if isinstance(value, Mapping):

@@ -34,7 +34,7 @@ from bloompy_mr.jobs.client_protocol import REQUESTS
 from bloompy_mr.mrjob.job import MRJob
 from bloompy_mr.node import jobtracker_node
 from bloompy_mr.policies import make_jobtracker
-from tests.certificates.issuing import Certificates
+from tests.certificates.issuing import Certificates, loaded
 from tests.mr.common import MR, PATIENT, TEXT, counts_of, until
 from tests.mr.hosted.test_ray_and_dask import Here
 
@@ -64,7 +64,7 @@ def unsecured() -> Iterator[LocalCluster]:
 @pytest.fixture
 def client_of(secured: LocalCluster, certificates: Certificates) -> Iterator[Callable[..., Client]]:
     with ExitStack() as stack:
-        yield lambda *user: stack.enter_context(Client(secured.address, tls=certificates.user(*user), timeout_s=120))
+        yield lambda *user: stack.enter_context(Client(secured.address, tls=loaded(certificates.user(*user)), timeout_s=120))
 
 
 def printing_job() -> Job:

@@ -28,8 +28,13 @@ class Words:
     def reduce(self, word, ones):
         yield word, sum(ones)
 """
+SHOPS = """
+from bloompy_paxos import replicated
+from tests.groups.shop import Shop
+
+ForgetfulShop = replicated(Shop, keep=2, keep_s=0.001, election_s=0.5)
+"""
 BUYER = f"""
-import sys
 from bloompy import Node
 from tests.groups.shop import ShopMessages
 
@@ -47,14 +52,15 @@ class Machines:
         self._options = {"cwd": directory, "env": os.environ | settings}
 
     def _command(self, ports, *words):
-        return ["unshare", "-rn", sys.executable, "-P", forwarding.__file__, ".", str(PORTS), str(ports), sys.executable, *words]
+        port_lists = [",".join(map(str, listed)) for listed in (PORTS, ports)]
+        return ["unshare", "-rn", sys.executable, "-P", forwarding.__file__, ".", *port_lists, sys.executable, *words]
 
     def serve(self, command, *ports):
         """Start a server with its main port, and perhaps a data port and a web port."""
         words = command.split()
         for port, (listen, address) in zip(ports, [("listen", "address"), ("data-listen", "data-address"), ("web", "web-address")], strict=False):
             words += [f"--{listen}=0.0.0.0:{port + forwarding.INSIDE}", f"--{address}=127.0.0.1:{port}"]
-        process = subprocess.Popen(self._command(list(ports), "-m", "bloompy", *words), start_new_session=True, **self._options)
+        process = subprocess.Popen(self._command(ports, "-m", "bloompy", *words), start_new_session=True, **self._options)
         self.servers[f"127.0.0.1:{ports[0]}"] = process
 
     def python(self, *words, check=True):
@@ -123,9 +129,10 @@ def test_a_client_that_knows_only_a_follower_gets_the_answer_of_the_leader(machi
 
 
 @pytest.mark.slow
-def test_a_node_calls_a_group_through_the_loss_of_its_leader(machines):
+def test_a_node_calls_a_group_through_the_loss_of_its_leader(machines, tmp_path):
+    (tmp_path / "shops.py").write_text(SHOPS)
     for port in (4001, 4002, 4003):
-        machines.serve(f"run tests.groups.test_recorded_members:ForgetfulShop --store {port}.db --group {THREE}", port)
+        machines.serve(f"run shops:ForgetfulShop --store {port}.db --group {THREE}", port)
     assert machines.python("-c", BUYER) == "None\n"
     machines.kill_leader(f"group status --group {THREE}")
     assert machines.python("-c", BUYER) == "7\n"

@@ -80,8 +80,8 @@ def secured(certificates: Certificates) -> Iterator[Secured]:
     with (
         LocalCluster(tls=certificates.server(), hdfs=True, retention_s=60.0, reading_s=60.0) as cluster,
         cluster.client() as server,
-        cluster.client(tls=certificates.user("ann", "staff"), chunk_size=2**20) as ann,
-        cluster.client(tls=certificates.user("ben", "staff")) as ben,
+        cluster.client(tls=loaded(certificates.user("ann", "staff")), chunk_size=2**20) as ann,
+        cluster.client(tls=loaded(certificates.user("ben", "staff"))) as ben,
     ):
         with_homes(server)
         ann.put(PRIVATE, "/ann/private")
@@ -129,8 +129,8 @@ def test_several_namenodes_serve_users_and_datanodes_copy(certificates: Certific
     with (
         LocalCluster(2, tls=certificates.server(), namenodes=namenodes, partitions=partitions, **timers) as cluster,
         cluster.client() as server,
-        cluster.client(tls=certificates.user("ann", "staff"), replication=1) as ann,
-        cluster.client(tls=certificates.user("ben", "staff")) as ben,
+        cluster.client(tls=loaded(certificates.user("ann", "staff")), replication=1) as ann,
+        cluster.client(tls=loaded(certificates.user("ben", "staff"))) as ben,
     ):
         with_homes(server)
         for number in range(4):
@@ -149,7 +149,7 @@ def test_several_namenodes_serve_users_and_datanodes_copy(certificates: Certific
 
 @pytest.mark.slow
 def test_users_go_on_when_a_datanode_or_the_namenode_has_restarted(certificates: Certificates) -> None:
-    with LocalCluster(1, tls=certificates.server()) as cluster, cluster.client(tls=certificates.user("ann", "staff")) as ann:
+    with LocalCluster(1, tls=certificates.server()) as cluster, cluster.client(tls=loaded(certificates.user("ann", "staff"))) as ann:
         with cluster.client() as server:
             with_homes(server)
         ann.put(PRIVATE, "/ann/f")

@@ -17,7 +17,16 @@ from tests.ui.campaign.watching import FILES, Log, Probes, asked, browse, count_
 NAMENODES = ("namenode1", "namenode2", "namenode3")
 DATANODES = ("datanode1", "datanode2", "datanode3", "datanode4")
 
-_SETTINGS = {"retention_s": 3, "sweep_s": 0.5, "repair_s": 1, "propagation_s": 2, "order_timeout_s": 5, "safe_timeout_s": 10, "reading_s": 2}
+# These are floats, like the defaults. With other types, the NameNodes could not use the compiled program that other tests have cached.
+_SETTINGS = {
+    "retention_s": 3.0,
+    "sweep_s": 0.5,
+    "repair_s": 1.0,
+    "propagation_s": 2.0,
+    "order_timeout_s": 5.0,
+    "safe_timeout_s": 10.0,
+    "reading_s": 2.0,
+}
 _HARMS = ("kill", "kill", "term", "stop", "stop", "stop and kill")
 
 
