@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import socket
 import subprocess
 import sys
 from base64 import b64encode
@@ -59,9 +60,17 @@ def test_the_key_that_other_users_see_among_processes_counts_once(url: str, entr
     assert asked(f"{url}api/key", seen)[0] == 401
 
 
+@pytest.fixture
+def dead_address() -> Iterator[str]:
+    """An address of our own at which nobody listens."""
+    with socket.socket() as reserved:
+        reserved.bind(("127.0.0.1", 0))
+        yield f"127.0.0.1:{reserved.getsockname()[1]}"
+
+
 @pytest.mark.parametrize("secret", [[], ["--secret", SECRET]])
-def test_the_command_prints_a_key_where_the_cluster_has_a_secret(secret: list[str]) -> None:
-    command = [sys.executable, "-m", "bloompy", "ui", "--connect", "127.0.0.1:9", "--no-browser", *secret]
+def test_the_command_prints_a_key_where_the_cluster_has_a_secret(secret: list[str], dead_address: str) -> None:
+    command = [sys.executable, "-m", "bloompy", "ui", "--connect", dead_address, "--no-browser", *secret]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as process:
         assert process.stdout is not None
         found = re.fullmatch(r"(http://127\.0\.0\.1:\d+/)(?:#key=(\S+))?\n", process.stdout.readline())
