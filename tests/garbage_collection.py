@@ -16,6 +16,8 @@ THRESHOLD_BETWEEN_TESTS = 20_000
 """The collector runs after a test if there are this many new objects."""
 THRESHOLD_IN_A_TEST = 500_000
 """The collector interrupts a test only for this many new objects, to bound the memory of long tests."""
+INDIFFERENT_FOLDERS = ("tests/fs/", "tests/stack/")
+"""These tests import `gc` only to run or to stop the collector. Its pace does not matter to them."""
 
 
 @pytest.hookimpl(wrapper=True)
@@ -23,7 +25,8 @@ def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> 
     """Slow the collector down for a test, and run it afterwards. A fixture would end while pytest still holds the test's arguments."""
     # A file that imports `gc` may test what happens during a collection, so it keeps Python's own pace.
     imports_gc = hasattr(getattr(item, "module", None), "gc")
-    gc.set_threshold(USUAL_THRESHOLD if imports_gc else THRESHOLD_IN_A_TEST)
+    needs_usual_pace = imports_gc and not item.nodeid.startswith(INDIFFERENT_FOLDERS)
+    gc.set_threshold(USUAL_THRESHOLD if needs_usual_pace else THRESHOLD_IN_A_TEST)
     result = yield
     is_last_of_file = nextitem is None or nextitem.path != item.path
     if is_last_of_file or gc.get_count()[0] > THRESHOLD_BETWEEN_TESTS:
