@@ -1,7 +1,5 @@
 """The judge of values finds the faults that earlier releases had, if we plant them again."""
 
-from functools import partial
-
 import pytest
 from hypothesis import Phase, find, settings
 
@@ -13,27 +11,16 @@ from bloompy.stores import canonical_key_bytes
 from bloompy.transports.classes import column_codec, untagged_check
 from bloompy.transports.classes.class_table import FieldChecks
 from tests.values.drawn_values import drawn_columns
-from tests.values.places import Places
 from tests.values.test_round_trips import judge_codecs, judge_places
-
-judge_channel = partial(judge_places, after_channel=[])
-judge_model = partial(judge_places, after_channel=[Places.model])
-
-
-def judge_stored_mappings(column):
-    """Most columns have no mapping, and each would cost four starts of a real node."""
-    if "frozendict" in repr(column):
-        judge_places(column, after_channel=[Places.store])
-
 
 MISTAKES = {
     "a subclass or a wrong field is not noticed": (judge_codecs, untagged_check._CheckGenerator, "_record_test", lambda *_: "True"),
     "a private field is lost": (judge_codecs, column_codec, "_is_unchanged", lambda *_: True),
     "a default of None is refused": (judge_codecs, FieldChecks, "_is_default", lambda *_: False),
     "keys do not name their classes": (judge_codecs, canonical_key_bytes, "stored_name", lambda cls: ""),
-    "a message is refused only after the commit": (judge_channel, node_host, "check_messages_in_ticks", lambda machine: None),
-    "a recording has only the text of a mapping": (judge_stored_mappings, recorded_values, "is_frozen_mapping", lambda cls: False),
-    "a model accepts every value": (judge_model, vacuity, "refused_values", lambda space: ()),
+    "a message is refused only after the commit": (judge_places, node_host, "check_messages_in_ticks", lambda machine: None),
+    "a recording has only the text of a mapping": (judge_places, recorded_values, "is_frozen_mapping", lambda cls: False),
+    "a model accepts every value": (judge_places, vacuity, "refused_values", lambda space: ()),
 }
 
 
@@ -52,8 +39,4 @@ def test_the_judge_finds(mistake):
         return False
 
     column = find(drawn_columns(), fails, settings=settings(max_examples=2_000, phases=[Phase.generate], derandomize=True))
-    # Without the mistake, the same values pass.
-    if judge is judge_codecs:
-        judge_codecs(column)
-    else:
-        judge_places(column)
+    judge(column)  # Without the mistake, the same values pass.

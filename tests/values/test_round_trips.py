@@ -48,13 +48,14 @@ def judge_codecs(column):
             assert (first_bytes == second_bytes) == (first == second), (first, second)
 
 
-def judge_places(column, after_channel=(Places.store, Places.group, Places.model)):
+def judge_places(column):
     with column.loaded() as module, tempfile.TemporaryDirectory() as directory:
         places = Places(column, module, Path(directory))
         try:
             places.channel()
-            for visit in after_channel:
-                visit(places)
+            places.store()
+            places.group()
+            places.model()
         finally:
             close_simulations()
     return Counter(drawn=len(column.values), distinct=len(places.given), refused=len(places.given) - len(places.accepted))
