@@ -53,7 +53,9 @@ class Backlog:
         """Begin to watch the functions and constants of the rules. Call this before any rule runs. Further calls do nothing."""
         graph = self._graph
         if self.watch is None and graph.prepared.names:
-            self.watch = NameWatch(graph.prepared.names, graph.environment, classes_in_columns(graph.program))
+            # The classes may have got subclasses since the program was prepared.
+            classes = classes_in_columns(graph.program) if graph.prepared.has_classes else []
+            self.watch = NameWatch(graph.prepared.names, graph.environment, classes)
 
     def distrust(self, components: Iterable[int]) -> bool:
         """Make the next tick recompute some components. Return False if it would recompute all of them anyway."""

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from bloompy.engine.planning.rule_lowering import LoweredProgram
 from bloompy.engine.rows.relation import Relation
 from bloompy.engine.rows.table_change_applier import Moved, durable_changes
 from bloompy.engine.rows.tick_types import Commit, DurableChanges, PlainRow, TickBatch
-from bloompy.ir.nodes import Program
+from bloompy.engine.rule_codegen.prepared_program import PreparedProgram
 from bloompy.schema import Key
 
 _NO_ROWS: Moved = {}
@@ -17,11 +16,10 @@ _NO_ROWS: Moved = {}
 class DurableTables:
     """The durable tables among the relations of one instance."""
 
-    def __init__(self, program: Program, lowered: LoweredProgram, relations: Mapping[str, Relation]) -> None:
+    def __init__(self, prepared: PreparedProgram, relations: Mapping[str, Relation]) -> None:
         self._relations = relations
-        self._names = {collection.name for collection in program.collections if collection.durable}
-        derived = {rule.head for component in lowered.components for rule in component.derivations}
-        self._derived = sorted(self._names & derived)  # the durable tables that `<=` rules fill
+        self._names = prepared.durable_tables
+        self._derived = sorted(name for name in self._names if name in prepared.component_numbers)  # the tables that `<=` rules fill
 
     def commit(self, batch: TickBatch, moves: Mapping[str, Moved], stored_moves: Mapping[str, Moved], commit: Commit | None) -> None:
         """Call `commit` with the changes of durable tables, if there are any.

@@ -53,7 +53,7 @@ class Transaction:
         self._mixed_lattice_scratches = [
             relation for relation in relations.values() if isinstance(relation, TransientRelation) and relation.base is not None
         ]
-        self.durable = DurableTables(graph.program, lowered, relations) if prepared.has_durable_tables else None
+        self.durable = DurableTables(prepared, relations) if prepared.durable_tables else None
         self.tally: RuleTally | None = None
         self.sent: dict[str, list[PlainRow]] = {}
         self.with_transient_rows: list[Relation] = []

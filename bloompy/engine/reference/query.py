@@ -217,6 +217,9 @@ class NestedLoopQuery:
 
     def _value(self, expression: Expression, names: Names, context: QueryContext) -> Any:
         """Return the value of an expression, without adding notes to errors. The expression is compiled on first use."""
+        # Most expressions are a column of a scanned row. That cannot raise, so it needs no code with the user's line.
+        if isinstance(expression, Field) and isinstance(expression.row, RowVariable):
+            return names[expression.row.name][expression.index]
         function = self._functions.get(id(expression))
         if function is None:
             function = self._functions[id(expression)] = self._compile(expression)

@@ -64,7 +64,8 @@ class PreparedProgram:
         names: maps the number of each component (a group of rules that are evaluated together) to the Python names that its rules use.
             Each entry pairs a `Rule.scope` with the names that a rule uses from that scope. `NameWatch` checks them for changes.
         tables: the names of the tables.
-        has_durable_tables: whether any table is durable.
+        durable_tables: the names of the durable tables.
+        has_classes: whether a column or a row has a class of the user.
         standing_views: the names of the relations that follow from tables alone.
         no_pending_changes: for each table, a `PendingChanges` without changes. Nobody may change these.
         component_numbers: for each relation that rules fill, the number of its component.
@@ -78,9 +79,10 @@ class PreparedProgram:
 
     def __init__(self, program: Program, staged: frozenset[str], debug: bool, parameters: Mapping[str, Any]) -> None:
         types = [f"{cls.__module__}.{cls.__qualname__}" for cls in map(type, parameters.values())]
-        self._file = program_cache_entry(program, repr((sorted(staged), debug, types)))
+        self.has_classes = bool(classes_in_columns(program))
+        self._file = program_cache_entry(program, repr((sorted(staged), debug, types, self.has_classes)))
         cached = self._file.load()
-        content = cached or _prepare(program, staged, debug, parameters)
+        content = cached or _prepare(program, staged, debug, parameters, self.has_classes)
         self.lowered, self._column_types, self.names = content
         # A program that cannot be saved may depend on a class of the user, and so may its functions.
         is_saved = cached or self._file.save(content)
@@ -94,7 +96,7 @@ class PreparedProgram:
 
         kinds = {name: relation.kind for name, relation in self.lowered.relations.items()}
         self.tables = frozenset(name for name, kind in kinds.items() if kind is RelationKind.TABLE)
-        self.has_durable_tables = any(collection.durable for collection in program.collections)
+        self.durable_tables = {collection.name for collection in program.collections if collection.durable}
         self.standing_views = frozenset(name for name, kind in kinds.items() if kind is RelationKind.STANDING)
         self.no_pending_changes = {name: PendingChanges(name, self.schemas[name], ()) for name in self.tables}
         components = self.lowered.components
@@ -120,7 +122,7 @@ class PreparedProgram:
         return Layouts(self.lowered.relations, TypeScope(self._column_types, parameters=parameters), sizes)
 
 
-def _prepare(program: Program, staged: frozenset[str], debug: bool, parameters: Mapping[str, Any]) -> Any:
+def _prepare(program: Program, staged: frozenset[str], debug: bool, parameters: Mapping[str, Any], has_classes: bool) -> Any:
     """Lower and optimise a program. Return the result, its column types, and the Python names that each component uses."""
     lowered = lower(program, staged, debug)
     layouts = layouts_of(lowered, parameters)
@@ -129,7 +131,6 @@ def _prepare(program: Program, staged: frozenset[str], debug: bool, parameters: 
         if lowered.relations is not layouts.relations:
             layouts = layouts_of(lowered, parameters)
     constants = frozenset(name for name, value in parameters.items() if type(value) in SCALARS)
-    has_classes = bool(classes_in_columns(program))
     names = {i: names for i, component in enumerate(lowered.components) if (names := _watched_names(component, constants, has_classes))}
     return lowered, layouts.scope.columns, names
 

@@ -90,7 +90,7 @@ class ProgramFunctions:
 
     def _candidates(self, position: int, variant: FunctionVariant, closure: tuple[str, ...]) -> list[FunctionTemplate]:
         """Return the functions that this program has for one variant of a rule, including those in its file."""
-        if (position, variant, closure) not in self._templates:
+        if self.file.found:
             for saved_variant, template in self.file.take(position):
                 self._templates.setdefault((position, saved_variant, template.closure), []).append(template)
         return self._templates.get((position, variant, closure), [])

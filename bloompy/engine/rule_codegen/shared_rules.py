@@ -117,7 +117,7 @@ def fitting_template(candidates: Iterable[FunctionTemplate], sizes: Sizes) -> Fu
     So we measure only sizes that the planner would measure too, and later plans do not depend on which candidates exist.
     """
     for template in candidates:
-        if all(sizes(relation, columns) == size for (relation, columns), size in template.plan_sizes.items()):
+        if not template.plan_sizes or all(sizes(relation, columns) == size for (relation, columns), size in template.plan_sizes.items()):
             return template
     return None
 
