@@ -36,8 +36,8 @@ _CHANNELS = ("log.fetch", "log.learn", "log.piece", "log.more")
 _REPEAT_S = 0.5
 """The command resends a request if it gets no answer within this time."""
 _POLL_S = 0.1
-_FOLLOWER_POLLS = 10
-"""How many times the command polls for an up-to-date follower, before it fetches the state from the leader instead."""
+_FOLLOWER_S = 1.0
+"""How long the command waits for an up-to-date follower, before it fetches the state from the leader instead."""
 _SNAPSHOT_S = 10.0
 """If a snapshot stalls for this long, its sender may have discarded it. The command then restarts the download."""
 _NO_MAJORITY = "start a majority of the members; if it is lost for good, use --from with the data of a member that is left"
@@ -156,7 +156,9 @@ def _followers(leader: Status, statuses: Sequence[Status]) -> list[Status]:
 
 async def _source(group: RunningGroup, leader: Status) -> str:
     """Return the address to fetch the state from. Prefer an up-to-date follower, because taking a snapshot stalls a node."""
-    for _ in range(_FOLLOWER_POLLS if len(leader.members) > 1 else 0):
+    # The limit is a time, and not a number of polls, because each poll waits for the members that are down.
+    deadline = time.monotonic() + _FOLLOWER_S
+    while len(leader.members) > 1 and time.monotonic() < deadline:
         for follower in _followers(leader, await group.statuses()):
             if follower.applied >= leader.applied:
                 return follower.address
