@@ -17,8 +17,11 @@ from bloompy.ir.nodes import Program
 from bloompy.program import create_codegen_evaluator
 from bloompy.sim.coroutines.asyncio_loop import node_stopped
 
-_MAX_UNUSED = 8
-"""How many unused evaluators the pool keeps for one program at one address."""
+_MAX_UNUSED = 16
+"""How many unused evaluators the pool keeps for one program at one address. All members of a group have the same address."""
+
+_MAX_PROGRAMS = 100
+"""For how many programs the pool keeps evaluators. A test may define new classes in each run, and each evaluator keeps its class alive."""
 
 _CONSTANT_TYPES = (str, bytes, int, float, bool, type(None))
 """Values of these types are immutable, so equal ones are interchangeable."""
@@ -32,7 +35,8 @@ class EvaluatorPool:
 
     def __init__(self) -> None:
         # The unused evaluators, by the id of their program and by address. Each evaluator keeps its program alive, so the id stays valid.
-        self._unused: dict[tuple[int, str], list[IncrementalEvaluator]] = {}
+        # The program that was returned last comes last.
+        self._unused: dict[int, dict[str, list[IncrementalEvaluator]]] = {}
 
     def serve(self, machine: Machine) -> None:
         """Let a new machine take its evaluator from this pool. The simulation calls this."""
@@ -41,12 +45,19 @@ class EvaluatorPool:
     def take_back(self, machine: Machine, reason: str) -> None:
         """Take back the evaluator of a machine. After that, reading the machine's rows raises NodeStopped. The simulation calls this."""
         evaluator = machine.release(partial(node_stopped, reason, hint="look at it before the simulation is closed, or restart it"))
-        if type(evaluator) is IncrementalEvaluator:
-            unused = self._unused.setdefault((id(evaluator.program), evaluator.environment.me), [])
-            if evaluator.reset():
-                unused.append(evaluator)
-                # The oldest one goes. A server may have other params at each start, and such evaluators must not fill the pool for good.
-                del unused[:-_MAX_UNUSED]
+        if type(evaluator) is IncrementalEvaluator and evaluator.reset():
+            self._keep(evaluator)
+
+    def _keep(self, evaluator: IncrementalEvaluator) -> None:
+        """Add an unused evaluator. If the pool is full, drop those that have waited longest."""
+        program_id = id(evaluator.program)
+        by_address = self._unused[program_id] = self._unused.pop(program_id, {})
+        unused = by_address.setdefault(evaluator.environment.me, [])
+        unused.append(evaluator)
+        # A server may have other params at each start, and such evaluators must not fill the pool for good.
+        del unused[:-_MAX_UNUSED]
+        if len(self._unused) > _MAX_PROGRAMS:
+            del self._unused[next(iter(self._unused))]
 
     def _lend(self, make: Callable[[Program, Environment], Evaluator], program: Program, environment: Environment) -> Evaluator:
         """Return an evaluator that needs no warm-up. A new one skips it too, so that a run does not depend on the runs before it."""
@@ -57,7 +68,7 @@ class EvaluatorPool:
 
     def _reuse_or_create(self, make: Callable[[Program, Environment], Evaluator], program: Program, environment: Environment) -> Evaluator:
         """Take the newest unused evaluator that fits the program and environment. If there is none, create one with `make`."""
-        unused = self._unused.get((id(program), environment.me), [])
+        unused = self._unused.get(id(program), {}).get(environment.me, [])
         for i in range(len(unused) - 1, -1, -1):
             # The pool holds only `IncrementalEvaluator` evaluators, so it cannot serve a machine that asks for another kind.
             if make is create_codegen_evaluator and _is_compatible(unused[i].environment, environment):

@@ -13,9 +13,9 @@ from bloompy import Bloom, channel, interface, invariant, lattice, param, rule, 
 from bloompy.engine.incremental.evaluator import WARM
 from bloompy.errors import InvariantViolation, NodeStopped
 from bloompy.program import machine_of
-from bloompy.sim import Decision, EvaluatorPool, Faults, Schedule, Simulation
+from bloompy.sim import Decision, EvaluatorPool, Faults, Schedule, Simulation, evaluator_pool
 from tests.campaigns.seeds import Seeds
-from tests.sim.programs import Broadcast, Journal
+from tests.sim.programs import Broadcast, Journal, Ping
 
 
 def run(seed: int, pool: EvaluatorPool | None) -> Simulation:
@@ -228,3 +228,21 @@ def test_no_message_of_an_earlier_run_is_sent_again(last: str) -> None:
         sent = [to for event in sim.trace if event.kind == "tick" for (to,) in event.tick.sent.get("hello", ())]
         assert sent == [to for _, to in inputs]
         sim.close()
+
+
+def test_a_pool_keeps_only_the_programs_that_ran_last(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(evaluator_pool, "_MAX_PROGRAMS", 2)
+    pool = EvaluatorPool()
+
+    def borrowed_by(program: type[Bloom]) -> object:
+        sim = Simulation(pool=pool)
+        evaluator = machine_of(sim.add(program, "a").program).evaluator
+        sim.close()
+        return evaluator
+
+    frequent = borrowed_by(Greeter)
+    rare = borrowed_by(Pairing)
+    borrowed_by(Greeter)
+    borrowed_by(Ping)
+    assert borrowed_by(Greeter) is frequent
+    assert borrowed_by(Pairing) is not rare
