@@ -106,7 +106,8 @@ def _takes_batch(program: Callable[..., object], value: object) -> bool:
 
 
 def _is_number(value: Any) -> bool:
-    return isinstance(value, Real) and not isinstance(value, bool)
+    # Asking an abstract class is slow, and each run validates dozens of numbers.
+    return type(value) in (int, float) or (isinstance(value, Real) and not isinstance(value, bool))
 
 
 def allowed(caller: str, argument: str | Iterable[str] | None, valid_names: Sequence[str]) -> frozenset[str]:

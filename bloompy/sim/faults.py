@@ -167,7 +167,8 @@ class Faults:
 
         Some kinds of faults are left out, and others become more frequent (swarm testing).
         """
-        return evolve(self, **self.draw_swarm_rates(random))
+        rates = self.draw_swarm_rates(random)  # Later random choices depend on these draws, even without faults.
+        return self if self is NO_FAULTS else evolve(self, **rates)
 
     def draw_swarm_rates(self, random: Random) -> dict[str, Any]:
         """Make the random choices of `swarm`, and return the chosen rates and counts by attribute name."""

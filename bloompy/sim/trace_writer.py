@@ -72,6 +72,7 @@ class TraceWriter:
         """Record an event of a frame. A delivery or rejection belongs to the receiver, and any other event to the sender."""
         if not self.is_on:
             return
+        is_of_log = self.is_of_log(frame)
         if kind in ("deliver", "refuse"):
             address = frame.destination
             peer = frame.source
@@ -81,13 +82,13 @@ class TraceWriter:
         node = self._nodes.get(address)
         other = self._nodes.get(peer)
         sets = [host.shown_as for host in (node, other) if host is not None and host.shown_as is not None]
-        is_of_program = not ROUTING_CHANNELS.keys() >= set(frame.channels) and not self.is_of_log(frame)
+        is_of_program = not is_of_log and not ROUTING_CHANNELS.keys() >= set(frame.channels)
         shown: SimHost | ReplicaSetView | None = node
         if is_of_program:
             shown = node and (node.shown_as or node)
             address = shown.address if shown is not None else address
             peer = (other.shown_as or other).address if other is not None else peer
-        elif frame.channels and not (self.is_of_log(frame) and sets[0].show_log):
+        elif frame.channels and not (is_of_log and sets[0].show_log):
             return
         event = self._append_event(kind, address, text)
         event.peer = peer
@@ -103,7 +104,7 @@ class TraceWriter:
     def is_of_log(self, frame: SimFrame) -> bool:
         """Return whether a frame has messages of the log between replicas."""
         sender = self._nodes.get(frame.source)
-        return sender is not None and sender.shown_as is not None and any(name in sender.machine.program.by_name for name in frame.channels)
+        return sender is not None and sender.shown_as is not None and not sender.machine.program.by_name.keys().isdisjoint(frame.channels)
 
     def folded_log_note(self) -> str:
         """Return a sentence that says how to see the replicas that the trace leaves out, or "" if it leaves out none."""

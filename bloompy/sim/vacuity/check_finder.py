@@ -43,7 +43,7 @@ def syntax_of(code: CodeType) -> Function | None:
 def _syntax_of(code: CodeType, file: str) -> Function | None:
     """Find the function of a code object in the syntax tree of its file, by its first line and its name."""
     source = "".join(linecache.getlines(file))
-    candidates = _functions(source).get((code.co_firstlineno, code.co_name), [])
+    candidates = [function for function in _functions_at(_parsed(source), code.co_firstlineno) if _name_of(function) == code.co_name]
     if len(candidates) > 1:
         # Several lambdas begin in this line. The right one is the innermost lambda that contains all instructions of the code.
         starts = [(line, column) for line, _, column, end in code.co_positions() if line and column is not None and end]
@@ -55,23 +55,33 @@ def _syntax_of(code: CodeType, file: str) -> Function | None:
 
 
 @lru_cache(maxsize=16)
-def _functions(source: str) -> dict[tuple[int, str], list[Function]]:
-    """Return the functions and lambdas in the source of a file, by (first line, name). The result is empty if the source does not parse."""
+def _parsed(source: str) -> ast.AST:
+    """Return the syntax tree of a file. The tree is empty if the source does not parse."""
     try:
         # Python has shown any syntax warnings already, when it compiled the file.
         with warnings.catch_warnings(action="ignore"):
-            tree = syntax_tree(source)
+            return syntax_tree(source)
     except (SyntaxError, ValueError):
-        return {}
-    functions: dict[tuple[int, str], list[Function]] = {}
-    for node in ast.walk(tree):
-        if isinstance(node, ast.Lambda):
-            functions.setdefault((node.lineno, "<lambda>"), []).append(node)
-        elif isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
-            # For a decorated function, `co_firstlineno` is the line of the first decorator.
-            first_line = min([node.lineno, *(decorator.lineno for decorator in node.decorator_list)])
-            functions.setdefault((first_line, node.name), []).append(node)
-    return functions
+        return ast.Module([], [])
+
+
+def _functions_at(tree: ast.AST, line: int) -> Iterator[Function]:
+    """Yield the functions and lambdas that begin in a line. Enter only the statements that contain the line."""
+    for node in ast.iter_child_nodes(tree):
+        if isinstance(node, ast.stmt) and not _first_line(node) <= line <= (node.end_lineno or line):
+            continue
+        if isinstance(node, Function) and _first_line(node) == line:
+            yield node
+        yield from _functions_at(node, line)
+
+
+def _first_line(node: ast.stmt | ast.Lambda) -> int:
+    """Return the line in which a node begins. As for `co_firstlineno`, decorators count."""
+    return min([node.lineno, *(decorator.lineno for decorator in getattr(node, "decorator_list", ()))])
+
+
+def _name_of(function: Function) -> str:
+    return "<lambda>" if isinstance(function, ast.Lambda) else function.name
 
 
 def _contains(node: ast.expr, position: tuple[int, int]) -> bool:

@@ -14,6 +14,8 @@ from typing import cast
 from bloompy.errors import ClusterViolation, UsageError
 from bloompy.sim.vacuity.check_finder import function_of, syntax_of
 
+_PLAIN_TYPES = frozenset({type(None), int, list, tuple, set, frozenset, dict})
+
 
 def check_returns_condition(check: Callable[..., object], *, otherwise: str = "it would always pass") -> None:
     """Reject a check that computes a condition but forgets to return it. This reads the source of the function, and does not call it.
@@ -66,6 +68,8 @@ def is_true(name: str, answer: object) -> bool:
     """
     if answer is True or answer is False:
         return answer
+    if type(answer) in _PLAIN_TYPES and not answer:  # `run_until` gets such an answer after almost every event.
+        return False
     check_answer_can_be_false(name, answer)
     if type(answer) in (list, tuple) and _hides_false_condition(cast("Sequence[object]", answer)):
         hint = "write all(…) or any(…) around several conditions, and leave out a message after a comma"
