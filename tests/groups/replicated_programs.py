@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from bloompy import Bloom, channel, interface, row, rule, table
 from bloompy.program import machine_of
-from bloompy_paxos import replicated
+from tests.groups.shared_classes import replicated
 from tests.pooled_simulations import simulation
 
 

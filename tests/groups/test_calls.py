@@ -7,10 +7,10 @@ import pytest
 from bloompy import Bloom, channel, interface, row, rule, scratch, table
 from bloompy.errors import CallTimeout, GroupSealed, NoMajority, RequestFailed, TransportError
 from bloompy.sim import Faults
-from bloompy.stages import asked, partitioned
-from bloompy_paxos import replicated
+from bloompy.stages import asked
 from bloompy_paxos.replication.leading import call_records, inputs
 from tests.groups.replicated_programs import at_each, followers, started
+from tests.groups.shared_classes import partitioned, replicated
 
 
 class Wire(Bloom):

@@ -5,9 +5,8 @@ from __future__ import annotations
 import pytest
 
 from bloompy.sim import Simulation
-from bloompy.stages import partitioned
-from bloompy_paxos import replicated
 from tests.groups.replicated_programs import Asker, Tallies, Tally, followers, started
+from tests.groups.shared_classes import partitioned, replicated
 
 
 def answered(sim, client, key, limit_s=1.0):

@@ -15,12 +15,11 @@ import pytest
 from bloompy import Node
 from bloompy.search.campaign import campaign
 from bloompy.sim import Faults, Simulation
-from bloompy.stages import partitioned
 from bloompy.std import LeaseHolder, LeaseServer
 from bloompy.tools.route_query import route_query
 from bloompy.tools.serving.local_group import LocalGroup
-from bloompy_paxos import replicated
 from tests.campaigns.seeds import Seeds
+from tests.groups.shared_classes import partitioned, replicated
 from tests.pooled_simulations import simulation
 
 Locks = partitioned(replicated(LeaseServer), by="request.resource")

@@ -15,12 +15,12 @@ from bloompy.errors import NodeStopped, NotDeterministic, StoreError, WireError
 from bloompy.interfaces import StoreFull
 from bloompy.sim import Faults
 from bloompy.sim.disk import DiskStore
-from bloompy_paxos import replicated
 from bloompy_paxos.replication import replica as replica_module
 from bloompy_paxos.replication.leading import ticks
 from bloompy_paxos.replication.leading.inputs import Arrival, input_from
 from bloompy_paxos.replication.replica import LogReplica
 from tests.groups.replicated_programs import Asker, Tallies, Tally, at_each, entries, followers, started, user_machine
+from tests.groups.shared_classes import replicated
 
 
 @pytest.fixture

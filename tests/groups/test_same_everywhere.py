@@ -21,7 +21,7 @@ from bloompy.testing.histories import linearizable
 from tests.campaigns.seeds import Seeds
 from tests.groups.shop import SHAPES, Buyer, Shop, ShopMessages, WatchedShop, as_group, key_of_partition
 from tests.mutants import leases, two_phase_commit
-from tests.pooled_simulations import close_simulations, simulation
+from tests.pooled_simulations import POOL, close_simulations, simulation
 
 FIRST = key_of_partition(0)
 SECOND = key_of_partition(1)
@@ -31,7 +31,7 @@ every_shape = pytest.mark.parametrize("shape", ["single", *SHAPES])
 
 
 def passes(test, seeds, faults):
-    result = campaign(test, runs=seeds.size, first_seed=seeds.first, faults=faults, shrink_runs=0, options={"trace": False})
+    result = campaign(test, runs=seeds.size, first_seed=seeds.first, faults=faults, shrink_runs=0, options={"trace": False, "pool": POOL})
     assert result.failure is None, str(result)
     return result
 
@@ -238,7 +238,7 @@ def purchase(shape, **options):
 
 @pytest.mark.slow
 def test_a_campaign_shrinks_a_failure_and_its_token_repeats_it_with_the_log_shown():
-    result = campaign(purchase("replicated"), runs=30, faults=Faults(drop=0.3), shrink_runs=30, options={"trace": False})
+    result = campaign(purchase("replicated"), runs=30, faults=Faults(drop=0.3), shrink_runs=30, options={"trace": False, "pool": POOL})
     outcome = result.failure.outcome
     assert isinstance(outcome.error, OutcomeMissing)
     assert len(outcome.schedule.faults) == 1

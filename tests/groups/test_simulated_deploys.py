@@ -7,11 +7,11 @@ import pytest
 from bloompy import Bloom, agg, channel, invariant, migration, row, rule, scratch, table
 from bloompy.errors import GroupMismatch, InvariantViolation, UsageError
 from bloompy.sim import Faults
-from bloompy.stages import partitioned
 from bloompy.testing import random_faults
 from bloompy.ui import save
-from bloompy_paxos import replicated
 from tests.groups.replicated_programs import at_each, followers, started
+from tests.groups.shared_classes import partitioned, replicated
+from tests.pooled_simulations import POOL
 
 
 class Wire(Bloom):
@@ -92,7 +92,7 @@ def test_two_deploys_keep_the_old_sales_and_the_run_can_be_explained(shape, tmp_
     assert "ordering" in save(sim, tmp_path / "run.html").read_text(encoding="utf-8")
 
 
-@random_faults(runs=6, faults=Faults(drop=0.05, duplicate=0.05, crashes=2, partitions=1, spare=("client",)))
+@random_faults(runs=6, faults=Faults(drop=0.05, duplicate=0.05, crashes=2, partitions=1, spare=("client",)), pool=POOL)
 def test_a_test_rehearses_a_deploy_under_faults(sim):
     group = sim.add(replicated(Shop), "g")
     client = sim.add(Wire, "client")

@@ -45,16 +45,20 @@ def histories(draw: st.DrawFn, kinds: Kinds, *, operations: int = 5, statuses: s
     under_way: dict[int, tuple[str, Any]] = {}
     events: list[Event] = []
     left = draw(st.integers(1, operations))
+    # Making a strategy takes longer than drawing from it.
+    any_process = st.integers(0, processes - 1)
+    any_status = st.sampled_from(statuses.split())
+    any_function = st.sampled_from(sorted(kinds))
     while left or under_way:
-        process = draw(st.integers(0, processes - 1))
+        process = draw(any_process)
         if process in under_way:
             function, argument = under_way.pop(process)
-            status = draw(st.sampled_from(statuses.split()))
+            status = draw(any_status)
             value = draw(kinds[function][1]) if status == "ok" else None
             events.append(Event(status, process, function, value, float(len(events))))
         elif left:
             left -= 1
-            function = draw(st.sampled_from(sorted(kinds)))
+            function = draw(any_function)
             under_way[process] = (function, draw(kinds[function][0]))
             events.append(Event("invoke", process, *under_way[process], float(len(events))))
         elif draw(st.integers(0, 9)) == 0:  # what is under way may never end

@@ -17,6 +17,7 @@ from bloompy_paxos.class_features import missing_classes
 from bloompy_paxos.errors import RequestRefused
 from bloompy_paxos.extensions import combined, deployed
 from bloompy_paxos.state_tables import state_tables
+from tests.pooled_simulations import close_simulations, simulation
 
 
 class Journal(ReplicatedKeyValueStore, state="written"):
@@ -65,7 +66,7 @@ def restart(group, replica, program):
 def test_all_replicas_switch_at_the_same_entry(seeds):
     for seed in seeds:
         draw = random.Random(seed)
-        sim = Simulation(seed=seed, faults=Faults(drop=0.05, duplicate=0.05), allow="separate classes")
+        sim = simulation(seed=seed, faults=Faults(drop=0.05, duplicate=0.05), allow="separate classes")
         group = SimulatedGroup(sim=sim, keep=draw.choice([2, 100]))
         count = 0
         for program in [*draw.sample([Journal, Shouting], draw.randint(0, 1)), Both, Both]:
@@ -83,6 +84,7 @@ def test_all_replicas_switch_at_the_same_entry(seeds):
         assert values.startswith("aaa")
         assert set(values.lstrip("a")) == {"A"}
         assert noted == tuple(range(noted[0], count))
+        close_simulations()
 
 
 @pytest.mark.slow

@@ -23,6 +23,7 @@ from bloompy_paxos.kvs import ReplicatedKeyValueStore
 from bloompy_paxos.log_relocation import moved_log
 from bloompy_paxos.replica_relocation import move_group, move_replica
 from bloompy_paxos.server import LostStore, ReplicaIdentity, WrongIdentity, replica_server
+from tests.pooled_simulations import pooled_sim_fixture
 
 
 def copy(sim: Simulation, old: str, new: str, move: AddressChange | None) -> None:
@@ -37,6 +38,7 @@ def copy(sim: Simulation, old: str, new: str, move: AddressChange | None) -> Non
     node.restart()
 
 
+@pooled_sim_fixture
 def test_original_and_copy_both_run_and_neither_hears_the_other(sim: Simulation) -> None:
     """One replica of the copy has been left behind: it has the store of the original, at the address of the copy, and talks to both."""
     original = SimulatedGroup(sim=sim, clients=["ann"])

@@ -8,11 +8,13 @@ import pytest
 
 from bloompy.errors import CallTimeout
 from bloompy.histories import models
-from bloompy.sim import EvaluatorPool, Simulation
+from bloompy.sim import Simulation
 from bloompy.testing.histories import linearizable
 from bloompy_paxos import ReplicatedState, RequestRefused, SimulatedGroup
 from bloompy_paxos.timeouts_and_size_limits import RHYTHM
 from tests.campaigns.seeds import Seeds
+from tests.paxos.pooled_groups import pooled_group
+from tests.pooled_simulations import POOL, simulation
 
 
 def test_clients_go_on_without_the_leader() -> None:
@@ -30,7 +32,7 @@ def test_clients_go_on_without_the_leader() -> None:
 
 
 def test_who_is_cut_off_gets_no_answer_but_old_ones() -> None:
-    group = SimulatedGroup()
+    group = pooled_group()
     group.put("ann", "x", 1)
     old = group.elect()
     group.sim.partition([old, "bob"])
@@ -62,7 +64,7 @@ REFUSED = {
 
 
 def test_refused_requests_and_reads_take_no_slot() -> None:
-    group = SimulatedGroup(members="a")
+    group = pooled_group(members="a")
     group.put("ann", "x", 1)
     before = group.replicas[0].log.applied.rows()
     asked = [("EINVAL", kind, command) for kind, commands in REFUSED.items() for command in commands]
@@ -78,14 +80,14 @@ def test_refused_requests_and_reads_take_no_slot() -> None:
 
 def test_a_change_that_cannot_begin_is_declined() -> None:
     with pytest.raises(RequestRefused, match="has not caught up"):
-        SimulatedGroup(members="a", sim=Simulation(allow="undeliverable")).ask("ann", "member", ("add-member", "nobody"))  # type: ignore[arg-type]
+        SimulatedGroup(members="a", sim=simulation(allow="undeliverable")).ask("ann", "member", ("add-member", "nobody"))  # type: ignore[arg-type]
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("busy_s", [0.15, 0.3])
 def test_slow_disks_depose_nobody_for_ever(busy_s: float) -> None:
     """Each synchronisation takes longer than a leader may be silent, at first."""
-    group = SimulatedGroup(sim=Simulation(1, trace=False))
+    group = SimulatedGroup(sim=simulation(1, trace=False))
     for node in group.replicas:
         store = node.driver._store
         store.sync = lambda node=node, sync=store.sync: (sync(), node.pause(busy_s))
@@ -100,9 +102,8 @@ def test_slow_disks_depose_nobody_for_ever(busy_s: float) -> None:
 @pytest.mark.campaign(size=5)
 def test_who_hears_that_the_leader_has_ended_elects_another_at_once(seeds: Seeds) -> None:
     """Whoever hears of it first: nobody waits for a heartbeat, nor for the end of a candidacy."""
-    pool = EvaluatorPool()
     for seed in seeds:
-        sim = Simulation(seed, trace=False, pool=pool)
+        sim = Simulation(seed, trace=False, pool=POOL)
         group = SimulatedGroup(sim=sim, pulse_s=1.0, election_s=3.0)
         head = group.elect()
         sim.run(for_s=0.5)
@@ -115,7 +116,7 @@ def test_who_hears_that_the_leader_has_ended_elects_another_at_once(seeds: Seeds
 
 @pytest.mark.slow
 def test_ten_idle_minutes_pass_without_an_election_at_the_settings_of_servers() -> None:
-    group = SimulatedGroup(sim=Simulation(1, trace=False), **RHYTHM)
+    group = SimulatedGroup(sim=simulation(1, trace=False), **RHYTHM)
     group.put("ann", "key", 1)
     leader = group.elect()
     ballot = leader.log.promised[()].ballot

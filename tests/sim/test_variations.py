@@ -11,6 +11,7 @@ from bloompy.search.campaign import campaign
 from bloompy.search.running import replay
 from bloompy.sim import Decision, Faults, Schedule, Simulation
 from bloompy.sim.schedule import VARIATIONS
+from tests.pooled_simulations import POOL
 
 
 class Mover(Bloom):
@@ -237,6 +238,8 @@ def test_a_schedule_repeats_the_variations_of_a_run_with_faults():
     campaign(exchange, runs=50, faults=Faults.mix(crashes=3, down_s=(0, 0.02), duplicate=0.3), processes=1).check()
     assert {decision.kind for schedule, _ in runs for decision in schedule.decisions} >= set(VARIATIONS)
     for schedule, ticks in list(runs):
-        assert not replay(exchange, schedule.encode()).failed
+        outcome = replay(exchange, schedule.encode(), options={"pool": POOL})
+        outcome.sim.close()
+        assert not outcome.failed
         _, repeated_ticks = runs.pop()
         assert repeated_ticks == ticks

@@ -14,6 +14,9 @@ from bloompy.std.factors import checked, factor, marginal, shares
 
 from .sensors import Written, by_brute_force
 
+SCOPES = st.lists(st.sampled_from("uvwxyz"), min_size=1, max_size=3, unique=True)
+WEIGHTS = st.integers(0, 5) | st.floats(0, 5)
+
 
 def nested(sizes: list[int], weights: list[float]) -> object:
     """Weights as users write them."""
@@ -28,9 +31,9 @@ def models(draw: st.DrawFn) -> list[Written]:
     sizes = {name: draw(st.integers(1, 3)) for name in "uvwxyz"}
     found = []
     for _ in range(draw(st.integers(1, 8))):
-        scope = draw(st.lists(st.sampled_from("uvwxyz"), min_size=1, max_size=3, unique=True))
+        scope = draw(SCOPES)
         count = prod(sizes[each] for each in scope)
-        weights = draw(st.lists(st.integers(0, 5) | st.floats(0, 5), min_size=count, max_size=count))
+        weights = draw(st.lists(WEIGHTS, min_size=count, max_size=count))
         found.append((tuple(scope), nested([sizes[each] for each in scope], weights)))
     return found
 

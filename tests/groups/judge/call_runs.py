@@ -19,6 +19,7 @@ from bloompy.sim import Faults, Simulation
 from bloompy.stages import partitioned
 from bloompy_paxos import replicated
 from tests.groups.judge.services import AT_ONCE, DEAD_LETTER, NEVER, random_service
+from tests.pooled_simulations import POOL
 
 GROUP = "service"
 OUTDATED = "service before it grew"
@@ -52,7 +53,8 @@ class CallRun:
         self.needed_bytes = 0
         self.tasks = []
         self.deploy = None
-        self.sim = Simulation(seed, faults=FAULTS if self.kind == "rough" else None, trace=False, dead_letters="allow", allow="undeliverable")
+        faults = FAULTS if self.kind == "rough" else None
+        self.sim = Simulation(seed, faults=faults, trace=False, dead_letters="allow", allow="undeliverable", pool=POOL)
 
     def start(self):
         sim = self.sim

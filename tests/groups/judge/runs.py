@@ -22,7 +22,6 @@ from bloompy.engine.provenance.replay import store_contents
 from bloompy.errors import NodeStopped, NoMajority, RequestFailed, UsageError
 from bloompy.program import machine_of
 from bloompy.sim import Faults, Simulation
-from bloompy.sim.evaluator_pool import EvaluatorPool
 from bloompy_paxos import replicated
 from bloompy_paxos.replication import stopped_stores
 from bloompy_paxos.replication.driver import ReplicaDriver
@@ -32,6 +31,7 @@ from bloompy_paxos.replication.replica import LogReplica
 from bloompy_paxos.replication.state import checkpoints
 from tests.groups.judge.one_node import OneNode, as_sets, differences
 from tests.groups.judge.programs import ME, Client, converted, random_versions, with_one_input
+from tests.pooled_simulations import POOL
 
 CLIENTS = ("ann", "bob", "listener")
 FAULTS = Faults(
@@ -60,7 +60,7 @@ class Run:
     In a *slow* run, an entry has at most one follow-up tick, and the network is slow. So takeovers meet programs that are not at rest.
     """
 
-    def __init__(self, versions, seed, pool):
+    def __init__(self, versions, seed):
         self.random = random = Random(f"run {seed}")
         self.counts = Counter()
         self.is_slow = random.random() < 0.6
@@ -75,7 +75,7 @@ class Run:
         self.tasks = []  # the callers and the askers, all of which must come to an end
         self.left = set()  # (channel, row) for each message that a replica has sent
         latency_s = 0.02 if self.is_slow else 0.001
-        self.sim = Simulation(seed, faults=FAULTS, trace=False, dead_letters="allow", allow="undeliverable", pool=pool, latency_s=latency_s)
+        self.sim = Simulation(seed, faults=FAULTS, trace=False, dead_letters="allow", allow="undeliverable", pool=POOL, latency_s=latency_s)
 
     def patches(self):
         yield patch.object(ticks, "MAX_FOLLOW_UPS", 1 if self.is_slow else 100)
@@ -285,16 +285,13 @@ class Run:
 def compare(seeds, with_classes=False, takes_one_input=False):
     """Run the program of each seed, and check the run. Return counts of what the runs have covered."""
     counts = Counter()
-    pool = EvaluatorPool()
     for seed in seeds:
         text, versions, steps = random_versions(seed, with_classes)
         if versions is None:
             continue
         if takes_one_input:
             versions = [with_one_input(version) for version in versions]
-        if seed % 20 == 0:
-            pool = EvaluatorPool()  # The old one keeps all earlier programs alive.
-        run = Run(versions, seed, pool)
+        run = Run(versions, seed)
         try:
             with ExitStack() as stack:
                 for patched in run.patches():

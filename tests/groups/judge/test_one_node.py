@@ -27,7 +27,7 @@ FIRST_SEEDS = {
     "time goes back with the clock": 12,
     "a repeated call runs again": 1,
     "the log is cut before the checkpoint is whole": 22,
-    "a snapshot leaves old rows in the store": 4,
+    "a snapshot leaves old rows in the store": 10,
     "a newer follower ignores deletions": 12,
     "a switch does not write converted rows": 3,
     "no value gets the tagged form": 11,

@@ -26,11 +26,22 @@ from tests.paxos.rules.test_listing import KEYS
 GOOD = b'{"key": "first", "value": 1}\n'
 
 
+def group_in(directory: Path) -> LocalCluster:
+    return LocalCluster(1, directory, command_bytes=300_000, **CALM)
+
+
 @pytest.fixture
 def store(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Client]:
     monkeypatch.setenv("BLOOMPY_REPLICAS", str(tmp_path / "store"))
-    with LocalCluster(1, tmp_path / "store", command_bytes=300_000, **CALM) as cluster, cluster.client() as client:
+    with group_in(tmp_path / "store") as cluster, cluster.client() as client:
         yield client
+
+
+@pytest.fixture(scope="module")
+def empty(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
+    """A group for the tests that store nothing."""
+    with group_in(tmp_path_factory.mktemp("empty")) as cluster:
+        yield cluster
 
 
 @given(KEYS, KEYS)
@@ -90,14 +101,15 @@ def test_keys_and_values_stay_text_in_a_terminal(store: Client) -> None:
 
 
 @pytest.mark.parametrize("last", [b"no JSON", line_of("large", "x" * 400_000)], ids=["malformed", "too large"])
-def test_a_rejected_import_stores_nothing(store: Client, last: bytes) -> None:
-    assert run("paxos", "import", "-", input=GOOD + last).exit_code == 1
-    assert list(store.keys()) == []
+def test_a_rejected_import_stores_nothing(empty: LocalCluster, last: bytes) -> None:
+    assert run("paxos", "import", "-", "--at", empty.directory, input=GOOD + last).exit_code == 1
+    with empty.client() as store:
+        assert list(store.keys()) == []
 
 
 @pytest.mark.parametrize("prefix", [None, 1, (float("nan"),)])
-def test_a_prefix_of_another_type_is_an_error(store: Client, prefix: object) -> None:
-    with pytest.raises(UsageError, match="prefix="):
+def test_a_prefix_of_another_type_is_an_error(empty: LocalCluster, prefix: object) -> None:
+    with empty.client() as store, pytest.raises(UsageError, match="prefix="):
         list(store.keys(prefix))
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import pytest
 
 from bloompy.engine.rows.tick_types import DurableChanges
-from bloompy.sim import EvaluatorPool, Faults, Simulation
+from bloompy.sim import Faults, Simulation
 from bloompy.sim.disk import DiskStore
 from bloompy.sim.network import SimFrame
 from bloompy.sim.node import SimNode
@@ -25,10 +25,10 @@ from bloompy_paxos.backups.snapshot_data_types import Backup
 from bloompy_paxos.batches import value_of
 from bloompy_paxos.restore_fencing import ANY_GROUP, OtherGroup, check_frame, check_greeting, founded_at_restore, group_name
 from tests.campaigns.seeds import Seeds
+from tests.pooled_simulations import POOL
 
 SCHEMAS = tables_of(ReplicatedKeyValueStore)
 OLD = Greeting(version=FIRST_VERSION)
-POOL = EvaluatorPool()
 
 
 def disk_of(node: SimNode) -> DiskStore:

@@ -7,14 +7,14 @@ import pytest
 
 from bloompy import loopback, rule, scratch, table
 from bloompy.errors import CallTimeout
-from bloompy.sim import EvaluatorPool, Faults, Simulation
+from bloompy.sim import Faults, Simulation
 from bloompy_fs.protocol import Protocol
 from bloompy_fs.replicated import ReplicatedNameNode
 from bloompy_paxos import ReplicasDiffer, ReplicatedState, SimulatedGroup
 from tests.campaigns.seeds import Seeds
 from tests.paxos.comparison.programs import Spellings, Till
 from tests.paxos.pooled_groups import pooled_group
-from tests.pooled_simulations import simulation
+from tests.pooled_simulations import POOL, simulation
 
 
 class Notes(ReplicatedState, state=("note",)):
@@ -139,9 +139,8 @@ def test_a_member_that_was_added_by_a_snapshot_is_compared() -> None:
 @pytest.mark.slow
 @pytest.mark.campaign(size=5)
 def test_crashes_and_snapshots_are_no_alarm(seeds: Seeds) -> None:
-    pool = EvaluatorPool()
     for seed in seeds:
-        sim = Simulation(seed, faults=Faults(drop=0.05), trace=False, pool=pool)
+        sim = Simulation(seed, faults=Faults(drop=0.05), trace=False, pool=POOL)
         group = SimulatedGroup(Spellings, sim=sim, keep=2)
         for number in range(40):
             if number % 10 == 0 and all(replica.up for replica in group.replicas):

@@ -11,6 +11,7 @@ from bloompy_paxos import SimulatedGroup
 from bloompy_paxos.comparison import state_digests
 from bloompy_paxos.comparison.state_digests import StateDigests
 from tests.paxos.comparison.programs import Spellings
+from tests.paxos.pooled_groups import pooled_group
 
 
 def digests_after(words: list[str]) -> tuple[dict[str, int], dict[str, int]]:
@@ -50,7 +51,7 @@ def test_digests_are_the_same_under_another_hash_seed() -> None:
 def test_a_write_hashes_as_many_rows_in_a_large_state_as_in_a_small_one(monkeypatch: pytest.MonkeyPatch) -> None:
     hashed = []
     monkeypatch.setattr(state_digests, "row_bytes", lambda row: hashed.append(row) or repr(row).encode())
-    group = SimulatedGroup(members="a")
+    group = pooled_group(members="a")
     counts = []
     for key in range(50):
         hashed.clear()

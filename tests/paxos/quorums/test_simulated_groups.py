@@ -73,9 +73,10 @@ def test_one_follower_of_four_renews_a_lease() -> None:
 
 
 @pytest.mark.parametrize("size", [0, -1, 4, 2.0, True, None, "2"])
-def test_an_impossible_size_is_named(size: object) -> None:
+def test_an_impossible_size_is_named(size: object, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Flexible, "write_quorum", lambda self, members: size)  # A param would compile the log for each type.
     with pytest.raises(BadQuorum, match=rf"(?s)write_quorum\(3\) returned {size!r}.*from 1 to 3"):
-        Flexible("a", members=("a", "b", "c"), write_size=size).tick()
+        FlexibleStore("a", members=("a", "b", "c")).tick()
 
 
 @pytest.mark.parametrize(("before", "after"), [(1, 2), (2, 3), (3, 1)])

@@ -9,12 +9,12 @@ import pytest
 from bloompy.base.limits import Limits
 from bloompy.engine.rule_codegen.disk_cache import DiskCacheEntry
 from bloompy.program import machine_of
-from bloompy.sim import Simulation
 from bloompy.sim.node import SimNode
 from bloompy_paxos import ReplicatedKeyValueStore, SimulatedGroup
 from bloompy_paxos.node import replica_node
 from bloompy_paxos.timeouts_and_size_limits import IDLE_LINGER_S, LINGER_S, RHYTHM
 from tests.campaigns.seeds import Seeds
+from tests.pooled_simulations import close_simulations, simulation
 
 ROUND_S = 0.001
 """Every message takes this long."""
@@ -28,7 +28,7 @@ WAITING_ROUNDS = LINGER_S / ROUND_S
 
 def group_of_servers(seed: int, members: str = "abc", store: type[ReplicatedKeyValueStore] = ReplicatedKeyValueStore) -> SimulatedGroup:
     """Return replicas that have the timeouts of real servers, and postpone ticks as those do. They have committed some writes."""
-    sim = Simulation(seed, trace=False, latency_s=ROUND_S, limits=Limits(linger_s=LINGER_S, idle_linger_s=IDLE_LINGER_S))
+    sim = simulation(seed, trace=False, latency_s=ROUND_S, limits=Limits(linger_s=LINGER_S, idle_linger_s=IDLE_LINGER_S))
     group = SimulatedGroup(store, members=members, sim=sim, **RHYTHM)
     for number in range(10):
         group.put("ann", "key", number)
@@ -70,6 +70,7 @@ def test_an_election_and_a_commit_take_four_rounds_each(members: str, seeds: See
         election, commit = rounds_of_failover(group)
         assert election <= ELECTION_ROUNDS
         assert commit <= COMMIT_ROUNDS + WAITING_ROUNDS
+        close_simulations()
 
 
 @pytest.mark.campaign(size=2)
@@ -85,6 +86,7 @@ def test_pre_votes_that_failed_earlier_do_not_delay_an_election(seeds: Seeds) ->
         assert group.leaders() == [leader]
         election, _ = rounds_of_failover(group)
         assert election <= ELECTION_ROUNDS
+        close_simulations()
 
 
 @pytest.mark.slow

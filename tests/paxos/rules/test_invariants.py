@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import cache
 from typing import Any
 
 import pytest
@@ -32,6 +33,15 @@ class Egoistic(MultiPaxos):
         self.config <+- ((c.members, (self.me, *c.members), 7) for p in self.pulse for c in self.config if c.since == 0)
 
 
+@cache
+def node_with(program: type[MultiPaxos]) -> type[Bloom]:
+    class Log(Bloom):
+        members: tuple[str, ...] = param(("a", "b", "z"))
+        log = module(program, members=members)
+
+    return Log
+
+
 def value(name: str) -> Any:
     return value_of(1.0, ((name, 1, encoded(name)),), ())
 
@@ -48,13 +58,8 @@ DECISIONS = {name: [("learn", (name, 1, value(name)))] for name in "ab"}
 ])  # fmt: skip
 def test_what_must_not_be_is_found(sim: Simulation, program: Any, messages: Any, invariant: str) -> None:
     """Two nodes with a program, each of which hears something else from a third."""
-
-    class Log(Bloom):
-        members: tuple[str, ...] = param(("a", "b", "z"))
-        log = module(program, members=members)
-
     for name in "ab":
-        sim.add(Log, name)
+        sim.add(node_with(program), name)
     with pytest.raises(InvariantViolation, match=invariant):
         sim.run(for_s=0.01)
         for step in range(2):

@@ -14,6 +14,7 @@ from bloompy_paxos import RequestRefused, SimulatedGroup
 from bloompy_paxos.key_listing_pagination import PAGE_BYTES, PAGE_KEYS, PageRequest, has_prefix, rank_of, sorted_keys
 from bloompy_paxos.rules.wings.listing import ListingStore
 from tests.paxos.pooled_groups import pooled_group
+from tests.pooled_simulations import pooled_sim_fixture
 from tests.texts import any_text
 
 SCALARS = st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False) | any_text(max_size=3) | st.binary(max_size=3)
@@ -75,6 +76,7 @@ def test_the_sorted_keys_are_forgotten_after_the_last_page_or_when_the_client_is
     assert kept == [1, 1, 0]
 
 
+@pooled_sim_fixture
 def test_a_new_leader_continues_a_listing_and_leaves_out_deleted_keys(sim: Simulation) -> None:
     group = SimulatedGroup(sim=sim)
     for key in "abcdef":

@@ -14,7 +14,7 @@ import pytest
 
 from bloompy.monitoring import Monitor
 from bloompy.runtime import erasure_and_full_disk
-from bloompy.sim import EvaluatorPool, Simulation
+from bloompy.sim import Simulation
 from bloompy.sim.node import SimNode
 from bloompy.stores import embedded, secure_erase
 from bloompy.tools.serving.launchers import free_addresses, wait_for
@@ -27,11 +27,12 @@ from bloompy_paxos.server import replica_server
 from bloompy_paxos.snapshot_chunks import piece_of
 from bloompy_paxos.timeouts_and_size_limits import CRAMPED_BYTES, LEARNED_BYTES, SLACK
 from tests.campaigns.seeds import Seeds
+from tests.pooled_simulations import POOL, simulation
 from tests.small_disk import fill, on_small_disk
 
 
 def simulated(**parameters: Any) -> SimulatedGroup:
-    return SimulatedGroup(sim=Simulation(3, trace=False), **parameters)
+    return SimulatedGroup(sim=simulation(3, trace=False), **parameters)
 
 
 def log_bytes(replica: SimNode) -> int:
@@ -88,7 +89,7 @@ def test_an_idle_group_forgets_its_entries_and_a_replica_that_was_down_catches_u
 
 @pytest.mark.slow
 def test_namenodes_pass_the_bounds_on_to_their_log() -> None:
-    sim = Simulation(3, trace=False)
+    sim = simulation(3, trace=False)
     namenode = sim.add(ReplicatedNameNode, "a", members=("a",), keep_s=2.0)
     sim.run_until(lambda: len(namenode.log.decided))
     sim.run_until(lambda: not len(namenode.log.decided), limit_s=5)
@@ -127,7 +128,7 @@ def test_a_large_proposal_is_resent_seldom_but_in_time() -> None:
 def test_the_log_behind_a_snapshot_may_grow_with_what_was_sent(monkeypatch: pytest.MonkeyPatch, stuck: bool) -> None:
     """So a replica that receives faster than the group writes needs one snapshot. One that stops receiving holds only a bounded log."""
     monkeypatch.setattr(truncation, "HELD_BYTES", 20_000)
-    group = SimulatedGroup(sim=Simulation(3, trace=False, latency_s=0.005), keep_bytes=20_000, piece_bytes=5_000)
+    group = SimulatedGroup(sim=simulation(3, trace=False, latency_s=0.005), keep_bytes=20_000, piece_bytes=5_000)
     leader = group.elect()
     late = next(one for one in group.replicas if one is not leader)
     late.crash()
@@ -181,9 +182,8 @@ def test_a_deleted_value_leaves_the_files_of_all_replicas(tmp_path: Path, monkey
 @pytest.mark.parametrize("members", ["abc", pytest.param("abcde", marks=pytest.mark.slow)])
 def test_replicas_without_room_leave_the_lead_to_the_others(seeds: Seeds, members: str) -> None:
     """As many lack room as may fail, each from a moment at which it leads."""
-    pool = EvaluatorPool()
     for seed in seeds:
-        group = SimulatedGroup(sim=Simulation(seed, trace=False, pool=pool), members=members)
+        group = SimulatedGroup(sim=Simulation(seed, trace=False, pool=POOL), members=members)
         short: list[SimNode] = []
         for _ in range(len(members) // 2):
             short.append(group.elect())
@@ -281,7 +281,7 @@ def test_on_a_disk_that_really_fills_up(tmp_path: Path, story: Any) -> None:
 
 def test_an_entry_that_arrives_with_a_snapshot_does_not_move_the_beginning_of_the_log_back() -> None:
     members = ("a", "b", "c")
-    sim = Simulation(allow="undeliverable")
+    sim = simulation(allow="undeliverable")
     replica = sim.add(ReplicatedKeyValueStore, "a", members=members, keep_s=1.0)
     sim.run(for_s=0.1)
     following, size, data = piece_of((("kvs.store", (("key", 1),)),), 0, 1_000)

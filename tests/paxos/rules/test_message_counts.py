@@ -10,8 +10,9 @@ import pytest
 from bloompy.base.limits import Limits
 from bloompy.sim import Simulation
 from bloompy_paxos import SimulatedGroup
+from tests.pooled_simulations import pooled_sim_fixture, simulation
 
-pytestmark = pytest.mark.bloompy(trace=False)
+pytestmark = [pytest.mark.bloompy(trace=False), pooled_sim_fixture]
 
 
 class Counting:
@@ -71,7 +72,7 @@ def applied(group: SimulatedGroup) -> int:
 def test_a_commit_takes_one_round_and_one_synchronisation_at_each_replica(names: str) -> None:
     """n - 1 of 2a and 2b a slot. What is decided goes with the next 2a, in its frame. The leader proposes and votes, and answers; others
     vote and apply what was decided before in one tick. What they leave pending costs none."""
-    sim = Simulation(1, trace=False, limits=Limits(linger_s=0.05))
+    sim = simulation(1, trace=False, limits=Limits(linger_s=0.05))
     group, counting = quiet(sim, names)
     put(group, 10)  # the first time it is learned what needs no tick of its own
     counting.begin()
@@ -120,7 +121,7 @@ def test_many_commands_share_a_slot_its_messages_and_its_synchronisation(sim: Si
 
 
 def test_an_idle_group_only_beats_phase_one_is_once_for_a_leadership_and_reads_take_a_round() -> None:
-    sim = Simulation(1, trace=False)  # in which nobody else begins a ballot at the same time
+    sim = simulation(1, trace=False)  # in which nobody else begins a ballot at the same time
     group = SimulatedGroup(sim=sim, pulse_s=0.05)
     counting = Counting(sim, group.replicas)
     sim.run(until=1.0)

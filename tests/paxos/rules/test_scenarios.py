@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from bloompy.sim import EvaluatorPool, Simulation
+from bloompy.sim import Simulation
 from bloompy_paxos.rules import state
 from tests.paxos.rules.scenarios import STORIES, told
+from tests.pooled_simulations import POOL
 
 SLOW = {
     "two votes, the clock of the first ahead", "votes for two slots, two before are missing",
@@ -20,7 +21,6 @@ SLOW = {
 
 WITH_A_MISSING_MEMBER = {"a member that does not run", "a member that runs too late"}
 
-POOL = EvaluatorPool()
 """All stories have the same replicas."""
 
 

@@ -8,12 +8,13 @@ from itertools import count, permutations
 import pytest
 
 from bloompy import Bloom, channel, interface, rule, table
-from bloompy.sim import Faults, Simulation
+from bloompy.sim import Faults
 from bloompy_fs.common.client_namenode_schemas import MESSAGES
 from bloompy_fs.replicated import ReplicatedNameNode
 from bloompy_paxos import replicated
 from bloompy_paxos.kvs import ReplicatedKeyValueStore
 from bloompy_paxos.protocol import Service
+from tests.pooled_simulations import close_simulations, simulation
 
 pytestmark = pytest.mark.slow
 
@@ -39,7 +40,7 @@ class System:
     """Three replicas. A subclass says how to start them, how to write, and which writes a replica has."""
 
     def __init__(self, seed=0, faults=None, **params):
-        self.sim = Simulation(seed=seed, faults=faults or Faults(), trace=False)
+        self.sim = simulation(seed=seed, faults=faults or Faults(), trace=False)
         self.numbers = count(1)
         self.written = 0
         self.members = self.start(params)
@@ -304,3 +305,4 @@ def test_all_writes_arrive_over_links_that_are_slow_and_lose_frames(kind, seeds)
             system.retry()
             system.sim.run(for_s=system.sim.choose([0.01, 1]))
         system.wait()
+        close_simulations()
