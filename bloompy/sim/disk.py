@@ -20,7 +20,6 @@ from bloompy.errors import StoreError
 from bloompy.program import Bloom
 from bloompy.schema import Schema
 from bloompy.stores.canonical_key_bytes import key_bytes, new_key_bytes
-from bloompy.stores.durable_table_schemas import tables_of
 from bloompy.stores.migration.class_keys import key_repairs
 from bloompy.stores.migration.table_renames import Notes, StoredTable, TableOrigin, plan
 from bloompy.transports.row_codec import RowCodec
@@ -201,12 +200,12 @@ def _decode_row(codec: RowCodec, data: bytes) -> PlainRow:
     return tuple(rows[0])
 
 
-def _formatted_disk(program: type[Bloom]) -> Disk:
-    """Return a disk without rows that a class has opened. The disk is cached, so do not write to it."""
+def _formatted_disk(program: type[Bloom], tables: Mapping[str, Schema]) -> Disk:
+    """Return a disk without rows that a class has opened with these tables. The disk is cached, so do not write to it."""
     disk = _FORMATTED_DISKS.get(program)
-    if disk is None:
+    if disk is None or disk._tables is not tables:
         disk = Disk()
-        disk.check(tables_of(program))
+        disk.check(tables)
         _FORMATTED_DISKS[program] = disk
     return disk
 
@@ -232,8 +231,8 @@ class DiskStore:
 
     def open(self, tables: Mapping[str, Schema]) -> None:
         """Migrate the disk to the program's durable tables. Raise StoreError if that is not possible."""
-        if self._disk.is_blank and tables is tables_of(self._program):
-            self._disk.copy_format(_formatted_disk(self._program))
+        if self._disk.is_blank:
+            self._disk.copy_format(_formatted_disk(self._program, tables))
         self._disk.check(tables)
         codecs = _CODECS.get(self._program)
         if codecs is None:

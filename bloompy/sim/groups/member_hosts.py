@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Hashable, Mapping, Sequence
 from functools import cache
 from typing import Any, NamedTuple, Protocol, cast
+from weakref import WeakKeyDictionary
 
 from bloompy.base.limits import Limits
 from bloompy.engine.machine import Machine
@@ -24,6 +25,9 @@ from bloompy.sim.disk import DiskStore
 from bloompy.sim.groups.spanning_invariants import SpanningWatchdog
 from bloompy.sim.node_host import Make, ReplicaSetView, SimDriver, SimHost
 from bloompy.stores.durable_table_schemas import tables_of
+
+_REPLICA_TABLES: WeakKeyDictionary[type[Bloom], dict[str, Schema]] = WeakKeyDictionary()
+"""The tables of a replica's store, which depend only on its class. A disk plans no migration if it gets the same object again."""
 
 
 class Deploy(NamedTuple):
@@ -154,7 +158,10 @@ class ReplicaHost(SimHost):
         super()._take_program(self.replica.log)
 
     def _durable_tables(self) -> dict[str, Schema]:
-        return tables_of(type(self.served)).replaced_by(self.replica.tables)
+        program = type(self.served)
+        if program not in _REPLICA_TABLES:
+            _REPLICA_TABLES[program] = tables_of(program).replaced_by(self.replica.tables)
+        return _REPLICA_TABLES[program]
 
     def _new_store(self, on_sync_point: Any) -> DiskStore:
         assert self.disk is not None

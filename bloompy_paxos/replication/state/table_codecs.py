@@ -7,6 +7,7 @@ them. So a replica stores and passes on the group's rows unchanged, whatever its
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from functools import cached_property
 from struct import Struct
 from typing import Any, TypeAlias
 
@@ -45,8 +46,12 @@ class OwnTable:
         self.key_of = schema.key_of
         self._schema = schema
         self._rows = StrictCodec(name, schema)
-        self._keys = KeyCodec(name, schema)
         self._needs_store_keys = table.layout.key is None
+
+    @cached_property
+    def _keys(self) -> KeyCodec:
+        """The codec for deleted keys. It needs a schema of its own, and many tables never lose a row."""
+        return KeyCodec(self.name, self._schema)
 
     def encode(self, deleted: Sequence[Key], rows: Sequence[PlainRow], *, is_committed: bool = False) -> Change:
         """Encode changes. Raise WireError if a value cannot be stored. The fields of rows that are committed already are not checked."""
