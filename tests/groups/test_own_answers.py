@@ -45,11 +45,13 @@ class Late(Wire):
         self.due < -self.ripe
 
 
+RARE_HEARTBEATS = {"pulse_s": 1.0, "election_s": 3.0}
+"""For tests in which no replica fails. Their groups would spend most ticks on heartbeats while a call waits."""
 SHAPES = {
     "one node": lambda program: program,
-    "replicas": replicated,
+    "replicas": lambda program: replicated(program, **RARE_HEARTBEATS),
     "partitions": lambda program: partitioned(program, by="pay.account"),
-    "both": lambda program: partitioned(replicated(program), by="pay.account"),
+    "both": lambda program: partitioned(replicated(program, **RARE_HEARTBEATS), by="pay.account"),
 }
 in_each_shape = pytest.mark.parametrize("shape", SHAPES.values(), ids=SHAPES)
 prompt_and_late = pytest.mark.parametrize("program", [Prompt, Late])

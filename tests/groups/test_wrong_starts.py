@@ -26,14 +26,13 @@ def stopped(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A directory with three stopped groups. The log of "young" has never had a checkpoint of an open group."""
     path = tmp_path_factory.mktemp("stopped")
     with Group.new(path / "replicas", replicas=3) as group:
-        for _ in range(20):  # A timer decides when the log is cut, and only then does a replica write a checkpoint.
-            group.start(programs.Replicated)
-            for _ in range(4):
-                group.fill()
-            group.wait_until_copied()
-            group.stop()
-            if check(group.store_of(group.members[0])).rows["bloompy.rows"]:
-                break
+        group.start(programs.Replicated)
+        group.fill()
+        group.wait_until_copied()
+        # A timer decides when the log is cut, and only then does a replica write a checkpoint.
+        log = group.nodes[group.members[0]]._group_start.replica.log.replica_log
+        filled_slot = log.applied[()].slot
+        wait_for(lambda: any(stored.slot >= filled_slot for stored in log.stored.rows()), "a checkpoint")
     assert check(group.store_of(group.members[0])).rows["bloompy.rows"]
     with Group.new(path / "young") as group:
         group.start(programs.Replicated)

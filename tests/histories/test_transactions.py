@@ -84,18 +84,21 @@ def transactions(draw, *, most=3, write="append", statuses="ok ok ok ok info fai
     """Any small history of transactions on two objects; reads are of any subset of what was written."""
     number, events, under_way = 0, [], {}
     left, values = draw(st.integers(1, most)), {"x": [], "y": []}
+    any_process = st.integers(0, 2)
+    any_key = st.sampled_from("xy")
+    any_status = st.sampled_from(statuses.split())
     while left or under_way:
-        process = draw(st.integers(0, 2))
+        process = draw(any_process)
         if process in under_way:
             steps = under_way.pop(process)
-            status = draw(st.sampled_from(statuses.split()))
+            status = draw(any_status)
             read = [(f, k, drawn_read(draw, write, values[k]) if f == "r" else v) for f, k, v in steps]
             events.append(Event(status, process, "txn", tuple(own_reads(read)) if status == "ok" else None))
         elif left:
             left -= 1
             steps = []
             for _ in range(draw(st.integers(1, 3))):
-                key = draw(st.sampled_from("xy"))
+                key = draw(any_key)
                 if draw(st.booleans()):
                     steps.append(("r", key, None))
                 else:

@@ -10,6 +10,7 @@ from bloompy.errors import InvariantViolation, UsageError
 from bloompy.search.campaign import campaign
 from bloompy.search.running import plan_of, run_once
 from bloompy.sim import Decision, Faults, Schedule, Simulation
+from tests.pooled_simulations import close_simulations, simulation
 
 JUMPS = Faults(skew_s=60, clock_jumps=3)
 
@@ -53,16 +54,17 @@ def jumps_of(sim):
 def test_clocks_jump_both_ways_within_the_limits_and_the_schedule_repeats_that(seeds):
     directions = set()
     for seed in seeds:
-        sim = Simulation(seed, faults=JUMPS)
+        sim = simulation(seed, faults=JUMPS)
         sim.add(Beating, "a")
         errors = errors_s(sim, "a", 30)
         assert max(map(abs, errors)) <= 60
         assert len(jumps_of(sim)) <= 3
         directions |= {later > earlier for earlier, later in pairwise(errors) if later != earlier}
-        again = Simulation(seed, schedule=Schedule.decode(sim.schedule.encode()))
+        again = simulation(seed, schedule=Schedule.decode(sim.schedule.encode()))
         again.add(Beating, "a")
         assert errors_s(again, "a", 30) == errors
         assert again.trace.digest == sim.trace.digest
+        close_simulations()
     assert directions == {True, False} or not seeds.are_fixed
 
 

@@ -83,6 +83,7 @@ def test_the_comparison_does_not_change_the_run() -> None:
     sims = [simulation(5, faults=Faults(drop=0.1), allow=allow) for allow in (None, "different replicas")]
     for sim in sims:
         write(SimulatedGroup(Till, sim=sim), 1, 2, 3)
+        sim.close()
     assert sims[0].trace.digest == sims[1].trace.digest
     assert sims[0].schedule.encode() == sims[1].schedule.encode()
 

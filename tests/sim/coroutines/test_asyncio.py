@@ -20,6 +20,7 @@ from bloompy.sim import Faults, Simulation
 from bloompy.sim.exploring import Model
 from bloompy.sim.tasks import Answer
 from bloompy.stages import partitioned
+from tests.pooled_simulations import close_simulations, simulation
 
 
 @pytest.fixture
@@ -526,7 +527,7 @@ def spawn_as_before(sim, coroutine):
 
 
 def log_of_random_clients(seed, spawn):
-    sim = Simulation(seed, faults=Faults(drop=0.2, delay=0.3))
+    sim = simulation(seed, faults=Faults(drop=0.2, delay=0.3))
     node = sim.add(Echo, "a")
     sim.add(Echo, "b")
     # All clients share the generator, so any change in their order changes what they do.
@@ -559,3 +560,4 @@ def log_of_random_clients(seed, spawn):
 def test_clients_keep_the_order_of_earlier_releases(seeds):
     for seed in seeds:
         assert log_of_random_clients(seed, Simulation.spawn) == log_of_random_clients(seed, spawn_as_before)
+        close_simulations()
