@@ -3,6 +3,7 @@
     python load.py keys|files|hdfs NAME ADDRESSES
 
 It prints "ready" after its first write. At the end it reads everything again that was acknowledged, and prints its figures as JSON.
+After the line "pause" in its input, it waits for the line "resume".
 """
 
 import json
@@ -77,16 +78,29 @@ class Hdfs:
         return Files.read(self.reader, number)
 
 
+def follow_input(may_write, has_ended):
+    may_write.set()
+    for line in sys.stdin:
+        if line == "pause\n":
+            may_write.clear()
+        else:
+            may_write.set()
+    has_ended.set()
+    may_write.set()
+
+
 def main(kind, name, addresses, *more):
     client = {"keys": Keys, "files": Files, "hdfs": Hdfs}[kind](name, addresses)
     if more:
         client.reader = Files(name, *more)
     has_ended = threading.Event()
-    threading.Thread(target=lambda: (sys.stdin.read(), has_ended.set()), daemon=True).start()
+    may_write = threading.Event()
+    threading.Thread(target=follow_input, args=(may_write, has_ended), daemon=True).start()
     client.write(0)
     print("ready", flush=True)
     written, longest_pause_s, wrong = 1, 0.0, []
     while not has_ended.wait(0.01):
+        may_write.wait()
         began = time.monotonic()
         client.write(written)
         if client.read(written) != content(name, written):

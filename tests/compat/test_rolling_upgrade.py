@@ -12,6 +12,7 @@ import json
 import socket
 import subprocess
 import sys
+import time
 from contextlib import ExitStack, closing, contextmanager, suppress
 from functools import partial
 from importlib.util import find_spec
@@ -32,6 +33,7 @@ from bloompy_paxos import Client as Keys
 from bloompy_paxos.commands import leader_of
 from tests.compat.load import SECRET
 from tests.compat.releases import ROOT, running, sources_of
+from tests.compat.restarts import Restartable
 from tests.fs.subclasses.helpers import bury, epitaph_of, wait_for_graveyard
 
 pytestmark = pytest.mark.slow
@@ -39,6 +41,10 @@ pytestmark = pytest.mark.slow
 PATIENCE_S = 180
 SHORT_LOG = ["--set", "keep=50"]
 """A replica that restarts then needs a snapshot, so snapshots go from each version to the other."""
+MISSED_SLOTS = 70
+"""A replica truncates its log when that is a quarter too long. So the log never has this many slots for long."""
+MODULES = {"paxos": ["bloompy_paxos.commands", "bloompy_paxos.server"], "fs": ["bloompy_fs.commands", "bloompy.runtime.node"]}
+"""Modules that the servers of each system need in every release."""
 
 
 @pytest.fixture(scope="module", params=["681e0285", "b20e3aaa", "91beeea6"])
@@ -54,27 +60,47 @@ class Servers:
     """Processes by address, each of which can be restarted with any version."""
 
     def __init__(self, directory):
-        self.directory, self.words, self.sources, self.processes = directory, {}, {}, {}
+        self.directory = directory
+        self.words = {}
+        self.sources = {}
+        self.processes = {}
+        self._loaded = {}
 
     def add(self, address, sources, *words):
+        """Start a new server, and wait for it. The next one then finds the compiled program on disk."""
         self.words[address] = [*map(str, words), "--secret", SECRET]
         self.start(address, sources)
+        self.wait_until_listening(address)
+
+    def _restartable(self, address, sources):
+        """Import a version of a server, unless that is done already."""
+        if (address, sources) not in self._loaded:
+            system = self.words[address][0]
+            self._loaded[address, sources] = Restartable(MODULES[system], self.log_of(address), running(sources)["env"], sources)
+        return self._loaded[address, sources]
 
     def start(self, address, sources):
-        with self.log_of(address).open("a") as log:
-            options = running(sources) | {"stdout": log, "stderr": log}
-            self.processes[address] = subprocess.Popen([sys.executable, "-m", "bloompy", *self.words[address]], **options)
+        self.processes[address] = self._restartable(address, sources)
+        self.processes[address].start(self.words[address])
         self.sources[address] = sources
 
-    def stop(self, address):
+    def begin_to_stop(self, address):
+        """Tell a server to stop, and return its process once it has closed its port."""
         self.check()
         process = self.processes.pop(address)
         process.terminate()
-        process.wait(PATIENCE_S)
+        wait_for(lambda: process.poll() is not None or not self.listens(address), f"a stop at {address}", PATIENCE_S)
+        return process
+
+    def stop(self, address):
+        self.begin_to_stop(address).wait(PATIENCE_S)
 
     def restart(self, address, sources):
         self.stop(address)
         self.start(address, sources)
+        self.wait_until_listening(address)
+
+    def wait_until_listening(self, address):
         wait_for(lambda: self.listens(address), f"a start at {address}", PATIENCE_S)
 
     def listens(self, address):
@@ -91,9 +117,8 @@ class Servers:
             assert process.poll() is None, self.log_of(address).read_text()
 
     def close(self):
-        for process in self.processes.values():
-            process.kill()
-            process.wait()
+        for process in self._loaded.values():
+            process.close()
 
 
 @pytest.fixture
@@ -102,11 +127,22 @@ def servers(tmp_path):
         yield running_servers
 
 
-class Group:
-    """The replicas among some servers."""
+def poll(condition, what):
+    """Wait as `wait_for` does, but ask less often. Each question for statuses opens a new connection to every replica."""
+    deadline = time.monotonic() + PATIENCE_S
+    while not condition():
+        assert time.monotonic() < deadline, f"waited {PATIENCE_S} s for {what}"
+        time.sleep(0.1)
 
-    def __init__(self, servers, members, statuses):
-        self.servers, self.members, self.statuses = servers, members, statuses
+
+class Group:
+    """The replicas among some servers, and the `Load` on them."""
+
+    def __init__(self, servers, members, statuses, load):
+        self.servers = servers
+        self.members = members
+        self.statuses = statuses
+        self.load = load
 
     def settle(self):
         """Wait until every member follows the leader and has caught up with where it was. Return the leader."""
@@ -121,17 +157,29 @@ class Group:
             goal[:] = goal or [max(one.applied for one in found)]
             return all(one.applied >= goal[0] for one in found)
 
-        wait_for(is_settled, "all replicas", PATIENCE_S)
+        poll(is_settled, "all replicas")
         return leaders[0]
 
     def restart(self, address, sources):
-        self.servers.restart(address, sources)
+        """Stop a member under load, and keep it down until it needs a snapshot. Then let it catch up under load, with these sources."""
+        process = self.servers.begin_to_stop(address)
+        last_slot = self.last_slot()
+        poll(lambda: self.last_slot() >= last_slot + MISSED_SLOTS, "writes")
+        # Until the member listens again, further writes would only meet the same two replicas.
+        with self.load.paused():
+            process.wait(PATIENCE_S)
+            poll(lambda: all(one.first > last_slot + 1 for one in self.statuses() if one.address != address), "truncated logs")
+            self.servers.start(address, sources)
+            self.servers.wait_until_listening(address)
         self.settle()
+
+    def last_slot(self):
+        return max(one.applied for one in self.statuses())
 
     def work(self, slots=60):
         """Wait until the clients have had so many more slots decided."""
-        goal = max(one.applied for one in self.statuses()) + slots
-        wait_for(lambda: max(one.applied for one in self.statuses()) >= goal, "writes", PATIENCE_S)
+        goal = self.last_slot() + slots
+        poll(lambda: self.last_slot() >= goal, "writes")
 
     def let_lead(self, sources):
         """Restart leaders until one of this version leads, and let it work."""
@@ -155,6 +203,24 @@ class Group:
         self.work()
 
 
+class Load:
+    """The processes of running clients."""
+
+    def __init__(self, processes):
+        self.processes = processes
+
+    @contextmanager
+    def paused(self):
+        """Let the clients begin no new round of writes during the block."""
+        self._tell("pause")
+        yield
+        self._tell("resume")
+
+    def _tell(self, order):
+        for process in self.processes:
+            print(order, file=process.stdin, flush=True)
+
+
 @contextmanager
 def under_load(clients):
     """Run clients, given as (sources, arguments of `load.py`). At the end, none may have lost anything."""
@@ -165,7 +231,7 @@ def under_load(clients):
             processes[words[1]] = process = stack.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE, **running(sources)))
             stack.callback(process.kill)
             assert process.stdout.readline() == "ready\n"
-        yield
+        yield Load(processes.values())
         for name, process in processes.items():
             figures = json.loads(process.communicate(timeout=PATIENCE_S)[0])
             print(f"\n{name}: {figures}")
@@ -178,8 +244,8 @@ def check_upgrade_of_a_key_value_store(servers, old):
     everyone = ",".join(members)
     for address in members:
         servers.add(address, old, "paxos", "serve", servers.directory / address, "--listen", address, "--members", everyone, *SHORT_LOG)
-    with Keys(members, SECRET) as keys, under_load([(old, ["keys", "old", everyone]), (ROOT, ["keys", "new", everyone])]):
-        Group(servers, members, keys.status).upgrade(old)
+    with Keys(members, SECRET) as keys, under_load([(old, ["keys", "old", everyone]), (ROOT, ["keys", "new", everyone])]) as load:
+        Group(servers, members, lambda: keys.status(only=list(servers.processes)), load).upgrade(old)
 
 
 def start_namenodes(servers, sources, members, hdfs_ports=()):
@@ -206,7 +272,6 @@ def check_upgrade_of_a_file_system(servers, old, first):
         clients.append((ROOT, ["hdfs", "hdfs", ",".join(hdfs_ports), everyone]))
 
     with Files(everyone, SECRET, timeout_s=PATIENCE_S) as files:
-        group = Group(servers, members, lambda: files.namenodes()[0])
         wait_for(lambda: len(files.datanodes()) == len(datanodes), "the DataNodes", PATIENCE_S)
 
         def upgrade_datanodes():
@@ -214,7 +279,8 @@ def check_upgrade_of_a_file_system(servers, old, first):
                 servers.restart(address, ROOT)
                 group.work()
 
-        with under_load(clients):
+        with under_load(clients) as load:
+            group = Group(servers, members, lambda: files.namenodes()[0], load)
             if first == "DataNodes":
                 upgrade_datanodes()
             group.upgrade(old)
@@ -228,7 +294,8 @@ def check_upgrade_of_a_file_system(servers, old, first):
             refusal += f"which its group uses with bloompy {version()}"
             wait_for(lambda: any(refusal in servers.log_of(address).read_text() for address in members[1:]), "a refusal", PATIENCE_S)
             files.mkdir("/without-it")
-            group.restart(members[0], ROOT)
+            servers.restart(members[0], ROOT)
+            group.settle()
         for address in datanodes:
             servers.stop(address)
         group.settle()
@@ -287,8 +354,6 @@ def test_a_namenode_does_not_join_those_that_are_too_old_and_leaves_its_store_al
     start_namenodes(servers, sources, members)
     with Files(",".join(members), SECRET, timeout_s=PATIENCE_S) as files:
         files.mkdir("/before")
-    for address in members:
-        wait_for(lambda address=address: servers.listens(address), "a start", PATIENCE_S)
     servers.stop(members[0])
     before = {path: path.read_bytes() for path in tmp_path.glob(f"{members[0]}.db*")}
     servers.start(members[0], ROOT)

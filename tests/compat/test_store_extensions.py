@@ -37,9 +37,9 @@ def test_replicas_of_an_earlier_release_take_a_class_under_load(tmp_path: Path, 
     with closing(Servers(tmp_path)) as servers, Client(members, SECRET, classes=[Change]) as store:
         for address in members:
             servers.add(address, old, "paxos", "serve", tmp_path / address, "--listen", address, "--members", everyone, *SHORT_LOG)
-        group = Group(servers, members, store.status)
-        group.settle()
-        with under_load([(old, ["keys", "old", everyone])]):
+        with under_load([(old, ["keys", "old", everyone])]) as load:
+            group = Group(servers, members, lambda: store.status(only=list(servers.processes)), load)
+            group.settle()
             for number, address in enumerate(members):
                 store.put("x", number)
                 with pytest.raises(RequestRefused):
