@@ -187,6 +187,12 @@ def test_another_program_engine_or_python_reads_nothing(writing: None, monkeypat
     assert program_cache_entry(program, "").load() is None
 
 
+def test_a_key_depends_on_values_and_their_types_but_not_on_their_identity() -> None:
+    assert disk_cache._digest("name", "name") == disk_cache._digest("name", "NAME".lower())
+    trees = [1, 1.0, True, "1", (1,), ((1,), 1), (1, (1,)), ((1, 1),), int, int | None]
+    assert len(set(map(disk_cache._digest, trees))) == len(trees)
+
+
 def test_classes_that_may_change_unseen_are_not_kept(writing: None) -> None:
     program_cache_entry(Routing.program_ir, "").save(DiskCacheEntry)
     assert program_cache_entry(Routing.program_ir, "").load() is DiskCacheEntry

@@ -32,7 +32,7 @@ from bloompy.base.gc_pause import gc_disabled
 from bloompy.base.source_span import Span
 from bloompy.ir.nodes import Condition, Program, Select
 from bloompy.ir.query_cache import cached_per_query
-from bloompy.schema import Column, Schema, schema_of
+from bloompy.schema import Schema, schema_of
 from bloompy.user_code.ownership import OUR_PACKAGES, Owner, owner_of
 
 MIN_CACHED_RULES = 20
@@ -265,6 +265,7 @@ class _ArgumentGetters(dict[type, Callable[[Any], tuple[Any, ...]] | None]):
 
 
 _ARGUMENT_GETTERS = _ArgumentGetters()
+_PLAIN_TYPES = frozenset({str, bytes, int, float, bool, type(None)})
 
 
 def _argument_getter(cls: type) -> Callable[[Any], tuple[Any, ...]]:
@@ -289,26 +290,31 @@ def _program_key(program: Program, variant: str) -> bytes:
 def _digest(*roots: Any) -> bytes:
     """Return a hash of some trees of attrs objects and tuples. It covers the fields that `==` ignores, too.
 
-    We list the trees breadth-first, because a flat list is much faster to pickle. Each node adds two items, from which the number
-    of its children follows. So different trees give different lists.
+    We list the trees breadth-first. The item of each node shows how many children it has, so different trees give different lists.
     """
     flat: list[Any] = []
+    pickles: dict[int, bytes] = {}  # by the id of a value, because many columns have the same type
     queue = [*roots]
     for node in queue:
         cls = type(node)
-        if cls is tuple:
-            flat += (tuple, len(node))
+        if cls in _PLAIN_TYPES:
+            flat.append(node)
+        elif cls is tuple:
+            flat.append(("tuple", len(node)))
             queue += node
         elif (get_arguments := _ARGUMENT_GETTERS[cls]) is None:
-            flat += (None, node)
-        elif cls is Span or cls is Column:  # These are frequent, and have no children.
-            flat += (cls, get_arguments(node))
+            if id(node) not in pickles:
+                pickles[id(node)] = pickle.dumps(node, 5)
+            flat.append(("pickle", pickles[id(node)]))
+        elif cls is Span:  # Each node of a rule has one, so we save the queue its fields.
+            flat.append(("span", get_arguments(node)))
         elif cls is Select:
-            flat += (cls, _query_digest(node))
+            flat.append(("query", _query_digest(node)))
         else:
-            flat += (cls, None)
+            flat.append((cls.__module__, cls.__qualname__))
             queue += (node.columns, node.row.__name__) if cls is Schema else get_arguments(node)
-    return _hash(pickle.dumps(flat, 5))
+    # Unlike pickle, this version of the format does not show whether equal strings are one object. That depends on what ran before.
+    return _hash(marshal.dumps(flat, 2))
 
 
 @cached_per_query
