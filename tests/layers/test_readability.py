@@ -12,6 +12,7 @@ import pytest
 ROOT = Path(__file__).parents[2]
 PACKAGES = ("bloompy", "bloompy_fs", "bloompy_mr", "bloompy_paxos", "docs/playground")
 VAGUE_NAMES = {"one", "found"}
+CHECKED_NODES = (ast.Name, ast.IfExp, ast.Assign, ast.ClassDef)
 USERS_FILES = {"conftest.py"}
 RULE_DECORATORS = {"rule", "bootstrap", "invariant", "migration"}
 COLLECTION_FUNCTIONS = {"table", "scratch", "channel", "loopback", "periodic", "expired", "stdio", "interface", "lattice"}
@@ -24,10 +25,12 @@ def first_name(node: ast.expr) -> str:
 
 def outside_rules(node: ast.AST) -> Iterator[ast.AST]:
     """Walk a tree, but skip rule methods. Recordings hold the text of rules, so a style must never force it to change."""
-    for child in ast.iter_child_nodes(node):
-        if not (isinstance(child, ast.FunctionDef) and RULE_DECORATORS.intersection(map(first_name, child.decorator_list))):
-            yield child
-            yield from outside_rules(child)
+    waiting = [node]
+    while waiting:
+        node = waiting.pop()
+        if not (isinstance(node, ast.FunctionDef) and RULE_DECORATORS.intersection(map(first_name, node.decorator_list))):
+            yield node
+            waiting += ast.iter_child_nodes(node)
 
 
 def assigns_unrelated_values(node: ast.Assign) -> bool:
@@ -53,11 +56,12 @@ def complaints(source: str, explains_collections: bool = True) -> Iterator[tuple
     tree = ast.parse(source)
     if not ast.get_docstring(tree):
         yield 1, "say in a docstring what this module is for"
+    nodes = [node for node in outside_rules(tree) if isinstance(node, CHECKED_NODES)]
     # Collections and the fields of classes are not variables. Stored data and users' programs may hold their names.
-    class_members = [member for cls in ast.walk(tree) if isinstance(cls, ast.ClassDef) for member in cls.body]
+    class_members = [member for cls in nodes if isinstance(cls, ast.ClassDef) for member in cls.body]
     declared = {member.target for member in class_members if isinstance(member, ast.AnnAssign)}
     declared |= {target for member in class_members if isinstance(member, ast.Assign) for target in member.targets}
-    for node in outside_rules(tree):
+    for node in nodes:
         match node:
             case ast.Name(name, ast.Store()) if name in VAGUE_NAMES and node not in declared:
                 yield node.lineno, f"name `{name}` for its content"
@@ -78,7 +82,7 @@ def test_the_source_keeps_the_rules(package: str) -> None:
         file = path.relative_to(ROOT)
         has_rules = "rules" in file.parts or "std" in file.parts
         source = path.read_text(encoding="utf-8")
-        problems += [f"{file}:{line}: {remedy}" for line, remedy in complaints(source, explains_collections=has_rules)]
+        problems += [f"{file}:{line}: {remedy}" for line, remedy in sorted(complaints(source, explains_collections=has_rules))]
     assert problems == []
 
 
