@@ -5,7 +5,6 @@
 from __future__ import annotations
 
 import math
-import os
 import re
 import subprocess
 import sys
@@ -30,6 +29,7 @@ from tests.checker.random_clusters import random_cluster
 from tests.checker.test_clients import READ, WRITE, asking, register
 from tests.checker.test_models import Failing, Keeper, Sender, alone, crashing, pair, switch
 from tests.checker.test_time import Retry, arriving
+from tests.hash_seeds import printed_with_hash_seed
 
 pytestmark = pytest.mark.filterwarnings("ignore::bloompy.errors.DoubtfulTest")
 
@@ -306,8 +306,7 @@ def test_a_token_is_the_same_whatever_the_hash_seed():
         "names = frozenset('abcdef')\n"
         "print(token_of(requiring(pair('bag', (names, Quorum(names))), 'always', lambda view: view['b'].last[()].value == '')))"
     )
-    runs = [subprocess.Popen([sys.executable, "-c", code], env={**os.environ, "PYTHONHASHSEED": seed}, stdout=subprocess.PIPE, text=True) for seed in "12"]
-    first, second = (run.communicate()[0] for run in runs)
+    first, second = (printed_with_hash_seed(seed, code) for seed in (1, 2))
     assert first == second
     assert "Quorum({'a', 'b', 'c', 'd', 'e', 'f'},)" in decode_token(first)["steps"][1][2][0]
 

@@ -9,6 +9,7 @@ KIND is "tcp" or "udp" for a node, "paxos" for a replicated store, or "fs" for a
 from __future__ import annotations
 
 import asyncio
+import gc
 import json
 import logging
 import sys
@@ -116,3 +117,4 @@ if __name__ == "__main__":
     else:
         print(json.dumps(ask(sys.argv[2], *json.loads(sys.argv[3]))))
     print(json.dumps(refusals.lines))
+    gc.freeze()  # At the exit, Python would scan all objects several times.

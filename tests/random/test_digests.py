@@ -6,25 +6,15 @@ Many of them; one is in `tests/meaning/test_manual_ticks.py`.
 from __future__ import annotations
 
 import json
-import os
-import subprocess
-import sys
-from pathlib import Path
 
 import pytest
 
-ROOT = Path(__file__).parents[2]
+from tests.hash_seeds import printed_with_hash_seed
 
 
 def outputs_under_two_hash_seeds(module, *arguments):
-    command = [sys.executable, "-m", module, *arguments]
-    running = [
-        subprocess.Popen(command, env={**os.environ, "PYTHONHASHSEED": seed}, cwd=ROOT, stdout=subprocess.PIPE, text=True)
-        for seed in ("1", "2")
-    ]
-    outputs = [process.communicate()[0] for process in running]
-    assert [process.returncode for process in running] == [0, 0]
-    return outputs
+    code = f"import runpy; runpy.run_module({module!r}, run_name='__main__', alter_sys=True)"
+    return [printed_with_hash_seed(seed, code, *arguments) for seed in (1, 2)]
 
 
 @pytest.mark.slow

@@ -22,6 +22,7 @@ from bloompy.search.run_summary import summary_of
 from bloompy.search.running import replay, run_once
 from bloompy.sim import Faults
 from tests.bugs.measuring import load, scenario_of
+from tests.hash_seeds import printed_with_hash_seed
 from tests.search.combination_lock import the_safe_stays_shut
 
 ROOT = Path(__file__).parents[2]
@@ -120,13 +121,9 @@ def test_branches_are_the_same_for_any_number_of_processes():
 
 @pytest.mark.slow
 def test_shapes_and_branches_do_not_depend_on_the_hash_seed():
-    def output_with(hash_seed):
-        environment = os.environ | {"PYTHONPATH": str(ROOT), "PYTHONHASHSEED": hash_seed}
-        return subprocess.run([sys.executable, "-c", PRINT_SCHEDULES], env=environment, capture_output=True, text=True, check=True).stdout
-
-    schedules = output_with("1").split()
+    schedules = printed_with_hash_seed(1, PRINT_SCHEDULES).split()
     assert len(schedules) == 32
-    assert output_with("2").split() == schedules
+    assert printed_with_hash_seed(2, PRINT_SCHEDULES).split() == schedules
 
 
 def test_a_campaign_of_a_hundred_runs_records_no_situations():

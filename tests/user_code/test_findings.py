@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import subprocess
-import sys
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -21,6 +19,7 @@ from bloompy.user_code.walk import QUICK_ITEMS, Walk
 from bloompy_paxos import replicated
 from bloompy_paxos.replication.errors import NotReplicable
 from tests.flows.test_reuse import Committing
+from tests.hash_seeds import printed_with_hash_seed
 from tests.user_code.promises import FLOW, PROGRAM, loaded, warnings_of
 from tests.user_code.ways import FROM_FUNCTIONS, WAYS
 
@@ -214,9 +213,7 @@ from tests.user_code.ways import FROM_FUNCTIONS
 for way in FROM_FUNCTIONS:
     print(way.name, "blind" in way.tags or digest(loaded([way], "x").step0).hex())
 """
-    command = [sys.executable, "-c", script]
-    root = Path(__file__).parents[2]
-    first, second = (subprocess.check_output(command, cwd=root, env={**os.environ, "PYTHONHASHSEED": seed}, text=True) for seed in "12")
+    first, second = (printed_with_hash_seed(seed, script) for seed in (1, 2))
     assert first == second
 
 

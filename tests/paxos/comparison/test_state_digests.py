@@ -1,8 +1,5 @@
 """The digests follow the rows, cost only what has changed, and are the same in every process."""
 
-import os
-import subprocess
-import sys
 from random import Random
 
 import pytest
@@ -10,6 +7,7 @@ import pytest
 from bloompy_paxos import SimulatedGroup
 from bloompy_paxos.comparison import state_digests
 from bloompy_paxos.comparison.state_digests import StateDigests
+from tests.hash_seeds import printed_with_hash_seed
 from tests.paxos.comparison.programs import Spellings
 from tests.paxos.pooled_groups import pooled_group
 
@@ -44,7 +42,7 @@ def test_digests_that_follow_the_changes_equal_those_of_the_stored_rows() -> Non
 def test_digests_are_the_same_under_another_hash_seed() -> None:
     words = ["quick", "brown", "foxes"]
     script = f"from tests.paxos.comparison.test_state_digests import *; print(sorted(digests_after({words})[0].items()))"
-    printed = subprocess.check_output([sys.executable, "-c", script], env=os.environ | {"PYTHONHASHSEED": "4711"}, text=True)
+    printed = printed_with_hash_seed(4711, script)
     assert printed.strip() == str(sorted(digests_after(words)[0].items()))
 
 
