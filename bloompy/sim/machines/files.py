@@ -45,7 +45,6 @@ class SimulatedFiles(Files):
         self._wait_for_sync = wait_for_sync
         self._ended = ended
         self._open_files: dict[int, _OpenFile] = {}
-        self._plain_directories: dict[str, os.stat_result] = {}  # those that this process has named by their real path
         disk.on_power_cut.append(self.end)
 
     def end(self) -> None:
@@ -74,23 +73,8 @@ class SimulatedFiles(Files):
         if name in ("", ".", ".."):
             return os.path.realpath(os.path.join(start, path))
         if directory or not start:
-            start = self._real_directory(os.path.join(start, directory))
+            start = os.path.realpath(os.path.join(start, directory))
         return os.path.join(start, name)
-
-    def _real_directory(self, path: str) -> str:
-        """Return the real path of a directory. A path that was real keeps its spelling for as long as it names the same directory."""
-        try:
-            status = os.lstat(path)
-        except OSError:
-            return os.path.realpath(path)
-        known = self._plain_directories.get(path)
-        # A link that has replaced the directory may have got its inode number.
-        if known is not None and os.path.samestat(known, status) and stat.S_ISDIR(status.st_mode):
-            return path
-        real = os.path.realpath(path)
-        if real == path:
-            self._plain_directories[path] = status
-        return real
 
     def _followed(self, path: AnyPath, dir_fd: int | None = None) -> str:
         path = self._absolute(path, dir_fd)
