@@ -8,6 +8,7 @@ import sys
 from collections.abc import Iterator
 
 from bloompy import BloomError, frozendict
+from bloompy.engine.rule_codegen.prepared_program import prepared
 from bloompy.program import machine_of
 from bloompy.values.records import record_class
 from tests.random.campaign import case
@@ -22,7 +23,7 @@ def digests(first: int, count: int, family: str) -> Iterator[str]:
             machine = machine_of(compiled(source.text)("n1", seed=1))
         except BloomError:
             continue
-        digest = hashlib.blake2b(digest_size=8)
+        digest = hashlib.blake2b(lowered_text(machine).encode(), digest_size=8)
         for given in stream:
             for operation, collection, rows in given.operations:
                 machine.stage(collection, operation, rows)
@@ -34,6 +35,14 @@ def digests(first: int, count: int, family: str) -> Iterator[str]:
             held = {one.name: machine.rows(one.name) for one in machine.program.collections}
             digest.update(re.sub(r"<bloompy source \d+>", "", _text((told, held))).encode())  # they are numbered as a process reads them
         yield f"{seed} {digest.hexdigest()}"
+
+
+def lowered_text(machine) -> str:
+    """The lowered rules, in order. The disk cache stores functions by their positions, so all processes must agree on these."""
+    lowered = prepared(machine.program, frozenset(), False, machine.environment.parameters).lowered
+    rules = [rule for component in lowered.components for rule in component.derivations]
+    described = [(rule.number, rule.head, rule.overlays, rule.small_inputs, [read.collection for read in rule.references]) for rule in rules]
+    return _text([*lowered.relations, *described])
 
 
 def _text(value: object) -> str:

@@ -35,6 +35,7 @@ class ProgramFunctions:
         column_types: the inferred types of its columns.
         parameter_types: the type of each param.
         file: has the functions of earlier processes, and gets the new ones. A rule's functions are stored under its position.
+            Every process lowers a program in the same order, whatever the seed of its hashes.
 
     Attributes:
         tick_codes: the results of `tick_code` so far, by its argument.
