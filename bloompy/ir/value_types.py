@@ -43,6 +43,8 @@ def declared_types(annotation: Any) -> Types:
     if type(annotation) is type:
         return frozenset({annotation})
     origin = typing.get_origin(annotation)
+    if origin is typing.Annotated:
+        return declared_types(typing.get_args(annotation)[0])
     if annotation is None:
         return frozenset({type(None)})
     if origin is typing.Union or origin is types.UnionType:

@@ -1,6 +1,7 @@
 """Defines `Column`, and checks that a list of columns forms a valid schema."""
 
-from typing import Any
+from types import UnionType
+from typing import Annotated, Any, Union, get_args, get_origin
 
 from attrs import field, frozen
 
@@ -13,6 +14,33 @@ TUPLE_ATTRIBUTES = frozenset(dir(tuple)) - {"count", "index", "__doc__"}
 
 Every row is a tuple, and would stop working if a column hid one of these tuple attributes.
 """
+
+
+def _hashable_type(annotation: Any) -> Any:
+    """Return a column's type in a form that can be the key of a cache.
+
+    `Annotated` takes any notes, such as lists. Only other tools read those, so the name of its class can stand in for such a note.
+    """
+    try:
+        hash(annotation)
+    except TypeError:
+        origin = get_origin(annotation)
+        arguments = get_args(annotation)
+        if origin is None:
+            return annotation
+        if origin is Annotated:
+            return Annotated[(_hashable_type(arguments[0]), *map(_hashable_note, arguments[1:]))]
+        generic: Any = Union if origin is UnionType else origin
+        return generic[tuple(map(_hashable_type, arguments))]
+    return annotation
+
+
+def _hashable_note(note: object) -> object:
+    try:
+        hash(note)
+    except TypeError:
+        return type(note).__name__
+    return note
 
 
 @frozen
@@ -32,7 +60,7 @@ class Column:
     """
 
     name: str
-    type: Any = Any
+    type: Any = field(default=Any, converter=_hashable_type)
     text: str = ""
     key: bool = True
     address: bool = False

@@ -24,9 +24,9 @@ Check: TypeAlias = Callable[[Any], Any]
 def check_of(annotation: Any, *, in_all_mappings: bool = False) -> Check:
     """Return the function that checks values of a type.
 
-    It supports classes, lattices, unions, `Literal`, `tuple[…]`, `frozenset[…]` and `frozendict[…]`. For any other generic type, it checks
-    only the class of the container, and not the items. The codecs set `in_all_mappings`, which also checks the items of other
-    frozen mappings. A column does not, because earlier releases have taken any items there.
+    It supports classes, lattices, unions, `Literal`, `tuple[…]`, `frozenset[…]` and `frozendict[…]`, and ignores the notes of `Annotated`.
+    For any other generic type, it checks only the class of the container, and not the items. The codecs set `in_all_mappings`, which also
+    checks the items of other frozen mappings. A column does not, because earlier releases have taken any items there.
 
     Raises:
         TypeError: the annotation is not a type.
@@ -44,6 +44,8 @@ def check_of(annotation: Any, *, in_all_mappings: bool = False) -> Check:
     check_of_part = partial(check_of, in_all_mappings=in_all_mappings)
     if origin is typing.Union or origin is types.UnionType:
         return _check_union([check_of_part(argument) for argument in arguments], arguments)
+    if origin is typing.Annotated and not is_lattice(arguments[0]):  # A column would not merge a lattice that has notes.
+        return check_of_part(arguments[0])
     if origin is typing.Literal:
         return _check_literal(arguments)
     if origin is tuple:

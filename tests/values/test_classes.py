@@ -135,6 +135,23 @@ def keeper(Key):
 # --- what comes back
 
 
+@pytest.mark.parametrize("note", ["metres", ["metres"], make_dataclass("Unit", ["name"])("metres")], ids=["text", "list", "data class"])
+def test_a_type_may_have_notes_for_other_tools(note):
+    length = Annotated[int, note]
+    for annotation, value in [(length, 3), (tuple[length, ...], (3,)), (tuple[length, ...] | None, None), (Box[length], Box(3))]:
+        assert sent(annotation, value) == value
+        sim = simulation()
+        node = sim.add(keeper(annotation), "a")
+        with pytest.raises(RowError):
+            node.program.kept.insert(("far", 1))
+        node.program.kept.insert((value, 1))
+        sim.run(1)
+        node.crash()
+        node.restart()
+        sim.run(1)
+        assert set(node.program.kept) == {(value, 1)}
+
+
 @pytest.mark.parametrize(
     ("annotation", "value"),
     [
