@@ -9,6 +9,7 @@ from types import SimpleNamespace
 
 from attrs import define, field
 
+from bloompy.runtime.batch_bisection import split_into_units
 from bloompy.sim import EvaluatorPool, Simulation
 from bloompy.sim.network import SimFrame
 from tests.checker.judge.moves import Message, Move, Tables, joined_parts
@@ -17,12 +18,21 @@ from tests.checker.judge.scenarios import Scenario
 
 MAX_RELAXED_BATCH = 3
 """Without the assumption "batch", a model lets this many stimuli share a tick, or one more than its own `batch`."""
+MAX_SPLIT_ROWS = 4
+"""The manual promises every order of a split tick for up to this many messages, and this many other rows."""
 
 # No model claims to have a move with one of these, so the judge cuts a run there.
 TOO_LARGE_TICK = "a tick of too many stimuli"
+TOO_LARGE_SPLIT = "a split tick of too many rows"
 UNDONE_START = "a crash before the very first fsync"
 UNFINISHED_SPLIT = "a crash or an end in the middle of a split tick"
 MIXED_FRAME = "a frame of several ticks and channels that arrives row by row"
+
+
+def _is_too_large_to_split(program, batch) -> bool:
+    """Return whether a model tries only some orders of the rows of a failed tick."""
+    are_messages = [program.by_name[unit.collection].kind in ("channel", "loopback") for unit in split_into_units(batch)]
+    return max(are_messages.count(True), are_messages.count(False)) > MAX_SPLIT_ROWS
 
 
 @define
@@ -198,6 +208,8 @@ class ObservedSimulation(Simulation):
             tick = run(batch, commit)
         except Exception:
             move.raised = True
+            if self.scenario.dead_letters == "drop" and _is_too_large_to_split(host.machine.program, batch):
+                move.leaves |= {TOO_LARGE_SPLIT}
             raise
         finally:
             move.tables = self.tables_of(address)

@@ -41,7 +41,7 @@ def test_a_few_scenarios():
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=100, regressions=[2018, 100740, 100777])
+@pytest.mark.campaign(size=100, regressions=[2018, 100740, 100777, 665472298])
 def test_the_search_has_all_that_simulations_reach(seeds):
     counts = judged(judge_soundness, seeds)
     if seeds.are_fixed:
