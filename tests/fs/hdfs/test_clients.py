@@ -87,9 +87,12 @@ def write(native: Any, path: str, data: bytes, **options: Any) -> None:
 # --- commands
 
 
-def test_go(address: str, folder: Path, native: Any) -> None:
+def test_go(address: str, folder: Path, native: Any, request: pytest.FixtureRequest) -> None:
     write(native, "/large.bin", LARGE, block_size=2**20)
     assert differing(hadoop.go(folder, address), STORIES["Go"]) == []
+    # On a busy machine, a file that this client has put can stay open in the real HDFS.
+    if not request.node.get_closest_marker("foreign"):
+        assert differing(hadoop.go(folder, address), STORIES["Go closes its file"]) == []
     assert (folder / "back.bin").read_bytes() == LARGE
 
 
