@@ -25,8 +25,18 @@ from bloompy.program import machine_of
 from tests.campaigns.seeds import Seeds
 
 TEXT = """
+import dataclasses, functools
 from bloompy import Bloom, interface, param, rule, scratch, table
 OFFSET = {global}
+@dataclasses.dataclass(frozen=True)
+class Box:
+    content: int
+    label: str = {data class}
+def scaled(function):
+    return functools.wraps(function)(lambda k: function(k * {decorator}))
+@scaled
+def boxed(k):
+    return Box(k)
 def make(factor):
     class Base(Bloom):
         limit = param(None)
@@ -35,7 +45,7 @@ def make(factor):
         gate = table("{key}")
         middle = scratch("k, v")
         passed = scratch("k")
-        result = {kind}("k, v, one")
+        result = {kind}("k, v, box, one")
         def shifted(self, k):
             return k + {method}
         @rule
@@ -43,7 +53,7 @@ def make(factor):
             self.middle <= self.source
             self.passed <= (m.k for m in self.middle for g in self.gate if g.k == m.k if m.v > 0)
             self.passed <= (s.k for s in self.source for g in self.gate if g.k == s.k + 50 if s.k > self.limit)
-            self.result <= ((self.shifted(p.k), p.k * factor + OFFSET, {constant}) for p in self.passed)
+            self.result <= ((self.shifted(p.k), p.k * factor + OFFSET, boxed(p.k), {constant}) for p in self.passed)
     return Base
 Base = make({closure})
 """
@@ -64,6 +74,8 @@ DETAILS: dict[str, list[Any]] = {
     "global": [0, 0.0, 7],
     "closure": [1, 1.0, 3],
     "method": [0, 1],
+    "data class": ["'small'", "'large'"],
+    "decorator": [1, 2],
     "param": [0, 0.5, None],
     "extra rule": ["", "((s.k + 10, 'text') for s in self.source)", "((a.k, 5) for a in self.ask)"],
 }
@@ -89,7 +101,7 @@ def history(instance: Any, details: dict[str, Any], seed: int) -> Iterator[objec
         instance.ask.insert(random.randrange(4))
         try:
             instance.tick()
-        except Exception as error:
+        except Exception as error:  # Both evaluators must raise the same error.
             yield repr(error)
         yield [sorted(map(repr, rows)) for rows in (instance.passed, instance.result)]
 
@@ -122,7 +134,12 @@ def differences(seed: int, folder: Path) -> Iterator[str]:
     for details in members:
         cls = program(details)
         instances += [cls(limit=details["param"], evaluator=name) for name in ("naive", "codegen")]
-        expected, seen = (list(history(instance, details, seed)) for instance in instances[-2:])
+        reference, compiled = instances[-2:]
+        expected = list(history(reference, details, seed))
+        try:
+            seen = list(history(compiled, details, seed))
+        except KeyError as error:  # A query of another program can name a relation that this one lacks.
+            seen = [f"a crash with {error!r}"]
         if seen != expected:
             yield f"seed {seed}, {details}:\n{seen} instead of\n{expected}"
     assert machine_of(instances[1]).evaluator._state.graph.prepared.functions.file.found == bool(seed % 2)
