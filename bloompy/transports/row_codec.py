@@ -287,7 +287,7 @@ def _decoders_for(columns: _ColumnTypes, untagged_types: Mapping[int, Any]) -> _
     unchecked = [(declared, is_key) for declared, is_key in columns if not _is_exact(declared) or (is_key and float in members(declared))]
     return _Decoders(
         types=types,
-        typed=Decoder(list[tuple[types]]),  # type: ignore[valid-type]
+        typed=Decoder(list[tuple[types]]),  # type: ignore[valid-type]  # The type is built at run time.
         plain=_plain_decoder(columns, types) if unchecked else None,
         valid_after_decode=not unchecked,
         # `unpack` returns only hashable values. So a column of type `Any` needs no further check either, unless it is in the key.
@@ -305,7 +305,7 @@ def _plain_decoder(columns: _ColumnTypes, wire_types: Sequence[Any]) -> Decoder[
     # A key column of type `Any` or `float` could hold NaN, which the decoder would not notice.
     if None in types or any(is_key and declared in (Any, float) for declared, is_key in columns):
         return None
-    return Decoder(list[tuple[tuple(types)]])  # type: ignore[misc]
+    return Decoder(list[tuple[tuple(types)]])  # type: ignore[misc]  # The type is built at run time.
 
 
 def _is_exact(annotation: Any) -> bool:

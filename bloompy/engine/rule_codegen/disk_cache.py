@@ -61,11 +61,6 @@ class DiskCacheEntry:
         self._body = b""  # the pickle that `found` has read, until `load` uses it
 
     @property
-    def used(self) -> bool:
-        """Whether caching is turned on for this entry."""
-        return self._path is not None and bool(self.key)
-
-    @property
     def found(self) -> bool:
         """Whether the file exists and is valid. If so, its content is kept for `load`, even if the file changes in the meantime."""
         self._body = self._body or self._read()
@@ -144,7 +139,7 @@ class GrowingCacheEntry:
         """Yield the values that the file had under a name. A second call yields nothing."""
         for body in self._pickles.pop(name, ()):
             with suppress(Exception):  # The caller can compute the value again.
-                yield pickle.loads(body)
+                yield pickle.loads(body)  # We trust the file as Python trusts the bytecode beside it.
 
     def add(self, name: int | str, value: Any) -> None:
         """Keep a value for the next `save`."""

@@ -143,7 +143,7 @@ def test_each_policy_keeps_its_own_rules_and_gets_no_others() -> None:
     """All these classes have the same module and name, by which the cache on disk would confuse them."""
     for scheduling in SCHEDULING[:2]:
         member = make_jobtracker(*scheduling, group_address="a:1,b:1,c:1")
-        assert not rules_cache_entry(type(member)).used
+        assert not rules_cache_entry(type(member)).key
         written = {rule.label for rule in jobtracker_class(*scheduling).program_ir.rules if rule.kind != "bootstrap"}
         assert {rule.label for rule in member.program_ir.rules if rule.kind != "bootstrap"} == written
 
