@@ -7,6 +7,8 @@ from typing import Annotated, Any
 
 from attrs import frozen
 
+from bloompy.base.signatures import annotations_of
+
 
 @frozen
 class Relations:
@@ -39,5 +41,5 @@ class Relations:
     stratum: Annotated[frozenset[Any], "collection -> number"]
 
 
-SCHEMAS: dict[str, str] = {name: declared.__metadata__[0] for name, declared in Relations.__annotations__.items()}
+SCHEMAS: dict[str, str] = {name: declared.__metadata__[0] for name, declared in annotations_of(Relations).items()}
 """The schema text of each relation, by its name. The texts are read from the annotations of `Relations`."""

@@ -12,6 +12,7 @@ from enum import Enum, auto
 from typing import Any
 
 from bloompy import declarations
+from bloompy.base.signatures import annotations_of
 from bloompy.ir import nodes
 from bloompy.ir.ast_templates import hole, parsed
 from bloompy.ir.value_types import declared_types
@@ -162,4 +163,4 @@ def _of_call(names: MethodNames, function: nodes.Expression) -> NameKind:
         return of_type(called)
     if any(called is builtin for builtin in (len, abs, round, ord, any, all)):
         return NameKind.SCALAR
-    return of_type(getattr(called, "__annotations__", {}).get("return", Any))
+    return of_type(annotations_of(called).get("return", Any))

@@ -16,6 +16,7 @@ from functools import cache
 from types import FunctionType
 from typing import Any
 
+from bloompy.base.signatures import annotations_of
 from bloompy.declarations import LatticeCollection, ModuleDeclaration, Param, Table, table
 from bloompy.errors import DeclarationError, ReservedName
 from bloompy.ir.migration_rules import MIGRATED
@@ -119,7 +120,7 @@ def _check_name(name: str, declaration: Declaration, root: type) -> None:
 @cache
 def reserved_names(root: type) -> frozenset[str]:
     """Return the names of the attributes and methods that `Bloom` gives to every program, such as `tick`."""
-    return frozenset(name for name in (*vars(root), *root.__annotations__) if not name.startswith("__"))
+    return frozenset(name for name in (*vars(root), *annotations_of(root)) if not name.startswith("__"))
 
 
 def _constructor_keywords(root: Any) -> tuple[str, ...]:

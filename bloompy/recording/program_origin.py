@@ -16,6 +16,7 @@ from functools import reduce
 from importlib import import_module
 from typing import Any, TypeAlias
 
+from bloompy.base.signatures import annotations_of
 from bloompy.declarations import Param, param
 from bloompy.program import Bloom
 
@@ -32,7 +33,7 @@ _OWN_STAGES = (("bloompy.stages.tracing", "traced"), ("bloompy_paxos.replication
 _OWN_GENERATORS = (("bloompy_paxos.extensions", "combined"), ("bloompy_paxos.extensions", "deployed"))
 """The functions that a reader may call to generate a class again."""
 _GENERATED = "generated"
-_COMMON_ATTRIBUTES = frozenset({*vars(Bloom), *Bloom.__annotations__})
+_COMMON_ATTRIBUTES = frozenset({*vars(Bloom), *annotations_of(Bloom)})
 """The attributes that every program class has."""
 
 

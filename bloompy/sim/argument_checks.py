@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from inspect import iscoroutine, signature
+from inspect import iscoroutine
 from numbers import Real
 from typing import Any, cast
 
 from bloompy.base.human_readable_text import did_you_mean
+from bloompy.base.signatures import signature_of
 from bloompy.errors import UsageError
 from bloompy.runtime.batch_option import Batching, check_batching, is_batching
 
@@ -77,7 +78,7 @@ def take_main(program: Callable[..., object], parameters: dict[str, Any]) -> Cal
     if "main" not in parameters:
         return None
     main = parameters["main"]
-    arguments = signature(program).parameters
+    arguments = signature_of(program).parameters
     program_ir = getattr(program, "program_ir", None)
     if "main" in arguments or (program_ir is not None and "main" in program_ir.parameters):
         return None
@@ -94,7 +95,7 @@ def take_main(program: Callable[..., object], parameters: dict[str, Any]) -> Cal
 
 def _takes_batch(program: Callable[..., object], value: object) -> bool:
     """Return whether the argument `batch=value` is meant for the program, and not for the simulation."""
-    arguments = signature(program).parameters
+    arguments = signature_of(program).parameters
     program_ir = getattr(program, "program_ir", None)
     if program_ir is not None:
         return "batch" in program_ir.parameters or "batch" in arguments

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
-from inspect import iscoroutine, signature
+from inspect import iscoroutine
 from types import FrameType
 from typing import TYPE_CHECKING, Any, Protocol, cast
 from weakref import WeakKeyDictionary
@@ -19,6 +19,7 @@ from weakref import WeakKeyDictionary
 from attrs import Factory, frozen
 
 from bloompy.base.limits import Limits
+from bloompy.base.signatures import signature_of
 from bloompy.engine.evaluator_protocols import LookaheadEvaluator
 from bloompy.engine.machine import Machine, MachineState
 from bloompy.engine.provenance.replay import store_contents
@@ -327,7 +328,7 @@ class SimHost:
         node = RunningNode(self.address, self.program, self.incarnation, self.front, note, note_send)
         loop = self.event_loop()  # It exists before the coroutine, so that Python's garbage collector tends to reach it first.
         try:
-            signature(main).bind(node)
+            signature_of(main).bind(node)
         except TypeError as error:
             hint = "let it take the node; for further arguments, use functools.partial"
             raise UsageError(f"main={getattr(main, '__name__', main)!s:.80} cannot be called with the node: {error}", hint=hint) from None

@@ -28,6 +28,7 @@ from bloompy.base.human_readable_text import did_you_mean
 from bloompy.base.markup import html_markup, result_cards
 from bloompy.base.notebook_cells import shows_html
 from bloompy.base.progress_line import progress_to
+from bloompy.base.signatures import signature_of
 from bloompy.errors import IncompleteExploration, UsageError
 from bloompy.errors.cell_tracebacks import are_tracebacks_shortened, show_below
 from bloompy.search import failure_report
@@ -279,8 +280,8 @@ def exhaustive(
 
 def _check_options(decorator: str, options: Mapping[str, Any]) -> None:
     """Raise UsageError for an option that is not an argument of `Simulation`. `decorator` is the name of a decorator in this module."""
-    simulation_parameters = inspect.signature(Simulation).parameters
-    decorator_parameters = inspect.signature(globals()[decorator]).parameters.values()
+    simulation_parameters = signature_of(Simulation).parameters
+    decorator_parameters = signature_of(globals()[decorator]).parameters.values()
     decorator_keywords = [parameter.name for parameter in decorator_parameters if parameter.kind is parameter.KEYWORD_ONLY]
     for name in options:
         if name not in simulation_parameters:
@@ -346,7 +347,7 @@ def _caller_with_argument(function: Callable[..., Any], name: str) -> Callable[[
     """
     if not callable(function):
         raise UsageError(f"{function!r:.80} is not a test", hint="name the options of a decorator, as in @random_faults(runs=100)")
-    parameters = inspect.signature(function).parameters
+    parameters = signature_of(function).parameters
     if name not in parameters:
         raise UsageError(f"{function.__qualname__} has no parameter `{name}`", hint="add it: the decorator gives its argument by name")
     if inspect.iscoroutinefunction(function):
@@ -380,7 +381,7 @@ def _wrapper_without_parameter(function: F, parameter: str, run: Callable[[tuple
         with warning_at(frame, test_code), progress_to(current().progress), showing_pass(function.__name__):
             run(arguments, named)
 
-    signature = inspect.signature(function)
+    signature = signature_of(function)
     other_parameters = [declared for declared in signature.parameters.values() if declared.name != parameter]
     wrapper.__signature__ = signature.replace(parameters=other_parameters)  # type: ignore[attr-defined]
     setattr(wrapper, DECORATED, function)

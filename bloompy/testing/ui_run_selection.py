@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import inspect
 from collections.abc import Callable
 from typing import Any
 
+from bloompy.base.signatures import signature_of
 from bloompy.errors import UsageError
 from bloompy.search.running import DECORATED, Outcome, Plan, Test, plan_of, run_once
 from bloompy.search.shrinking import Shrunk
@@ -26,7 +26,7 @@ def run_for_inspection(test: Callable[..., Any], word: str | None = None) -> tup
     if isinstance(test, type):
         raise UsageError(f"{test.__name__} is a class, not a run", hint="name a test, a simulation, or an instance")
     undecorated = getattr(test, DECORATED, test)
-    required = [parameter for parameter in inspect.signature(undecorated).parameters.values() if parameter.default is parameter.empty]
+    required = [parameter for parameter in signature_of(undecorated).parameters.values() if parameter.default is parameter.empty]
     if [parameter.name for parameter in required] != ["sim"]:
         required_names = ", ".join(parameter.name for parameter in required) or "nothing"
         hint = "run it by pytest, which writes a page where it fails"

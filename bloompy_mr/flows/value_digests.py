@@ -23,6 +23,7 @@ from typing import Any, cast
 import attrs
 import cloudpickle  # type: ignore[import-untyped]
 
+from bloompy.base.signatures import annotations_of
 from bloompy.ir.nodes import Collection, Rule
 from bloompy.program import Bloom
 from bloompy.program.stand_in import params_of
@@ -223,7 +224,7 @@ def _written_members(cls: type) -> dict[str, Any]:
         ignored.add("__hash__")  # attrs writes a constant into it that differs between processes.
     if issubclass(cls, Bloom):
         ours = [base for base in cls.__mro__ if owner_of(base) is Owner.BLOOMPY]
-        ignored.update(cls._declared, Bloom.__annotations__, *map(vars, ours))
+        ignored.update(cls._declared, annotations_of(Bloom), *map(vars, ours))
     return {name: value for name, value in members_of(cls).items() if name not in ignored}
 
 
@@ -246,4 +247,4 @@ def _annotations(function: FunctionType) -> Any:
     # Python 3.14 evaluates annotations lazily. Do not trigger that, because they may use names that exist only for type checkers.
     if annotate := getattr(function, "__annotate__", None):
         return annotate.__code__
-    return {name: _ADDRESS.sub("", repr(annotation)) for name, annotation in function.__annotations__.items()}
+    return {name: _ADDRESS.sub("", repr(annotation)) for name, annotation in annotations_of(function).items()}

@@ -9,6 +9,7 @@ from typing import Any, TypeAlias
 
 from attrs import field, fields, frozen
 
+from bloompy.base.signatures import signature_of
 from bloompy_mr.data.partition import stable_partition
 from bloompy_mr.errors import JobError
 from bloompy_mr.text.encodings import parse_encoding
@@ -176,7 +177,7 @@ def job_of(written: Any, name: str = "", **changes: Any) -> Job:
 def _made(maker: Callable[[], Any]) -> Any:
     """Call a class or function without arguments, and return the result. Raise JobError if it needs arguments."""
     try:
-        inspect.signature(maker).bind()
+        signature_of(maker).bind()
     except (TypeError, ValueError) as error:
         hint = "call it yourself, and pass what it returns"
         raise JobError(f"{maker.__qualname__} cannot be called without arguments: {error}", hint=hint) from None

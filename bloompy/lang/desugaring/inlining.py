@@ -11,6 +11,7 @@ from functools import partial
 from types import FunctionType
 from typing import TYPE_CHECKING, Any
 
+from bloompy.base.signatures import signature_of
 from bloompy.base.syntax_trees import all_nodes, changed, without_docstring
 from bloompy.errors import ArityError, SourceNotAvailable, UnknownName, UnsupportedStatement
 from bloompy.lang.borrowed_names import object_in
@@ -187,7 +188,7 @@ class Inliner:
     ) -> dict[str, ast.expr]:
         """Return the expression for each parameter of a call."""
         names = self._names
-        signature = inspect.signature(function)
+        signature = signature_of(function)
         hint = f"write {function.__name__}({', '.join([*signature.parameters][1:])})"
         if has_star(arguments) or not all(keyword.arg for keyword in keywords):
             raise UnsupportedStatement(

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from inspect import signature
 from typing import Any
 
 from attrs import frozen
 
+from bloompy.base.signatures import signature_of
 from bloompy.errors import NothingChecked
 from bloompy.program import Bloom
 from bloompy.sim.argument_checks import allowed
@@ -42,7 +42,7 @@ class VacuityChecks:
         If the program itself has a param named `allow`, the entry is meant for the program. The entry then stays in `parameters`, and no
         complaint is turned off.
         """
-        is_param = "allow" in program.program_ir.parameters or "allow" in signature(program).parameters
+        is_param = "allow" in program.program_ir.parameters or "allow" in signature_of(program).parameters
         return cls.of(checker, None if is_param else parameters.pop("allow", None), known)
 
     def fail(self, name: str, missing: str, remedy: str) -> None:
