@@ -5,6 +5,7 @@ and tools that freeze applications. `tests/layers/test_public_names.py` checks t
 """
 
 import sys
+import types
 from collections.abc import Callable, Mapping, Sequence
 from importlib import import_module
 from types import ModuleType
@@ -72,3 +73,10 @@ def _import_quickly(module: str) -> ModuleType:
 
     with gc_paused(_OBJECTS_PER_IMPORT):
         return import_module(module)
+
+
+def resolve_lazy_import(value: object) -> object:
+    """Return the object for which a `lazy import` has left a placeholder in a module (PEP 810). Return any other value as it is."""
+    if sys.version_info >= (3, 15) and type(value) is types.LazyImportType:
+        return value.resolve()
+    return value
