@@ -1,7 +1,8 @@
-"""Finds the source of a rule method, whether it is in a file, a notebook cell, a zip archive or a string.
+"""Finds the source of a rule method, whether it is in a file, a notebook cell, a zip archive, a string or an input at the prompt.
 
 We get the text from `linecache`, and parse each file once. But a file may have changed since Python imported it.
 So we also compile the text, and accept a function only if its bytecode equals that of the imported function.
+If another patch release of Python has compiled the function, its `.pyc` file must fit the text instead.
 """
 
 from __future__ import annotations
@@ -17,12 +18,13 @@ from collections.abc import Iterator
 from functools import reduce
 from io import StringIO
 from operator import or_
-from types import CodeType, FunctionType
+from types import CodeType, FrameType, FunctionType
 from typing import Any, TypeAlias
 
 from bloompy.base.source_span import Span
 from bloompy.base.thread_safe_parse import syntax_tree
 from bloompy.errors import SourceNotAvailable
+from bloompy.user_code.bytecode import vocabulary_of
 
 Definition: TypeAlias = ast.FunctionDef | ast.AsyncFunctionDef
 
@@ -79,25 +81,40 @@ class _SourceFile:
         place = code.co_firstlineno, code.co_name
         if "@pytest_ar" in code.co_names:
             return self.functions.get(place)  # pytest has rewritten an `assert` in this function, so its bytecode cannot match.
-        # The bytecode can only match if we compile with the same `__future__` flags as Python did.
-        for compiled in self._candidates(place, code.co_flags & _FUTURE_FLAGS | _TOP_LEVEL_AWAIT):
+        for compiled in self._candidates(code):
             if compiled is code or _same_code(code, compiled):
                 self._known_codes[place] = code  # The compiler asks for a function several times.
                 return self.functions.get(place)
         return None
 
-    def _candidates(self, place: tuple[int, str], flags: int) -> Iterator[CodeType]:
-        """Yield the code objects that Python may have compiled for the function at this place, the cheapest first.
+    def find_by_bytecode_file(self, code: CodeType, namespace: dict[str, Any]) -> Definition | None:
+        """Return the syntax tree of a function that a `.pyc` file of this very text holds, or None. `namespace` has its globals."""
+        from bloompy.lang.bytecode_files import modules_compiled_from  # Imported late, because few processes need it.
+
+        # An edit can keep the time and the size of a file, and most headers have nothing else.
+        if vocabulary_of(code) not in map(vocabulary_of, self._candidates(code)):
+            return None
+        place = code.co_firstlineno, code.co_name
+        for module in modules_compiled_from("".join(self.lines), self._file, namespace):
+            if any(stored_place == place and _same_code(code, stored) for stored_place, stored in _nested_codes(module)):
+                self._known_codes[place] = code
+                return self.functions.get(place)
+        return None
+
+    def _candidates(self, code: CodeType) -> Iterator[CodeType]:
+        """Yield the code objects that Python may have compiled from this text at the place of `code`, the cheapest first.
 
         An import compiles the whole file, while a notebook compiles each top-level statement alone. The bytecode can differ:
         Python uses different instructions for `math.floor(x)` if it sees `import math` in the same text.
         So the imports and the function's own statement usually give the same bytecode as the whole file.
         """
+        place = code.co_firstlineno, code.co_name
         if place in self._known_codes:
             yield self._known_codes[place]
-        first_line, _ = place
+        # The bytecode can only match if we compile with the same `__future__` flags as Python did.
+        flags = code.co_flags & _FUTURE_FLAGS | _TOP_LEVEL_AWAIT
         body = self._tree.body
-        own = [statement for statement in body if (statement.end_lineno or 0) >= first_line][:1]
+        own = [statement for statement in body if (statement.end_lineno or 0) >= code.co_firstlineno][:1]
         imports = [statement for statement in body if isinstance(statement, ast.Import | ast.ImportFrom)]
         for statements in (imports + own, body, own):
             if compiled := self._codes_in(tuple(statements), flags).get(place):
@@ -128,12 +145,13 @@ def function_syntax(function: FunctionType) -> Definition:
         SourceNotAvailable: there is no source, or the file has changed since it was imported.
     """
     code = function.__code__
-    lines = _read_lines(code.co_filename, function.__globals__)
+    lines = _read_lines(code, function.__globals__)
     syntax = _source_file(code.co_filename, lines).find(code)
     if syntax is None and lines:
         # `linecache` may hold an outdated version of the file, so we refresh it and try again.
         linecache.checkcache(code.co_filename)
-        syntax = _source_file(code.co_filename, _read_lines(code.co_filename, function.__globals__)).find(code)
+        source = _source_file(code.co_filename, _read_lines(code, function.__globals__))
+        syntax = source.find(code) or source.find_by_bytecode_file(code, function.__globals__)
     if syntax is not None:
         return syntax
     # Several texts can share a made-up name such as "<string>". A mismatch then means that we found the wrong text, not that a file has
@@ -143,7 +161,7 @@ def function_syntax(function: FunctionType) -> Definition:
     raise SourceNotAvailable(
         f"line {code.co_firstlineno} of {code.co_filename} no longer has the {function.__qualname__} that Python imported",
         _span(code),
-        hint="the file has changed since then: import it again",
+        hint="the file has changed since then: import it again. If that does not help, delete its .pyc file",
     )
 
 
@@ -153,18 +171,11 @@ def remembered_syntax(function: FunctionType) -> Definition | None:
     return _source_file(code.co_filename, lines_of(code.co_filename)).functions.get((code.co_firstlineno, code.co_name))
 
 
-def class_syntax(name: str, file: str, line: int, namespace: dict[str, Any]) -> ast.ClassDef | None:
-    """Return the syntax tree of a class statement, or None if the statement or its source cannot be found.
-
-    Args:
-        name: the name of the class.
-        file: the file that contains the statement.
-        line: the line that Python is executing while it creates the class.
-        namespace: the globals of the module. `linecache` needs them to find a source in a zip archive.
-    """
-    lines = _read_lines(file, namespace)
-    classes = _source_file(file, lines).classes
-    return next((node for node in classes if node.name == name and _first_line(node) <= line <= node.body[0].lineno), None)
+def class_syntax(name: str, frame: FrameType) -> ast.ClassDef | None:
+    """Return the syntax tree of the class statement that a frame is executing, or None if the statement or its source cannot be found."""
+    lines = _read_lines(frame.f_code, frame.f_globals)
+    classes = _source_file(frame.f_code.co_filename, lines).classes
+    return next((node for node in classes if node.name == name and _first_line(node) <= frame.f_lineno <= node.body[0].lineno), None)
 
 
 def exec_source(text: str, namespace: dict[str, Any] | None = None, name: str | None = None) -> dict[str, Any]:
@@ -223,15 +234,22 @@ def _split_lines(text: str) -> list[str]:
     return StringIO(text, newline=None).readlines()
 
 
-def _read_lines(name: str, namespace: dict[str, Any]) -> list[str]:
-    """Return the lines of the file `name`, or [] if there is no source. This also finds the text of `python -c "…"`."""
-    lines = linecache.getlines(name, namespace)
-    if not lines and name == "<string>" and "-c" in sys.orig_argv[:-1]:
-        text = sys.orig_argv[sys.orig_argv.index("-c") + 1]
-        lines = _split_lines(text)
-        if namespace.get("__name__") == "__main__":
-            # Python 3.13 and later add this cache entry themselves.
-            linecache.cache[name] = (len(text), None, lines, name)
+def _read_lines(code: CodeType, namespace: dict[str, Any]) -> list[str]:
+    """Return the lines of the file or input that has this code, or [] if there is no source.
+
+    `namespace` has the globals of the code. `linecache` needs them to find a source in a zip archive.
+    """
+    name = code.co_filename
+    # Python keeps the inputs at its prompt by code object. `inspect` asks the same private function, but not for the frame of a class.
+    lines: list[str] = getattr(linecache, "_getlines_from_code", lambda code: [])(code)
+    if not lines:
+        if file_lines := linecache.getlines(name, namespace):
+            return file_lines
+        if name == "<string>" and "-c" in sys.orig_argv[:-1]:
+            lines = _split_lines(sys.orig_argv[sys.orig_argv.index("-c") + 1])
+    # Errors and explanations look up their lines by the name alone. But each text that `exec` runs is called "<string>", too.
+    if lines and (name != "<string>" or namespace.get("__name__") == "__main__"):
+        linecache.cache[name] = (sum(map(len, lines)), None, lines, name)
     return lines
 
 

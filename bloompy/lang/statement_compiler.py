@@ -32,12 +32,14 @@ from bloompy.ir.walk import head_names
 from bloompy.lang import statement_operators
 from bloompy.lang.class_scope import ClassScope
 from bloompy.lang.comprehension_compiler import QueryCompiler, queries
+from bloompy.lang.known_syntax import check_syntax_is_known
 from bloompy.lang.local_variable_type_inference import NameKind, kind_of
 from bloompy.lang.mistakes.statement_errors import assigned_twice_error, statement_error
 from bloompy.lang.rule_decorators import RuleMethod
 from bloompy.lang.source_lookup import function_syntax
 from bloompy.lang.super_calls import without_super_calls
 from bloompy.lang.symbol_table import MethodNames
+from bloompy.lang.unpacking_comprehensions import without_unpacking
 from bloompy.lang.value_or_rows_disambiguation import resolved
 from bloompy.lang.variable_name_resolution import MarkedExpression
 from bloompy.schema import Column, schema_of
@@ -69,8 +71,10 @@ class StatementCompiler:
     def __init__(self, method: RuleMethod, scope: ClassScope) -> None:
         self.method = method
         syntax = function_syntax(method.function)
-        self.body = without_super_calls(without_docstring(syntax.body), method.function)
-        self.names = MethodNames(method, scope, self.body)
+        body = without_super_calls(without_docstring(syntax.body), method.function)
+        self.names = MethodNames(method, scope, body)
+        check_syntax_is_known(self.names, body)
+        self.body = without_unpacking(self.names, body)
         if isinstance(syntax, ast.AsyncFunctionDef):
             hint = "leave out the async: rules cannot wait"
             raise UnsupportedStatement("a rule method cannot be async", self.names.span(syntax), hint=hint)

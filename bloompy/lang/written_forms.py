@@ -10,15 +10,18 @@ import ast
 import re
 from contextlib import suppress
 from functools import cached_property
+from typing import cast
 
+from bloompy.base.syntax_trees import Interpolation, TemplateStr
 from bloompy.base.thread_safe_parse import syntax_tree
 from bloompy.ir.nodes import Iterate, Rule
 from bloompy.ir.walk import target_names
 from bloompy.lang.enclosing_lines import contains
 from bloompy.lang.method_source import method_around
 
+_HAS_T_STRINGS = issubclass(TemplateStr, ast.AST)
 _GENERATED_VARIABLE = re.compile(r"some_([^\W\d]\w*?)\d*")
-_GENERATED_WORD = re.compile(r"\b(?:some_\w+|keyed|unpacked|is_sequence|rows?_in|key_in|hashable|with_state|tie_winner)\b")
+_GENERATED_WORD = re.compile(r"\b(?:some_\w+|keyed|unpacked|is_sequence|rows?_in|key_in|hashable|with_state|tie_winner|Interpolation)\b")
 
 
 class WrittenForms:
@@ -122,6 +125,11 @@ class _SupportCallRemover(ast.NodeTransformer):
                 return ast.DictComp(key, value, loops)
             case ("tie_winner", [_, items]):
                 return ast.Call(ast.Name("min", ast.Load()), [items], [])
+            case ("Template", parts) if any(isinstance(part, Interpolation) for part in parts):
+                return cast(ast.expr, TemplateStr(parts))
+            case ("Interpolation", [value, ast.Constant(), ast.Constant(str() | None as conversion), format_spec]) if _HAS_T_STRINGS:
+                written_spec = format_spec if isinstance(format_spec, ast.JoinedStr) else None
+                return cast(ast.expr, Interpolation(value, ast.unparse(value), ord(conversion) if conversion else -1, written_spec))
             case ("numbered", [_]):
                 return ast.Call(ast.Name("enumerate", ast.Load()), node.args, [])
             case ("items_of", [ast.SetComp(ast.Tuple([_, item]), loops)]):

@@ -47,7 +47,7 @@ def span_of_batch_attribute(cls: type[Any]) -> Span:
     while frame.f_back is not None and frame.f_code.co_name in ("check_batch_attribute", "_compile", "__init_subclass__", "__new__"):
         frame = frame.f_back
     file = frame.f_code.co_filename
-    syntax = class_syntax(cls.__name__, file, frame.f_lineno, frame.f_globals)
+    syntax = class_syntax(cls.__name__, frame)
     for statement in syntax.body if syntax is not None else ():
         if any(isinstance(child, ast.Name) and child.id == "__batch__" for child in ast.iter_child_nodes(statement)):
             return Span.of(statement, file)

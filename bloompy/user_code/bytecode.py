@@ -26,6 +26,8 @@ _KINDS = {
     **dict.fromkeys(("STORE_GLOBAL", "DELETE_GLOBAL", "STORE_NAME"), "store global"),
     **dict.fromkeys(("STORE_ATTR", "DELETE_ATTR"), "store attribute"),
 }
+_COMMON_LITERALS = {repr(value): value for value in (None, True, False, "", -1)}
+"""Python 3.15 loads these with the same instruction as some builtins that the source does not name."""
 _LOADS = ("global", "variable")
 _STORES = ("store global", "store variable")
 _LOOKAHEAD = 16
@@ -93,6 +95,17 @@ def behaviour_of(code: CodeType) -> tuple[Any, ...]:
     return *instructions, *names, code.co_argcount, code.co_posonlyargcount, code.co_kwonlyargcount
 
 
+def vocabulary_of(code: CodeType) -> set[tuple[str, Any]]:
+    """Return the names, operators, numbers and texts in a function. Unlike its bytecode, these do not depend on Python's patch release."""
+    words: set[tuple[str, Any]] = set()
+    for inner in with_nested(code):
+        words.update(("name", name) for name in inner.co_names)
+        for kind, argument in _operations_of(inner):
+            if kind in ("BINARY_OP", "COMPARE_OP") or (kind == "constant" and type(argument) in (int, float, str, bytes)):
+                words.add((kind, repr(argument)))
+    return words
+
+
 def _origin_of_variable(name: str, self_name: str | None, code: CodeType) -> Origin | None:
     """Return where a variable of a function comes from, or None if only a call gives it a value."""
     if name == self_name:
@@ -130,6 +143,8 @@ def _operations_of(code: CodeType) -> list[_Operation]:
             operations += _variable_operations(instruction, code)
         elif kind == "BINARY_OP" and instruction.argrepr == "[]":  # Python 3.14 has no BINARY_SUBSCR.
             operations.append(_Operation("BINARY_SUBSCR"))
+        elif kind == "LOAD_COMMON_CONSTANT" and instruction.argrepr in _COMMON_LITERALS:
+            operations.append(_Operation("constant", _COMMON_LITERALS[instruction.argrepr]))
         elif kind not in _IGNORED_OPNAMES:
             operations.append(_Operation(kind, instruction.argval))
     return operations

@@ -8,7 +8,7 @@ from __future__ import annotations
 import ast
 
 from bloompy import declarations
-from bloompy.base.syntax_trees import all_nodes, changed, copied
+from bloompy.base.syntax_trees import TypeStatement, all_nodes, changed, copied
 from bloompy.errors import RuleError, UnsupportedStatement
 from bloompy.ir import nodes
 from bloompy.lang import statement_operators
@@ -17,7 +17,7 @@ from bloompy.lang.desugaring.branches import Branch, branches_of
 from bloompy.lang.desugaring.expressions import Rewriter
 from bloompy.lang.desugaring.flat_statements import flat_queries, parts_of, under
 from bloompy.lang.desugaring.in_place_changes import taking_in_two_steps
-from bloompy.lang.desugaring.local_names import AFTER_LOOP, FAILED, FollowUpError, LocalNames, assigned_names, unpack
+from bloompy.lang.desugaring.local_names import AFTER_LOOP, FAILED, ONLY_A_TYPE, FollowUpError, LocalNames, assigned_names, unpack
 from bloompy.lang.desugaring.missing_rows import MissingRows
 from bloompy.lang.desugaring.paths import Assignment, Path, Test, clauses_of, conditions_of
 from bloompy.lang.desugaring.row_idioms import as_bool, as_row
@@ -133,6 +133,9 @@ class BlockFlattener:
                 pass
             case ast.Expr(ast.Constant(constant)) if constant is ...:
                 pass
+            case TypeStatement(ast.Name(name)):
+                local.check_assignable(name, statement)
+                local.meanings[name] = ONLY_A_TYPE
             case ast.Continue():
                 return None
             case ast.Return(None | ast.Constant(None)) if not self._loop_depth:

@@ -6,7 +6,7 @@ import ast
 from typing import Any, TypeVar
 
 from bloompy import declarations
-from bloompy.base.syntax_trees import LEAVES, all_nodes, changed
+from bloompy.base.syntax_trees import LEAVES, Interpolation, TemplateStr, all_nodes, changed
 from bloompy.errors import UnknownName, UnsupportedStatement
 from bloompy.ir.nodes import Collection
 from bloompy.lang.desugaring import row_idioms
@@ -29,6 +29,7 @@ from bloompy.lang.desugaring.shapes import (
     may_be_row,
 )
 from bloompy.lang.desugaring.stale_reads import Read
+from bloompy.lang.desugaring.template_strings import as_constructor_call
 from bloompy.lang.desugaring.templates import Clause, loops_of, opened, placed, tuple_of
 from bloompy.lang.helper_methods import mangled
 from bloompy.lang.mistakes.suspicious_code import warn_at
@@ -121,6 +122,8 @@ class Rewriter:
                 return self._idiom(changed(node, left=value))
             case ast.UnaryOp(ast.Not(), operand):
                 return changed(node, operand=self.condition(operand, local))
+            case TemplateStr() | Interpolation():
+                return self._noted(node, self._idiom(as_constructor_call(self.names, self._children(node, local))))
         return self._idiom(self._keep_tuple_key(node, self._children(node, local)))
 
     def condition(self, node: ast.expr, local: LocalNames) -> ast.expr:

@@ -12,11 +12,11 @@ from types import FunctionType
 from typing import TYPE_CHECKING, Any
 
 from bloompy.base.signatures import signature_of
-from bloompy.base.syntax_trees import all_nodes, changed, without_docstring
+from bloompy.base.syntax_trees import TypeStatement, all_nodes, changed, without_docstring
 from bloompy.errors import ArityError, SourceNotAvailable, UnknownName, UnsupportedStatement
 from bloompy.lang.borrowed_names import object_in
 from bloompy.lang.desugaring.branches import branches_of
-from bloompy.lang.desugaring.local_names import AFTER_LOOP, NOT_YET, LocalNames, assigned_names, check_size, is_pattern, unpack
+from bloompy.lang.desugaring.local_names import AFTER_LOOP, NOT_YET, ONLY_A_TYPE, LocalNames, assigned_names, check_size, is_pattern, unpack
 from bloompy.lang.desugaring.row_idioms import in_each_branch
 from bloompy.lang.desugaring.shapes import calls, has_star, holds_queries, is_choice, is_row
 from bloompy.lang.desugaring.stale_reads import Read
@@ -30,10 +30,12 @@ from bloompy.lang.helper_methods import (
     returned_arguments,
     state_read_by,
 )
+from bloompy.lang.known_syntax import check_syntax_is_known
 from bloompy.lang.mistakes.changed_values import lost_changes
 from bloompy.lang.source_lookup import function_syntax
 from bloompy.lang.subquery_variable_renaming import free_names
 from bloompy.lang.symbol_table import AsFunction, AsVariable
+from bloompy.lang.unpacking_comprehensions import without_unpacking
 
 if TYPE_CHECKING:
     from bloompy.lang.desugaring.expressions import Rewriter
@@ -75,6 +77,7 @@ class Inliner:
         if function.decorator_list or [*ast.iter_child_nodes(signature)] != signature.args or not _has_simple_body(function.body):
             return None
         inner = LocalNames(self._names, local.meanings | dict.fromkeys([function.name, *assigned_names(*function.body)], NOT_YET))
+        inner.meanings |= {parameter.name: ONLY_A_TYPE for parameter in getattr(function, "type_params", ())}
         parameters = [placed(ast.arg(self._names.fresh(parameter.arg)), parameter) for parameter in signature.args]
         for written, parameter in zip(signature.args, parameters, strict=True):
             inner.define(written.arg, placed(ast.Name(parameter.arg, AsVariable()), written))
@@ -174,6 +177,8 @@ class Inliner:
             hint = "call it from a helper method of this class, as self.name(…), and let that return tuples in place of row(…)"
             raise UnsupportedStatement(message, names.span(at), hint=hint)
         body = without_docstring(names.adopted(function_syntax(function), function).body)
+        check_syntax_is_known(names, body)
+        body = without_unpacking(names, body)
         local = LocalNames.at_start(names, body, function)
         for name, value in self._bound_arguments(function, arguments, keywords, at).items():
             local.define(name, value)
@@ -277,7 +282,18 @@ def _is_simple(function: Any) -> bool:
 
 
 def _has_simple_body(body: list[ast.stmt]) -> bool:
-    return all(_is_allowed(node) for node in all_nodes(*body) if isinstance(node, ast.stmt)) and not any(lost_changes(body))
+    statements = [node for node in all_nodes(*body) if isinstance(node, ast.stmt)]
+    return all(_is_allowed(node) or _is_only_for_annotations(node, body) for node in statements) and not any(lost_changes(body))
+
+
+def _is_only_for_annotations(statement: ast.stmt, body: list[ast.stmt]) -> bool:
+    """Return whether this is a `type` statement whose name the body never evaluates. `Inliner._result` can then skip it."""
+    if not isinstance(statement, TypeStatement):
+        return False
+    nodes = all_nodes(*body)
+    annotations = [node.annotation for node in nodes if isinstance(node, ast.AnnAssign)]
+    unevaluated = {*all_nodes(*annotations, *(node for node in nodes if isinstance(node, TypeStatement)))}
+    return all(node in unevaluated for node in nodes if isinstance(node, ast.Name) and node.id == statement.name.id)
 
 
 def _is_allowed(statement: ast.stmt) -> bool:

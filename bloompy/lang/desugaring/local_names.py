@@ -51,6 +51,7 @@ class Unset:
 
 
 NOT_YET = Unset("is used before it is assigned", "assign it above the statements that use it")
+ONLY_A_TYPE = Unset("is a type of this method, so only annotations can use it", "define the type in the module")
 AFTER_LOOP = Unset(
     "has no value after its loop, because rows have no order",
     "move this line into the loop, or choose one row, as in `x = max(self.c, key=lambda x: x.column)`",

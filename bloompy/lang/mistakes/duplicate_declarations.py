@@ -63,7 +63,7 @@ def check_body(cls: type, declared: Mapping[str, object]) -> None:
     frame = _frame_of_class()
     file = frame.f_code.co_filename
     namespace = {**frame.f_globals, **frame.f_locals}
-    syntax = class_syntax(cls.__name__, file, frame.f_lineno, frame.f_globals)
+    syntax = class_syntax(cls.__name__, frame)
     if syntax is None:
         return
     for statement in syntax.body:

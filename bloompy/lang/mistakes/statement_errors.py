@@ -30,6 +30,7 @@ _STATEMENTS: dict[type[ast.AST], tuple[str, str]] = {
     ast.With: ("a with statement", "rules only derive rows: do this outside, and .insert(…) the result"),
     ast.AsyncWith: ("a with statement", "rules only derive rows: do this outside, and .insert(…) the result"),
     ast.Try: ("a try statement", "put it into a function of the module, and call that in the query"),
+    ast.TryStar: ("a try statement", "put it into a function of the module, and call that in the query"),
     ast.Raise: ("a raise", "write `raise SomeError(…)`, without `from`, in a @rule or @invariant method"),
     ast.Assert: ("an assert", "move it to a @rule or @invariant method"),
     ast.FunctionDef: ("a function inside a rule method", "define it in the module, or as a helper method of the class"),
