@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from bloompy.base.human_readable_text import counted, printable
+from bloompy.base.plain_text import encoding_of, escaped, has_unicode
 from bloompy.errors import BloomError
 from bloompy.tools.command_base import CommandGroup, DefaultListGroup
 from bloompy.tools.credential_options import server_secret_option
@@ -70,7 +71,19 @@ def get(client: Client, key: str, stale: bool) -> None:
     if sys.stdout.isatty():
         click.echo(_for_terminal(value))
     else:
-        click.echo(value if isinstance(value, str | bytes) else repr(value))
+        click.echo(_for_pipe(value))
+
+
+def _for_pipe(value: Any) -> str | bytes:
+    """Return a value without any escapes, because the next program would take them for data."""
+    if isinstance(value, bytes):
+        return value
+    text = value if isinstance(value, str) else repr(value)
+    encoding = encoding_of(sys.stdout)
+    if has_unicode(encoding) or escaped(text, encoding) == text:
+        return text
+    click.echo(f"warning: the value has characters that {encoding} lacks, so the output is in UTF-8", err=True)
+    return text.encode(errors="backslashreplace")
 
 
 def _for_terminal(value: Any) -> str:

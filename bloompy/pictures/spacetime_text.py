@@ -7,9 +7,10 @@ from __future__ import annotations
 
 from textwrap import wrap
 
-from attrs import define, field, frozen
+from attrs import astuple, define, field, frozen
 
 from bloompy.base.markup.value_format import cut, display_width, one_line
+from bloompy.base.plain_text import PLAIN_FORMS, escaped_for_stdout, plain_text
 from bloompy.pictures.change_notes import change_lines
 from bloompy.pictures.spacetime_model import SHOWN_CHANGES, DiagramModel, MessageArrow
 from bloompy.pictures.spacetime_row_assignment import DiagramLine
@@ -42,7 +43,7 @@ class LineCharacters:
 
 
 UNICODE = LineCharacters()
-ASCII = LineCharacters("|", ":", "-", ".", ">", "<", "+", "+", "X", "!", "o", "*", ":", "~")
+ASCII = LineCharacters(*(PLAIN_FORMS[symbol] for symbol in astuple(UNICODE)))
 
 
 @define(eq=False)
@@ -77,7 +78,8 @@ class TextDiagram:
         self.characters = ASCII if self.ascii else UNICODE
         between = max(len(self.story.lanes) - 1, 1)
         room = self.width - _TIME_COLUMNS - 3 - _NOTE_COLUMNS
-        longest = max((display_width(self.story.label(line.arrow)) for line in self.lines if line.arrow is not None), default=0)
+        labels = [escaped_for_stdout(self.story.label(line.arrow)) for line in self.lines if line.arrow is not None]
+        longest = max((display_width(label) for label in labels), default=0)
         wished = (
             max(longest + 9, *(display_width(one_line(node)) + 2 for node in self.story.lanes), _MIN_SPACING) if self.story.lanes else 1
         )
@@ -87,13 +89,11 @@ class TextDiagram:
         """Return the diagram. If the columns of the nodes do not fit the width, return a plain list of events."""
         drawn = self._columns() if self.spacing >= _MIN_SPACING else self._list()
         text = "\n".join(line.rstrip() for line in [*drawn, *self._failures(drawn)])
-        return text.replace("…", "~") if self.ascii else text
+        return text.replace(UNICODE.more, ASCII.more) if self.ascii else text
 
     def _encodable(self, text: str) -> str:
-        """Return a text unchanged, or converted to ASCII if the diagram must be ASCII."""
-        if not self.ascii:
-            return text
-        return text.replace("→", "->").replace("✗", "X").encode("ascii", "backslashreplace").decode()
+        """Return a text with the escapes that it will have in the output, so that the columns allow for their width."""
+        return plain_text(text, "ascii") if self.ascii else escaped_for_stdout(text)
 
     def _failures(self, drawn: list[str]) -> list[str]:
         """Return the wrapped texts of the failures that were cut off in the `drawn` lines. At most two failures are included."""

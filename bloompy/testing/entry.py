@@ -15,6 +15,7 @@ from typing import Any
 import pytest
 
 from bloompy.base.plain_imports import plain_imports
+from bloompy.base.plain_text import show_plain_forms
 
 COLLECTED = pytest.StashKey[dict[Path, set[str]]]()
 """The key under which pytest's stash holds all collected tests.
@@ -57,6 +58,11 @@ def _process_count(text: str) -> int:
     if not text.isdecimal() or int(text) < 1:
         raise argparse.ArgumentTypeError(f"{text!r} must be a whole number, 1 or more; 1 keeps each test in one process")
     return int(text)
+
+
+def pytest_sessionstart() -> None:
+    """Keep reports readable without Unicode. If one character fails there, pytest escapes the whole text, with its newlines."""
+    show_plain_forms(sys.stdout, otherwise="backslashreplace")
 
 
 def pytest_configure(config: pytest.Config) -> None:

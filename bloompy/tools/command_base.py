@@ -20,6 +20,7 @@ import click
 from click.core import ParameterSource
 
 from bloompy.base.human_readable_text import closest
+from bloompy.base.plain_text import encoding_of, plain_text
 from bloompy.errors import BloomError
 from bloompy.tools.config_file import PROGRAM, Configuration, options_of, path_of, variable_of, walk_commands
 from bloompy.tools.output import as_click_error, discard_stdout, escape_unencodable_output
@@ -72,6 +73,10 @@ class ConfigurableCommand(click.Command):
                 raise
             raise click.BadParameter(f"{error.message} (from {place})", context, error.param) from None
 
+    def get_help(self, context: click.Context) -> str:
+        """Return the help, in its plain form if standard output has no Unicode."""
+        return plain_text(super().get_help(context), encoding_of(sys.stdout))
+
     def format_epilog(self, context: click.Context, formatter: click.HelpFormatter) -> None:
         """End the help with the names of the options' environment variables."""
         super().format_epilog(context, formatter)
@@ -120,8 +125,11 @@ class CommandGroup(ConfigurableCommand, click.Group):
         except BrokenPipeError:
             discard_stdout()
             context.exit(0)
-        except (BloomError, OSError) as error:
-            raise as_click_error(error) from None
+        except (BloomError, OSError, click.ClickException) as error:
+            shown = error if isinstance(error, click.ClickException) else as_click_error(error)
+            # If the stream is in ASCII, click bypasses it and writes UTF-8.
+            shown.message = plain_text(shown.message, encoding_of(sys.stderr))
+            raise shown from None
         except KeyboardInterrupt as error:
             status, message = (143, "terminated") if isinstance(error, Terminated) else (130, "interrupted")
             click.echo(message, err=True)

@@ -7,7 +7,7 @@ import click
 from bloompy.errors import BloomError
 from bloompy.tools.command_base import ConfigurableCommand
 from bloompy.tools.options import ProgramTargetParam
-from bloompy.tools.output import as_click_error, prints_to_stderr, write_out
+from bloompy.tools.output import as_click_error, prints_to_stderr, write_document, write_out
 
 
 @click.command(cls=ConfigurableCommand)
@@ -35,4 +35,5 @@ def plot(target: str, shown_as: str, around: str | None, steps: int, part: str |
     except BloomError as error:
         raise click.UsageError(as_click_error(error).message) from None
     writers = {"svg": flow.svg, "dot": flow.dot, "mermaid": flow.mermaid, "html": flow.html, "text": flow.__str__}
-    write_out(writers[shown_as]())
+    write = write_out if shown_as == "text" else write_document
+    write(writers[shown_as]())

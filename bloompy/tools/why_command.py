@@ -10,7 +10,7 @@ import click
 from bloompy.errors import BloomError, UsageError
 from bloompy.tools.command_base import ConfigurableCommand
 from bloompy.tools.options import ProgramTargetParam
-from bloompy.tools.output import as_click_error, json_option, prints_to_stderr, write_json, write_out, write_page
+from bloompy.tools.output import as_click_error, json_option, prints_to_stderr, write_document, write_json, write_out, write_page
 
 if TYPE_CHECKING:  # Slow imports are deferred, so that --help is fast.
     from bloompy.engine.provenance.answers import Why, WhyNot
@@ -75,7 +75,7 @@ def why(
     elif shown_as == "svg":
         from bloompy.pictures.derivation import derivation_svg  # Deferred, because it is rarely needed.
 
-        write_out(derivation_svg(answer))
+        write_document(derivation_svg(answer))
     else:
         write_out(str(answer))
 

@@ -15,6 +15,7 @@ import click
 
 from bloompy.base.human_readable_text import closest, counted, printable
 from bloompy.base.markup.value_format import cut, display_width, one_line, value_text
+from bloompy.base.plain_text import escaped_for_stdout
 from bloompy.declarations import Collection, Param
 from bloompy.errors import BloomError
 from bloompy.program import machine_of
@@ -145,7 +146,8 @@ def summary(flow: Flow) -> str:
 
 
 def _text(value: object) -> str:
-    return cut(one_line(str(value)) if isinstance(value, _AS_IN_FILES) else value_text(value), _CELL_COLUMNS)
+    text = one_line(str(value)) if isinstance(value, _AS_IN_FILES) else value_text(value)
+    return cut(escaped_for_stdout(text), _CELL_COLUMNS)
 
 
 def rows_as_dicts(flow: Flow, name: str) -> list[dict[str, Any]]:

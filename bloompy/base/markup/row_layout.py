@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 
 from bloompy.base.markup.value_format import cut, display_width, number, value_text
+from bloompy.base.plain_text import escaped_for_stdout
 
 _CELL_COLUMNS = 40
 
@@ -25,7 +26,7 @@ def sort_key(value: Any) -> tuple[int, Any, str]:
 
 def aligned_lines(lines: Sequence[Sequence[str]], ruled: bool = True) -> list[str]:
     """Format rows of cells as aligned columns. If `ruled` is true, underline the first row."""
-    cells = [[cut(cell, _CELL_COLUMNS) for cell in line] for line in lines]
+    cells = [[cut(escaped_for_stdout(cell), _CELL_COLUMNS) for cell in line] for line in lines]
     widths = [max(map(display_width, column)) for column in zip(*cells, strict=True)]
     padded = [
         " | ".join(cell + " " * (width - display_width(cell)) for cell, width in zip(line, widths, strict=True)).rstrip() for line in cells

@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import shlex
+import sys
 from importlib.resources import files
 from importlib.util import find_spec
 from pathlib import Path
 
 import click
 
+from bloompy.base.plain_text import encoding_of, plain_text
 from bloompy.notebook.example_notebooks import copy_notebooks
 from bloompy.tools.command_base import ConfigurableCommand
-from bloompy.tools.output import write_table
+from bloompy.tools.output import write_out, write_table
 from bloompy.tools.tour.tour_topics import BUGS, FIRST, LISTED, NETWORK, PAGES, bugs, page_of
 from bloompy.ui.browser_launcher import has_screen, open_in_browser
 
@@ -57,17 +59,17 @@ def tour(stop: str, browser: bool | None, picture: Path | None, notebooks: Path 
         show_network(own_copy(FILE), has_screen() if browser is None else browser)
         return
     if stop == BUGS:
-        click.echo("Nine more famous bugs. Each file has a protocol, the test that breaks it, and the fix:\n")
+        write_out("Nine more famous bugs. Each file has a protocol, the test that breaks it, and the fix:\n")
         # Each file begins with a docstring, whose first line describes the bug. `[3:]` skips the opening quotes.
         write_table([(f"  pytest {own_copy(f'{BUGS}/{name}', text)}", text[3:].partition("\n")[0]) for name, text in bugs().items()])
         if find_spec("pytest") is None:
-            click.echo("\nThey need pytest, which is not installed here: pip install pytest")
+            write_out("\nThey need pytest, which is not installed here: pip install pytest")
         return
     if stop != FIRST:
-        click.echo_via_pager(page_of(stop))
+        click.echo_via_pager(plain_text(page_of(stop), encoding_of(sys.stdout)))
         return
     path = own_copy(_FILE)
-    click.echo(_INTRODUCTION.format(path=path))
+    write_out(_INTRODUCTION.format(path=path))
     _test_protocol(path, has_screen() if browser is None else browser, picture)
 
 
@@ -76,8 +78,8 @@ def _copy_notebooks(folder: Path) -> None:
     is_written = copy_notebooks(folder)
     write_table([(str(path), "written" if is_new else "kept, because it exists") for path, is_new in is_written.items()])
     if find_spec("jupyterlab") is None or find_spec("anywidget") is None:
-        click.echo("\nThey need packages that are not installed here: pip install jupyterlab anywidget")
-    click.echo(f"\nOpen them with: jupyter lab {shlex.quote(str(folder))}")
+        write_out("\nThey need packages that are not installed here: pip install jupyterlab anywidget")
+    write_out(f"\nOpen them with: jupyter lab {shlex.quote(str(folder))}")
 
 
 def _test_protocol(path: Path, browser: bool, picture: Path | None) -> None:
@@ -92,20 +94,20 @@ def _test_protocol(path: Path, browser: bool, picture: Path | None) -> None:
     if isinstance(result, TrialWithMistake):
         raise click.ClickException(f"{path} has a mistake:\n{result.traceback}")
     if isinstance(result, TrialPassed):
-        click.echo(f"{narration.passed_text(result, path)}\nWhat to try next:\n")
+        write_out(f"{narration.passed_text(result, path)}\nWhat to try next:\n")
         write_table([(f"  {command}", about) for command, about in LISTED.items()])
         return
     if isinstance(result, TrialWithoutProgress):
-        click.echo(narration.no_progress_text(result, path))
+        write_out(narration.no_progress_text(result, path))
         return
-    click.echo(narration.failure_text(result))
+    write_out(narration.failure_text(result))
     page = path.with_suffix(".html")
     result.save(page)
     if picture is not None:
         picture.write_text(result.picture(rows=True).svg(), encoding="utf-8")
     invitation = "Your browser shows this run. Click a row" if browser and open_in_browser(page) else "Open this page and click a row"
-    click.echo(f"\n{invitation} to see why it is there: {page}\n")
-    click.echo(f"{narration.repair_text(result, path)}\nThen run `bloompy tour` again.")
+    write_out(f"\n{invitation} to see why it is there: {page}\n")
+    write_out(f"{narration.repair_text(result, path)}\nThen run `bloompy tour` again.")
 
 
 def own_copy(name: str, text: str | None = None) -> Path:

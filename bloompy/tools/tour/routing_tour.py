@@ -6,10 +6,9 @@ import textwrap
 from pathlib import Path
 from typing import cast
 
-import click
-
 from bloompy.analysis.became import became
 from bloompy.program import Bloom
+from bloompy.tools.output import write_out
 from bloompy.tools.program_loader import load
 from bloompy.tools.ui_command import show_run
 
@@ -51,5 +50,5 @@ def show_network(path: Path, opens: bool) -> None:
     statements = became(program, _METHOD).statements
     rules = "\n".join(textwrap.fill(statement.text, _WIDTH, initial_indent="  ", subsequent_indent="      ") for statement in statements)
     count = sum(len(statement.made) for statement in statements)
-    click.echo(_INTRODUCTION.format(path=path, rules=rules, count=count, program=_PROGRAM, method=_METHOD))
+    write_out(_INTRODUCTION.format(path=path, rules=rules, count=count, program=_PROGRAM, method=_METHOD))
     show_run(f"{path}:{_RUN}", None, "127.0.0.1:0", None, opens)
