@@ -3,6 +3,8 @@
 Standard input is a socket to the tracker's worker pool. The pool requests a worker by sending `tracker_protocol.WORKER`
 with three descriptors: standard input, output and error. The server answers these requests in order, each with a `WORKER_STATUS` record.
 It sends another `WORKER_STATUS` record when a worker exits.
+
+On macOS, the server starts a new interpreter for each worker, because some libraries of that system crash in a forked process.
 """
 
 from __future__ import annotations
@@ -12,6 +14,7 @@ import os
 import select
 import signal
 import socket
+import sys
 from contextlib import suppress
 from importlib import import_module
 
@@ -30,7 +33,9 @@ _MODULES = {
 def main() -> None:
     """Fork workers on request until the pool closes the socket."""
     gc.disable()  # importing creates no garbage worth collecting
-    from bloompy_mr.worker import __main__ as worker
+    may_fork = sys.platform != "darwin"
+    if may_fork:
+        from bloompy_mr.worker import __main__ as worker
 
     pool = socket.socket(fileno=os.dup(0))
     wakeup_reader, wakeup_writer = socket.socketpair()
@@ -53,9 +58,11 @@ def main() -> None:
             if not request:
                 return
             if request in _MODULES:
-                _preload(_MODULES[request])
-                continue
-            if _fork_worker(pool, descriptors):
+                if may_fork:
+                    _preload(_MODULES[request])
+            elif not may_fork:
+                _spawn_worker(pool, descriptors)
+            elif _fork_worker(pool, descriptors):
                 # Only the new worker gets here, and `worker.main` never returns.
                 for end in (pool, wakeup_reader, wakeup_writer):
                     end.close()
@@ -100,6 +107,22 @@ def _fork_worker(pool: socket.socket, descriptors: list[int]) -> bool:
     for descriptor in (ready_reader, *descriptors):
         os.close(descriptor)
     return pid == 0
+
+
+def _spawn_worker(pool: socket.socket, descriptors: list[int]) -> None:
+    """Start a worker as a new interpreter. It gets its own process group, which the pool can kill."""
+    command = [sys.executable, "-P", "-c", "from bloompy_mr.worker.__main__ import main; main()"]
+    redirections = [(os.POSIX_SPAWN_DUP2, descriptor, number) for number, descriptor in enumerate(descriptors)]
+    for descriptor in descriptors:
+        os.set_inheritable(descriptor, False)  # Otherwise the children of a task could keep the worker's pipes open.
+    try:
+        pid = os.posix_spawn(sys.executable, command, os.environ, file_actions=redirections, setpgroup=0)
+    except OSError as error:
+        pool.sendall(WORKER_STATUS.pack(True, 0, error.errno or 0))
+    else:
+        pool.sendall(WORKER_STATUS.pack(True, pid, 0))
+    for descriptor in descriptors:
+        os.close(descriptor)
 
 
 def _report_exits(pool: socket.socket) -> None:
