@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Iterable, Mapping
+from math import comb
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any
 
@@ -198,6 +199,8 @@ class LocalCluster(LocalServers):
             self._tls.check_serves()
         self._make_directory()
         self._settle()
+        namenodes = len(self._addresses())
+        self._require_open_files(namenodes + self._count, links=comb(namenodes, 2) + namenodes * self._count)
         self._start_namenodes()
         for name in self._datanode_names():
             self.start_datanode(name)

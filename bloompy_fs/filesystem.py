@@ -25,11 +25,13 @@ try:
 except ModuleNotFoundError as error:
     raise ModuleNotFoundError(f"{error}; install it with the extra: pip install 'bloompy[fsspec]'", name=error.name) from None
 
+from bloompy.base.aliased_paths import WrittenPaths
 from bloompy.errors import UsageError
 from bloompy.machine import machine_for
 from bloompy.tools.credential_options import read_secret
 from bloompy.transports.credentials import GivenTLS, Secret
 from bloompy_fs.blocking import Client
+from bloompy_fs.client.local_trees import check_is_no_alias
 from bloompy_fs.common.namenode_addresses import groups as groups_of
 from bloompy_fs.common.paths import normal, parent_of
 from bloompy_fs.errors import FsNotADirectory, FsNotFound, error_of
@@ -308,6 +310,10 @@ class BloompyFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has
         with self.open(path1, "rb") as source, self.open(path2, "wb", **options) as target:
             shutil.copyfileobj(source, target, COPY_BYTES)
 
+    def get(self, *arguments: Any, **options: Any) -> None:
+        """Download files, with the arguments of fsspec's `get`. Raise FileExistsError if the local disk takes two names for one."""
+        super().get(*arguments, written_paths=WrittenPaths(), **options)  # fsspec passes the options on to `get_file`.
+
     def get_file(
         self, rpath: str, lpath: Any = None, callback: Any = DEFAULT_CALLBACK, outfile: BinaryIO | None = None, **options: Any
     ) -> None:
@@ -319,6 +325,9 @@ class BloompyFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has
             os.makedirs(directory or ".", exist_ok=True)
             if status.is_dir:
                 return
+            if written := options.get("written_paths"):
+                check_is_no_alias(os.fspath(lpath), written)
+                written.add(os.fspath(lpath))
         callback.set_size(status.size)
         self.client.get(status.path, target or lpath, replace=True, progress=callback.absolute_update)
 

@@ -252,6 +252,8 @@ class LocalCluster(InProcessCluster):
 
     def _start(self) -> None:
         """Start the fork servers, the JobTracker, the TaskTrackers and the client. Return when all TaskTrackers have registered."""
+        workers = self.count * (1 + self.map_slots + self.reduce_slots)  # Each TaskTracker also has a fork server.
+        self._require_open_files(1 + self.count, links=self.count, workers=workers)
         if self._simulated is not None:
             self._start_in_simulation()
             return

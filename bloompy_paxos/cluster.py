@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 import os
 from contextlib import suppress
+from math import comb
 from operator import attrgetter
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, Self, overload
@@ -105,6 +106,7 @@ class LocalCluster(LocalServers):
         """Load or create the group, start its replicas, and replace any replica that has lost its store."""
         self._make_directory()
         group = load(self.directory) or self._new_group()
+        self._require_open_files(len(group.replicas), links=comb(len(group.replicas), 2))
         # The ports may be taken, for example if this directory is a copy of a group that is running.
         if group.moving or not self._are_free(group.replicas):
             group = move_group(self.directory)

@@ -55,6 +55,7 @@ from bloompy.errors.nodes import NodeStopped as NodeStopped
 from bloompy.errors.nodes import NoMajority as NoMajority
 from bloompy.errors.nodes import RequestFailed as RequestFailed
 from bloompy.errors.nodes import StoreError as StoreError
+from bloompy.errors.nodes import TooFewOpenFiles as TooFewOpenFiles
 from bloompy.errors.nodes import TransportError as TransportError
 from bloompy.errors.nodes import WireError as WireError
 from bloompy.errors.testing import ClusterViolation as ClusterViolation

@@ -223,3 +223,13 @@ class AmbiguousReply(CallTimeout):
     """
 
     code = "BLM414"
+
+
+class TooFewOpenFiles(BloomError, OSError):
+    """A node or a local cluster cannot start, because the process may not open enough files and connections.
+
+    bloompy has already raised the soft limit as far as it can. Raise the hard limit, which `ulimit -Hn` shows, or run fewer nodes in one
+    process. This is an `OSError` with the number EMFILE, too.
+    """
+
+    code = "BLM415"

@@ -27,6 +27,7 @@ from bloompy.runtime.counters import Counters
 from bloompy.runtime.driver import Driver
 from bloompy.runtime.foreground_server import run_until_signal
 from bloompy.runtime.not_running import ended_by, warn_caller
+from bloompy.transports.descriptor_budget import BUDGET, LOOP_DESCRIPTORS, NODE_DESCRIPTORS
 
 T = TypeVar("T")
 
@@ -88,6 +89,7 @@ class NodeLifecycle:
 
     async def __aenter__(self) -> Self:
         """Open the transport and the store, restore the durable tables, and start ticking."""
+        BUDGET.require(NODE_DESCRIPTORS, "a node")
         self._bind_to_loop()
         try:
             try:
@@ -134,6 +136,7 @@ class NodeLifecycle:
     def __enter__(self) -> Self:
         """Start the node as `async with` does, but in a thread of its own."""
         self._check_unused()
+        BUDGET.require(NODE_DESCRIPTORS + LOOP_DESCRIPTORS, "a node")
         self._begin_explainer()  # the explainer may fork, which is only safe before there is a second thread
         self._has_own_thread = True
         try:

@@ -10,6 +10,7 @@ from zlib import crc32
 
 from attrs import define, field
 
+from bloompy.base.aliased_paths import folded
 from bloompy.search.failure_report import Report
 from bloompy.search.running import Outcome, Test
 from bloompy.search.shrinking import Shrunk
@@ -110,11 +111,12 @@ class FailurePages:
 def file_name(test: str) -> str:
     """Return a file name, without a suffix, for the test with this pytest id.
 
-    Unsafe characters are replaced, and a long id is truncated, so two ids could give the same name.
-    To prevent that, a checksum is appended if the id is long or has parameters.
+    Unsafe characters are replaced, a long id is truncated, and a disk may ignore case. So two ids could give the same name.
+    To prevent that, a checksum is appended if the id is long, or has parameters, capitals or accents.
     """
     stem = _UNSAFE.sub("-", test)[-_MAX_NAME_LENGTH:].strip("-")
-    return f"{stem}-{crc32(test.encode('utf-8', 'replace')):08x}" if "[" in test or len(test) > _MAX_NAME_LENGTH else stem
+    may_clash = "[" in test or len(test) > _MAX_NAME_LENGTH or folded(stem) != stem
+    return f"{stem}-{crc32(test.encode('utf-8', 'replace')):08x}" if may_clash else stem
 
 
 def _written_at(path: Path) -> float:

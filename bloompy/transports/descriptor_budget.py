@@ -21,17 +21,24 @@ follow. A full web port closes the connection that has been idle longest.
 from __future__ import annotations
 
 import asyncio
+import errno
 import math
 import os
 import socket
 import threading
 import time
 
-from bloompy.base.os_compat import open_files_limit
+from bloompy.base.os_compat import open_files_limit, raise_open_files_limit
 from bloompy.base.resource_errors import is_shortage
+from bloompy.errors import TooFewOpenFiles
 
 MAX_UNAUTHENTICATED = 256
 """The maximum number of unauthenticated connections at one port, however high the limit of open files is."""
+
+NODE_DESCRIPTORS = 8
+"""About this many descriptors belong to a node without connections: for its port, its store and its recording."""
+LOOP_DESCRIPTORS = 3
+"""The descriptors of an event loop."""
 
 # Counting the open files takes a millisecond, so a count is reused for `_FRESH_S` seconds.
 # If there seems to be no room, a count is reused for only `_URGENT_S` seconds.
@@ -91,6 +98,30 @@ class DescriptorBudget:
             if age_s > _FRESH_S or (age_s > _URGENT_S and self._free(for_server) < descriptors):
                 self._count()
             return self._free(for_server) >= descriptors
+
+    def require(self, descriptors: int, needed_by: str, *, with_reserves: bool = False) -> None:
+        """Raise the process's limit of open files as far as possible, and check that this many more descriptors fit.
+
+        Args:
+            descriptors: how many descriptors the caller is about to open.
+            needed_by: what needs them, for the error.
+            with_reserves: whether the reserves must stay free, too. Otherwise the ports of this process may reject all clients.
+
+        Raises:
+            TooFewOpenFiles: they do not fit.
+        """
+        raise_open_files_limit()
+        with self._lock:
+            self._count()
+            free = self._free(for_server=False) if with_reserves else self.limit - self._used
+            wanted_limit = max(1_024, 2 * (self._used + descriptors))  # The reserves take less than half of a limit.
+        if free < descriptors:
+            error = TooFewOpenFiles(
+                f"{needed_by} needs about {descriptors} open files, but the limit of {self.limit} (ulimit -n) leaves only {max(free, 0)}",
+                hint=f"run `ulimit -n {wanted_limit}` before you start Python, which may need root; or run fewer nodes in this process",
+            )
+            error.errno = errno.EMFILE
+            raise error
 
     def is_crowded(self, strangers_here: int) -> bool:
         """Return whether a port with this many unauthenticated connections must close one of them."""

@@ -6,11 +6,13 @@ All sources are listed before the copy begins. This lets the client copy several
 from __future__ import annotations
 
 import errno
+from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from itertools import groupby
 from typing import Any, Generic, TypeAlias, TypeVar
 
+from bloompy.base.aliased_paths import folded
 from bloompy_fs.client.concurrent_operations import OnError, for_each
 from bloompy_fs.client.writes import Progress
 from bloompy_fs.common.paths import parent_of
@@ -30,9 +32,11 @@ class CopyPlan(Generic[S]):
 
     Args:
         on_error: called with the error of each source that fails. With None, the first error is raised.
+        is_local: whether the targets are local paths.
     """
 
-    def __init__(self, on_error: OnError | None) -> None:
+    def __init__(self, on_error: OnError | None, is_local: bool = False) -> None:
+        self._is_local = is_local
         self._on_error = on_error
         self._directories: dict[str, S] = {}
         self._files: dict[str, S] = {}
@@ -103,7 +107,9 @@ class CopyPlan(Generic[S]):
         # Create one level at a time, so that each directory exists before its children.
         for _, level in groupby(sorted(self._directories, key=_depth), _depth):
             await for_each(create_directory, level, self._on_error)
-        await for_each(copy_file, [target for target in self._files if parent_of(target) not in failed_directories], self._on_error)
+        targets = [target for target in self._files if parent_of(target) not in failed_directories]
+        for batch in _batches_without_aliases(targets) if self._is_local else [targets]:
+            await for_each(copy_file, batch, self._on_error)
         if copy_attributes:
             # Set the attributes of directories last, because copying into a directory changes its times.
             for target in sorted(self._directories, key=_depth, reverse=True):
@@ -111,6 +117,17 @@ class CopyPlan(Generic[S]):
                     with self.errors():
                         await copy_attributes(self._directories[target], target)
         return copied
+
+
+def _batches_without_aliases(targets: list[str]) -> list[list[str]]:
+    """Put local paths such as "A" and "a" into different batches. Only when the first exists can the disk show that they are one file."""
+    batches: dict[int, list[str]] = {}
+    spellings = Counter[str]()
+    for target in targets:
+        folded_target = folded(target)
+        batches.setdefault(spellings[folded_target], []).append(target)
+        spellings[folded_target] += 1
+    return list(batches.values())
 
 
 def _depth(path: str) -> int:

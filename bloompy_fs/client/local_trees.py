@@ -10,6 +10,8 @@ from collections.abc import Callable, Iterator
 
 from attrs import frozen
 
+from bloompy.base.aliased_paths import WrittenPaths
+
 
 @frozen
 class LocalEntry:
@@ -82,6 +84,12 @@ def check_name(name: str, path: str) -> None:
     except UnicodeEncodeError:
         message = "this name is not in UTF-8; rename the file, or copy it alone under a new name"
         raise OSError(errno.EILSEQ, message, path) from None
+
+
+def check_is_no_alias(path: str, written: WrittenPaths) -> None:
+    """Raise FileExistsError if writing to `path` would replace another file of the same copy, as on a disk that ignores case."""
+    if other := written.alias_of(path):
+        raise FileExistsError(errno.EEXIST, f"this disk cannot tell the name from {other}; copy the file alone under a new name", path)
 
 
 def check_can_be_local(path: str) -> None:

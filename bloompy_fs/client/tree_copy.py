@@ -13,10 +13,11 @@ from contextlib import aclosing
 from pathlib import Path
 from typing import Any, Literal, TypeAlias
 
+from bloompy.base.aliased_paths import WrittenPaths
 from bloompy_fs.client.atomic_local_files import atomic_write_async
 from bloompy_fs.client.concurrent_operations import OnError
 from bloompy_fs.client.copy_plan import CopyPlan
-from bloompy_fs.client.local_trees import LocalEntry, check_can_be_local, check_name, local_tree
+from bloompy_fs.client.local_trees import LocalEntry, check_can_be_local, check_is_no_alias, check_name, local_tree
 from bloompy_fs.client.reads import ReadOperations
 from bloompy_fs.client.tree_walk import TreeWalkOperations
 from bloompy_fs.client.writes import Progress, WriteOperations, opened
@@ -104,6 +105,8 @@ class TreeCopyOperations(TreeWalkOperations, WriteOperations, ReadOperations):
     ) -> int:
         """Copy files and whole directories to this machine, many files at a time.
 
+        If the local disk takes two names for one, such as "A" and "a", the second file fails with FileExistsError, even with `replace`.
+
         Args:
             paths: a path, or several.
             target: a local path. If it is a directory, each source is copied into it under its own name.
@@ -113,7 +116,8 @@ class TreeCopyOperations(TreeWalkOperations, WriteOperations, ReadOperations):
         Returns:
             how many files were copied.
         """
-        plan = CopyPlan[Status](on_error)
+        plan = CopyPlan[Status](on_error, is_local=True)
+        written = WrittenPaths()
         check_target(target)
         local = os.fspath(target)
         sources = _source_list(paths)
@@ -127,12 +131,14 @@ class TreeCopyOperations(TreeWalkOperations, WriteOperations, ReadOperations):
 
         async def get(status: Status, target: str, file_progress: Progress | None) -> None:
             check_can_be_local(target)
+            check_is_no_alias(target, written)
             if os.path.isdir(target):
                 raise IsADirectoryError(errno.EISDIR, os.strerror(errno.EISDIR), target)
             if os.path.lexists(target) and not replace:
                 raise FileExistsError(errno.EEXIST, os.strerror(errno.EEXIST), target)
             async with atomic_write_async(target, replace) as file:
                 await self._copy_to_new(status.path, file, file_progress)
+            written.add(target)
 
         async def copy_attributes(status: Status, target: str) -> None:
             os.chmod(target, status.permission)

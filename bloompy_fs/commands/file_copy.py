@@ -118,7 +118,8 @@ def get(client: Client, sources: tuple[str, ...], target: str | None, force: boo
         each(lambda path: client.cat(path, sys.stdout.buffer), matched)
         sys.stdout.buffer.flush()
         return
-    with ErrorReporter(_HINTS) as failures, failures.one_of_many(), progress_bar(matched[0], lambda: size_of(client, matched)) as progress:
+    hints = {} if force else _HINTS  # Two sources can clash even with --force.
+    with ErrorReporter(hints) as failures, failures.one_of_many(), progress_bar(matched[0], lambda: size_of(client, matched)) as progress:
         failures.copied = client.get_tree(matched, target, replace=force, preserve=preserve, progress=progress, on_error=failures)
     # After any error, the ErrorReporter has already ended the command, so no source is removed.
     each(lambda status: _remove_if_unchanged(client, status), to_remove)

@@ -19,6 +19,7 @@ from __future__ import annotations
 
 import os
 import re
+import unicodedata
 from collections.abc import Callable
 from contextlib import ExitStack
 from functools import lru_cache
@@ -28,6 +29,7 @@ from typing import IO, Any, BinaryIO, Self
 
 from attrs import field, frozen
 
+from bloompy.base.aliased_paths import folded
 from bloompy.machine import current_machine
 from bloompy_mr.credentials import FsSecret
 from bloompy_mr.errors import DataError, JobError
@@ -108,9 +110,22 @@ class JobOutput:
         self.files.make_directory(join(self._parts_directory, *filter(None, [name])))
         path = join(self.workplace, "attempts", attempt)
         if not path.startswith(FS_SCHEME):
+            if name:
+                self._check_has_own_directory(name)
             # The attempt runs again if its worker has died in `keep`. This name may then be a second link to the committed part.
             self.files.remove(path)
         return path
+
+    def _check_has_own_directory(self, name: str) -> None:
+        """Raise DataError if the local disk takes a named output for another one, which any task may have begun."""
+        listed = self.files.names(self._parts_directory)
+        if name in listed:
+            return
+        for other in listed:
+            # HFS+ lists this very name with its accents as separate characters. No output can have such a name.
+            if folded(other) == folded(name) and (_NAME.fullmatch(other) or unicodedata.normalize("NFD", name) != other):
+                hint = "choose names that differ in more than their case, or write to fs://host:port/path"
+                raise DataError(f"the disk of {self.directory} cannot tell the output {name!r} from {other!r}", hint=hint)
 
     def keep(self, written: str, partition: int, name: str = "", kind: str = "") -> None:
         """Commit the file `written` as a task's part of the output.

@@ -21,6 +21,7 @@ from itertools import chain
 from pathlib import Path, PurePath
 from typing import BinaryIO
 
+from bloompy.base.aliased_paths import WrittenPaths
 from bloompy.machine import current_machine
 from bloompy_mr.credentials import FsSecret
 from bloompy_mr.data.private_files import create_private, make_private
@@ -130,11 +131,19 @@ class SideFileCache:
         """Link each side file of a job into a directory, under all of its names.
 
         Raises:
-            InputError: a file cannot be read, or has changed since the job was submitted.
+            InputError: a file cannot be read, or has changed since the job was submitted, or the disk takes two names for one.
         """
+        linked = WrittenPaths()
+        digests_by_path: dict[str, str] = {}
         for side_file in side_files:
             for name in side_file.names:
                 path = directory / name
+                # Files with the same content are links to one file on every disk.
+                if (other := linked.alias_of(str(path))) and digests_by_path[other] != side_file.digest:
+                    message = f"a TaskTracker's disk cannot tell the side file {name} from {os.path.relpath(other, directory)}"
+                    raise InputError(message, hint="rename one of them")
+                linked.add(str(path))
+                digests_by_path[str(path)] = side_file.digest
                 make_private(path.parent)
                 while not path.exists():
                     # Another worker may have created the link, or may just have evicted the cached file. The loop checks again.

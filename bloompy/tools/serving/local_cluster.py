@@ -11,6 +11,7 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Self
 
+from bloompy.base.aliased_paths import WrittenPaths
 from bloompy.errors import NodeStopped, UsageError
 from bloompy.machine import REAL_MACHINE, Machine, running_on
 from bloompy.runtime.deferred_signals import held_interrupts
@@ -26,10 +27,18 @@ from bloompy.tools.serving.launchers import (
     temporary_directory,
 )
 from bloompy.tools.serving.private_directories import private_directory
+from bloompy.transports.descriptor_budget import BUDGET, LOOP_DESCRIPTORS, NODE_DESCRIPTORS
 
 if TYPE_CHECKING:
     from bloompy.sim import Simulation
     from bloompy.sim.machines.world import SimulatedServers
+
+_CLIENT_DESCRIPTORS = 16
+"""The descriptors that a cluster leaves for its first client."""
+_LINK_DESCRIPTORS = 4
+"""Two servers that talk have a connection in each direction, and both ends of each are in this process."""
+_HANDLE_DESCRIPTORS = 2
+"""This process holds two descriptors for a worker, for a server that is a process, and for a simulated server."""
 
 
 class LocalServers(ABC):
@@ -76,6 +85,7 @@ class LocalServers(ABC):
         self._given = directory  # the directory that the caller asked for, or None
         self._processes = processes
         self._stack = ExitStack()
+        self._data_paths = WrittenPaths()
         self._is_running = False  # true from the beginning of the start to the end of the `with` block
         self._has_ended = False
 
@@ -142,6 +152,22 @@ class LocalServers(ABC):
     def _start(self) -> None:
         """Start all servers. Resources in `self._stack` are released after the servers have stopped."""
 
+    def _require_open_files(self, servers: int, links: int, workers: int = 0) -> None:
+        """Raise the limit of open files. If the cluster still does not fit, raise TooFewOpenFiles before its servers reject each other.
+
+        Args:
+            servers: how many servers will start.
+            links: how many pairs of them talk to each other.
+            workers: how many other child processes may run at once.
+        """
+        are_threads = self._simulated is None and not self._processes
+        needed = _CLIENT_DESCRIPTORS + workers * _HANDLE_DESCRIPTORS
+        if are_threads:
+            needed += servers * (NODE_DESCRIPTORS + LOOP_DESCRIPTORS) + links * _LINK_DESCRIPTORS
+        else:
+            needed += servers * _HANDLE_DESCRIPTORS
+        BUDGET.require(needed, f"this {type(self).__name__} of {self.MODULE}", with_reserves=are_threads)
+
     def _make_directory(self) -> None:
         prefix = f"{self.MODULE.replace('_', '-')}-"
         self.directory = Path(self._given or self._stack.enter_context(temporary_directory(prefix)))
@@ -167,6 +193,9 @@ class LocalServers(ABC):
             shown: the process's name in `bloompy ui` and in a simulation, if it differs from `name`.
             address: the server's address, if it is from `_free_addresses`.
         """
+        if other := self._data_paths.alias_of(str(self.directory / name)):
+            raise UsageError(f"on this disk, the server {name!r} would share {other} with another one", hint="give it another name")
+        self._data_paths.add(str(self.directory / name))
         shown = f"{self.prefix}-{shown or name}"[-LONGEST_NAME:].strip() if self.prefix else shown or name
         if self._simulated is not None:
             return self._simulated.launch(partial(LazyContextManager, make), shown, address, self.directory / name)
