@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import errno
-import os
 from typing import Any
 
+from bloompy.base.os_compat import portable_os
 from bloompy_fs.common.paths import is_under, path_fault
 
 
@@ -97,7 +97,7 @@ def error_of(code: str, path: str, target: str | None = None, result: Any = ()) 
     path, reason = _blame(code, path, target)
     server_message = result and str(result[0])
     # Use the most specific message that there is.
-    message = server_message or reason or _MESSAGES.get(code) or os.strerror(number)
+    message = server_message or reason or _MESSAGES.get(code) or portable_os.strerror(number)
     error_class = _BY_ERRNO.get(number, FsError)
     return error_class(number, message, path)
 

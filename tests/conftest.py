@@ -31,8 +31,9 @@ pytest_plugins = [
 
 # Tests send these to processes that they start. A shell has what it starts in the background ignore them, as nohup does, and all that that
 # starts in turn: it would wait for ever. What has a handler here is ignored by nobody else.
-for number, handler in ((signal.SIGINT, signal.default_int_handler), (signal.SIGQUIT, signal.SIG_DFL), (signal.SIGHUP, lambda *_: None)):
-    if signal.getsignal(number) is signal.SIG_IGN:
+for name, handler in (("SIGINT", signal.default_int_handler), ("SIGQUIT", signal.SIG_DFL), ("SIGHUP", lambda *_: None)):
+    number = getattr(signal, name, None)  # Windows has only the first.
+    if number is not None and signal.getsignal(number) is signal.SIG_IGN:
         signal.signal(number, handler)
 
 ROOT = Path(__file__).parents[1]

@@ -4,7 +4,7 @@ Each module can be read alone. These modules are used most:
 
 - `source_span` holds positions in the user's source, for errors and explanations.
 - `human_readable_text` formats counts, times and hints for people.
-- `os_compat` hides the differences between Linux and macOS.
+- `os_compat` hides the differences between Linux, macOS, Windows and a browser.
 - `limits` defines how much a node accepts, holds and sends.
 - `markup/` shows values as text, HTML and SVG.
 """

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from cryptography import x509
 
-from bloompy.base.os_compat import fsync
+from bloompy.base.os_compat import fsync, portable_os
 from bloompy.errors import CertificateError, UsageError
 from bloompy.transports.revocations import REVOKED, Revocations, revocation_lines
 
@@ -51,7 +51,7 @@ def create_directory(directory: Path, files: Mapping[str, bytes], check: Callabl
     unfinished = Path(tempfile.mkdtemp(prefix=f".{directory.name}.", dir=directory.parent))
     try:
         for name, data in files.items():
-            with open(os.open(unfinished / name, os.O_WRONLY | os.O_CREAT, 0o600), "wb") as file:
+            with open(portable_os.open(unfinished / name, os.O_WRONLY | os.O_CREAT, 0o600), "wb") as file:
                 file.write(data)
                 file.flush()
                 fsync(file.fileno())

@@ -6,7 +6,6 @@ import gc
 import os
 import signal
 import socket
-import subprocess
 import sys
 import threading
 import warnings
@@ -14,12 +13,11 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import NamedTuple
 
+from bloompy.base.os_compat.processes import start_interpreter_with_socket
 from bloompy.base.resource_errors import described
 from bloompy.errors import UsageError
 from bloompy.explainer.socket_protocol import ExplainerRequest, receive, send
 
-NICE = 5
-"""The child's nice value is this much higher than its parent's. With a difference of 10, the explainer would starve on a busy machine."""
 IDLE_S = 300.0
 """After this many seconds without a question, the explainer is ended, to free its memory."""
 GRACE_S = 2.0
@@ -130,27 +128,12 @@ def _is_closed_by_child(link: socket.socket) -> bool:
 # --- Starting a process
 
 
-def start_interpreter(
-    module: str, *arguments: str, stdin: int = subprocess.DEVNULL, stdout: int = subprocess.DEVNULL
-) -> subprocess.Popen[bytes]:
-    """Run a module in a new Python interpreter, at a lower priority. Raise OSError if the process cannot start.
-
-    The interpreter gets the `sys.path` of this process. It has its own process group, so Ctrl-C in the terminal does not reach it.
-    """
-    environment = {**os.environ, "PYTHONPATH": os.pathsep.join(os.path.abspath(entry) for entry in sys.path)}
-    # `-P` keeps the current directory from being added to the front of `sys.path`.
-    command = [sys.executable, "-P", "-m", module, *arguments]
-    process = subprocess.Popen(command, stdin=stdin, stdout=stdout, stderr=subprocess.DEVNULL, env=environment, process_group=0)
-    lower_priority(process.pid)
-    return process
-
-
 def spawn_explainer() -> ProcessHandle:
     """Start an explainer in a new interpreter."""
     parent_end, child_end = socket.socketpair()
     with child_end:
         try:
-            process = start_interpreter("bloompy.explainer", stdin=child_end.fileno())
+            process = start_interpreter_with_socket("bloompy.explainer", child_end)
         except BaseException:
             parent_end.close()
             raise
@@ -219,11 +202,3 @@ def _detach(link: socket.socket) -> None:
     for descriptor in {0, 1, 2, *map(int, os.listdir("/dev/fd"))} - {devnull, link.fileno()}:
         os.dup2(devnull, descriptor)
     link.sendall(b".")
-
-
-def lower_priority(pid: int) -> None:
-    """Give a process a lower priority than this one. On Linux, also make it the first process to be killed when memory runs out."""
-    with suppress(OSError), open(f"/proc/{pid}/oom_score_adj", "w") as score:
-        score.write("1000")
-    with suppress(OSError):
-        os.setpriority(os.PRIO_PROCESS, pid, os.getpriority(os.PRIO_PROCESS, 0) + NICE)

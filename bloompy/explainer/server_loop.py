@@ -14,9 +14,10 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
 from time import monotonic
-from typing import Any
 
-from bloompy.explainer.child_process import IDLE_S, ChildProcess, fork_child, lower_priority, timeout_error
+from bloompy.base.os_compat import SIGKILL
+from bloompy.base.os_compat.processes import lower_priority, regular_interrupts, socket_from_parent
+from bloompy.explainer.child_process import IDLE_S, ChildProcess, fork_child, timeout_error
 from bloompy.explainer.observer_protocol import answer_or_error, as_error
 from bloompy.explainer.program_pickling import ProgramRecipe
 from bloompy.explainer.socket_protocol import ExplainerRequest, receive, send
@@ -45,11 +46,8 @@ class _DeadlinePassed(BaseException):
 
 
 def serve_stdin() -> None:
-    """Answer the questions that arrive on the standard input, which is a socket."""
-    link = socket.socket(fileno=os.dup(0))
-    # Code that reads the standard input must not consume our requests.
-    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
-    serve(None, link)
+    """Answer the questions that arrive on the socket that the parent has passed through the standard input."""
+    serve(None, socket_from_parent())
 
 
 def serve(recipe: ProgramRecipe | None, link: socket.socket) -> None:
@@ -78,17 +76,15 @@ def keep_program(recipe: ProgramRecipe, link: socket.socket) -> None:
     The node itself cannot fork safely once it has threads and large tables. This process does nothing but wait, so it can always fork a new
     child if the last one hangs or dies.
     """
-    child = ChildProcess(lambda: fork_child(partial(serve, recipe), signal.SIGKILL))
+    child = ChildProcess(lambda: fork_child(partial(serve, recipe), SIGKILL))
     # Both handlers leave through `sys.exit`, so that the `finally` below ends the child.
     signal.signal(signal.SIGTERM, lambda number, frame: sys.exit())
     lower_priority(os.getpid())
     parent = os.getppid()
-    signal.signal(signal.SIGALRM, lambda number, frame: None if os.getppid() == parent else sys.exit())
     try:
         for request in _requests(link, parent, child.end):
-            signal.setitimer(signal.ITIMER_REAL, _BUSY_CHECK_S, _BUSY_CHECK_S)
-            send(link, answer_or_error(partial(child.ask, request)))
-            signal.setitimer(signal.ITIMER_REAL, 0)
+            with regular_interrupts(lambda: None if os.getppid() == parent else sys.exit(), _BUSY_CHECK_S, _BUSY_CHECK_S):
+                send(link, answer_or_error(partial(child.ask, request)))
     finally:
         child.close()
 
@@ -123,17 +119,11 @@ def _run_with_deadline(work: Callable[[], bytes], patience_s: float, parent: int
     """
     deadline = monotonic() + patience_s
 
-    def check(number: int, frame: Any) -> None:
+    def check() -> None:
         if os.getppid() != parent:
             os._exit(0)
         if monotonic() >= deadline:
-            # Ignore further signals, so that no second exception interrupts the unwinding.
-            signal.signal(signal.SIGALRM, signal.SIG_IGN)
             raise _DeadlinePassed
 
-    signal.signal(signal.SIGALRM, check)
-    signal.setitimer(signal.ITIMER_REAL, min(_BUSY_CHECK_S, patience_s), _BUSY_CHECK_S)
-    try:
+    with regular_interrupts(check, min(_BUSY_CHECK_S, patience_s), _BUSY_CHECK_S):
         return work()
-    finally:
-        signal.setitimer(signal.ITIMER_REAL, 0)

@@ -9,6 +9,8 @@ from pathlib import Path
 from typing import BinaryIO, Literal, NamedTuple, TypeAlias
 
 from bloompy.base import os_compat
+from bloompy.base.os_compat import file_locks, portable_os
+from bloompy.base.os_compat.disks import disk_status
 
 AnyPath: TypeAlias = str | os.PathLike[str]
 FileMode: TypeAlias = Literal["rb", "r+b", "wb", "ab"]
@@ -36,11 +38,11 @@ class Files:
 
     def open(self, path: AnyPath, flags: int, permissions: int = 0o600, *, dir_fd: int | None = None) -> int:
         """Open a file or directory, and return its descriptor."""
-        return os.open(path, flags, permissions, dir_fd=dir_fd)
+        return portable_os.open(path, flags, permissions, dir_fd=dir_fd)
 
     def open_file(self, path: AnyPath, mode: FileMode, permissions: int = 0o600, *, buffering: int = -1) -> BinaryIO:
         """Return a file object, as the built-in `open` does."""
-        return open(path, mode, buffering, opener=lambda name, flags: os.open(name, flags, permissions))
+        return open(path, mode, buffering, opener=lambda name, flags: portable_os.open(name, flags, permissions))
 
     def dup(self, file: int) -> int:
         """Return a second descriptor of an open file."""
@@ -52,13 +54,13 @@ class Files:
 
     def pread(self, file: int, count: int, offset: int) -> bytes:
         """Read up to `count` bytes at an offset."""
-        return os.pread(file, count, offset)
+        return portable_os.pread(file, count, offset)
 
     def write_at(self, file: int, data: bytes, offset: int) -> None:
         """Write all of `data` at an offset, even if that takes several system calls."""
         unwritten = memoryview(data)
         while unwritten:
-            count = os.pwrite(file, unwritten, offset)
+            count = portable_os.pwrite(file, unwritten, offset)
             unwritten = unwritten[count:]
             offset += count
 
@@ -68,7 +70,7 @@ class Files:
 
     def ftruncate(self, file: int, size: int) -> None:
         """Set the size of an open file."""
-        os.ftruncate(file, size)
+        portable_os.ftruncate(file, size)
 
     def fstat(self, file: int) -> os.stat_result:
         """Return the status of an open file."""
@@ -76,9 +78,24 @@ class Files:
 
     def lock(self, file: int, *, shared: bool = False) -> None:
         """Lock a file until it is closed or the process ends. Raise BlockingIOError if another lock is in the way."""
-        import fcntl  # Windows and browsers lack this module.
+        file_locks.lock(file, shared=shared)
 
-        fcntl.flock(file, (fcntl.LOCK_SH if shared else fcntl.LOCK_EX) | fcntl.LOCK_NB)
+    # -- named pipes
+
+    def mkfifo(self, path: AnyPath) -> None:
+        """Create a named pipe."""
+        os.mkfifo(path, 0o600)
+
+    def write_pipe(self, pipe: int, data: bytes) -> None:
+        """Write a few bytes into an open named pipe."""
+        os.write(pipe, data)
+
+    def read_pipe(self, pipe: int, count: int) -> bytes:
+        """Take up to `count` bytes from a named pipe that was opened with `O_NONBLOCK`. An empty pipe gives none."""
+        try:
+            return os.read(pipe, count)
+        except BlockingIOError:
+            return b""
 
     # -- durability
 
@@ -98,24 +115,24 @@ class Files:
 
     def stat(self, path: AnyPath, *, dir_fd: int | None = None) -> os.stat_result:
         """Return the status of a file or directory."""
-        return os.stat(path, dir_fd=dir_fd)
+        return portable_os.stat(path, dir_fd=dir_fd)
 
     def listdir(self, directory: int | AnyPath) -> list[str]:
         """Return the names in a directory, in any order."""
-        return os.listdir(directory)
+        return portable_os.listdir(directory)
 
     def link(self, source: AnyPath, target: AnyPath, *, src_dir_fd: int | None = None, dst_dir_fd: int | None = None) -> None:
         """Give a file one more name."""
-        os.link(source, target, src_dir_fd=src_dir_fd, dst_dir_fd=dst_dir_fd)
+        portable_os.link(source, target, src_dir_fd=src_dir_fd, dst_dir_fd=dst_dir_fd)
 
     def replace(self, source: AnyPath, target: AnyPath, *, dir_fd: int | None = None) -> None:
         """Rename a file or directory atomically, even if the target exists."""
-        os.replace(source, target, src_dir_fd=dir_fd, dst_dir_fd=dir_fd)
+        portable_os.replace(source, target, src_dir_fd=dir_fd, dst_dir_fd=dir_fd)
 
     def unlink(self, path: AnyPath, *, dir_fd: int | None = None, missing_ok: bool = False) -> None:
         """Remove one name of a file."""
         try:
-            os.unlink(path, dir_fd=dir_fd)
+            portable_os.unlink(path, dir_fd=dir_fd)
         except FileNotFoundError:
             if not missing_ok:
                 raise
@@ -160,18 +177,18 @@ class Files:
 
     def space(self, file: int | AnyPath) -> DiskSpace:
         """Return the space of the disk that holds a file or directory."""
-        disk = os.statvfs(file)
-        return DiskSpace(disk.f_bavail * disk.f_frsize, (disk.f_blocks - disk.f_bfree) * disk.f_frsize, disk.f_blocks * disk.f_frsize)
+        disk = disk_status(file)
+        return DiskSpace(disk.available_bytes, disk.total_bytes - disk.free_bytes, disk.total_bytes)
 
     def disk_id(self, directory: AnyPath) -> str:
         """Return an id for the disk that holds a directory. It is unique across machines, and valid until this machine reboots."""
         try:
-            machine = _BOOT_ID_FILE.read_text().strip()
+            machine = _BOOT_ID_FILE.read_text(encoding="ascii").strip()
         except OSError:
             import socket
 
             machine = socket.gethostname()
-        return f"{machine}:{os.stat(directory).st_dev:x}"
+        return f"{machine}:{portable_os.stat(directory).st_dev:x}"
 
     def probe(self, directory: Path) -> None:
         """Write and sync a small file without a name in a directory. Raise OSError if the disk fails."""

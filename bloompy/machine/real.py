@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import random
-import select
 import socket
 import threading
 import time
@@ -14,8 +13,10 @@ from queue import SimpleQueue
 from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 
 from bloompy.base import os_compat
+from bloompy.base.os_compat import sockets
 from bloompy.machine.files import Files
 from bloompy.machine.interface import Machine
+from bloompy.machine.unix_only import REAL_JOBS, require_unix
 
 if TYPE_CHECKING:
     import asyncio
@@ -38,8 +39,7 @@ class RealMachine(Machine):
         super().__init__()
         self.files = Files()
         self.random = random.Random()  # The global generator belongs to the user, who may have seeded it.
-        if hasattr(os, "register_at_fork"):  # Pyodide has no processes.
-            os.register_at_fork(after_in_child=self.random.seed)
+        os_compat.after_fork_in_child(self.random.seed)
         self.owns_interpreter = True
 
     def __reduce__(self) -> str:
@@ -79,7 +79,7 @@ class RealMachine(Machine):
 
         try:
             return getpass.getuser()
-        except (OSError, KeyError):
+        except (OSError, KeyError, ImportError):  # Before Python 3.13, it tries to import `pwd` on Windows too.
             return ""
 
     def start_number(self) -> int:
@@ -92,6 +92,7 @@ class RealMachine(Machine):
         os._exit(status)
 
     def process_launcher(self, of_system: Callable[[], T], of_machine: Callable[[StartChild], T]) -> T:
+        require_unix(REAL_JOBS)
         return of_system()
 
     def require_real(self, feature: str, hint: str) -> None:
@@ -145,12 +146,13 @@ class RealMachine(Machine):
     def new_event_loop(self) -> asyncio.AbstractEventLoop:
         import asyncio
 
-        return asyncio.new_event_loop()
+        create_loop = sockets.loop_factory() or asyncio.new_event_loop
+        return create_loop()
 
     def runner(self, loop_factory: Callable[[], asyncio.AbstractEventLoop] | None = None) -> asyncio.Runner:
         import asyncio
 
-        return asyncio.Runner(loop_factory=loop_factory)
+        return asyncio.Runner(loop_factory=loop_factory or sockets.loop_factory())
 
     async def run_in_thread(
         self, function: Callable[..., T], *arguments: Any, limiter: CapacityLimiter | None = None, abandon_on_cancel: bool = False
@@ -172,7 +174,7 @@ class RealMachine(Machine):
 
     def sockets_towards(self, host: str, port: int) -> Iterator[tuple[socket.socket, Any]]:
         for family, kind, protocol, _, address in socket.getaddrinfo(host, port, type=socket.SOCK_STREAM):
-            yield socket.socket(family, kind, protocol), address
+            yield sockets.with_posix_timeouts(socket.socket(family, kind, protocol)), address
 
     def connect(self, host: str, port: int, timeout_s: float | None) -> socket.socket:
         return socket.create_connection((host, port), timeout_s)
@@ -181,30 +183,19 @@ class RealMachine(Machine):
         import asyncio
 
         connection, _ = await asyncio.get_running_loop().sock_accept(listener)
-        return connection
+        return sockets.with_posix_timeouts(connection)
 
     async def readable(self, connection: socket.socket) -> None:
-        import asyncio
-
-        loop = asyncio.get_running_loop()
-        has_input = asyncio.Event()
-        descriptor = connection.fileno()
-        loop.add_reader(descriptor, has_input.set)
-        try:
-            await has_input.wait()
-        finally:
-            loop.remove_reader(descriptor)
+        await sockets.readable(connection)
 
     def wait_until_readable(self, connection: socket.socket, timeout_s: float) -> bool:
-        poll = select.poll()
-        poll.register(connection, select.POLLIN)
-        return bool(poll.poll(timeout_s * 1_000))
+        return sockets.wait_until_readable(connection, timeout_s)
 
     def unacknowledged_bytes(self, connection: socket.socket) -> int:
         return os_compat.unacknowledged_bytes(connection.fileno())
 
     def send_file(self, connection: socket.socket, file: int, offset: int, count: int) -> int:
-        return os.sendfile(connection.fileno(), file, offset, count)
+        return sockets.send_file(connection, file, offset, count)
 
     # -- messages
 

@@ -9,12 +9,12 @@ from __future__ import annotations
 import logging
 import os
 import re
-import shlex
 import shutil
 import time
 from contextlib import suppress
 from pathlib import Path
 
+from bloompy.base.os_compat.paths import shell_quoted
 from bloompy.recording.disk_quota import room_bytes
 from bloompy.recording.event_tuple_format import ENDED, TAG
 from bloompy.recording.file_ring import files_of
@@ -51,7 +51,7 @@ def keep_if_crashed(directory: Path) -> None:
                 os.link(path, copy / path.name)
         except OSError:  # The file system has no hard links.
             shutil.copy2(path, copy)
-    _LOG.warning("the last run of %s did not stop in order; its last minutes stay in %s", last.header.address, shlex.quote(str(copy)))
+    _LOG.warning("the last run of %s did not stop in order; its last minutes stay in %s", last.header.address, shell_quoted(str(copy)))
 
 
 def trim_crash_copies(directory: Path, kept_s: float) -> None:

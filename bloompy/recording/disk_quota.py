@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-import os
 import sys
 from pathlib import Path
+
+from bloompy.base.os_compat.disks import disk_status
 
 SPARE_BYTES = 16_000_000
 """With less free disk space than this, the quota is zero."""
@@ -20,10 +21,9 @@ def room_bytes(directory: Path, own_bytes: int) -> int:
     """
     for path in (directory, directory.parent):
         try:
-            disk = os.statvfs(path)
+            disk = disk_status(path)
         except OSError:
             continue
-        if disk.f_blocks:  # some network file systems do not say how large they are
-            free_bytes = disk.f_bavail * disk.f_frsize
-            return max(0, int(SHARE * (free_bytes + own_bytes - SPARE_BYTES)))
+        if disk.total_bytes:  # some network file systems do not say how large they are
+            return max(0, int(SHARE * (disk.available_bytes + own_bytes - SPARE_BYTES)))
     return sys.maxsize

@@ -7,7 +7,6 @@ a tick or a frame of messages.
 from __future__ import annotations
 
 import errno
-import fcntl
 import math
 import os
 import shutil
@@ -19,6 +18,9 @@ from pathlib import Path
 from typing import NamedTuple
 
 from bloompy.base.limits import LEAST_RECORDED_BYTES
+from bloompy.base.os_compat import file_locks, portable_os
+from bloompy.base.os_compat.processes import is_running
+from bloompy.base.os_compat.users import user_id
 from bloompy.recording.disk_quota import room_bytes
 
 SUFFIX = ".rec"
@@ -110,7 +112,7 @@ class FileRing:
         self._lock_directory(self.directory)
         self._scan_closed_files(self.directory)
         self._number += 1
-        self._file = os.open(self._newest_path(self.directory), os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
+        self._file = portable_os.open(self._newest_path(self.directory), os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
 
     def _newest_path(self, directory: Path) -> Path:
         """Return the path of the newest file."""
@@ -128,13 +130,14 @@ class FileRing:
 
         Two nodes in one directory would delete each other's files, and each would read the other's files as its own recording.
         """
+        path = file_locks.lockable_path(directory)
         # Compare the inodes: if the directory was deleted and created again, our lock is still on the old directory.
-        if self._lock is not None and os.path.samestat(os.fstat(self._lock), directory.stat()):
+        if self._lock is not None and os.path.samestat(os.fstat(self._lock), path.stat()):
             return
         self._unlock()
-        self._lock = os.open(directory, os.O_RDONLY)
+        self._lock = portable_os.open(path, os.O_RDONLY)
         try:
-            fcntl.flock(self._lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            file_locks.lock(self._lock)
         except BlockingIOError:
             # Forget the directory, so that this ring never deletes the other node's files.
             self.directory = None
@@ -214,7 +217,7 @@ class FileRing:
         if lock is not None:
             # Closing would not release the lock while a forked process still has the descriptor.
             with suppress(OSError):
-                fcntl.flock(lock, fcntl.LOCK_UN)
+                file_locks.unlock(lock)
             os.close(lock)
 
     def delete_if_temporary(self) -> None:
@@ -229,16 +232,8 @@ def _delete_orphans() -> None:
         with suppress(OSError, ValueError, OverflowError):
             stat = path.lstat()
             pid = int(path.name.removeprefix(_TEMPORARY_PREFIX).partition("-")[0])
-            if stat.st_uid != os.getuid() or _is_running(pid):
+            if user_id() not in (None, stat.st_uid) or is_running(pid):
                 continue
             last_written = max([stat.st_mtime, *(file.stat().st_mtime for file in files_of(path))])
             if last_written < time.time() - _ORPHANED_S:
                 shutil.rmtree(path)
-
-
-def _is_running(pid: int) -> bool:
-    try:
-        os.kill(pid, 0)
-    except ProcessLookupError:
-        return False
-    return True

@@ -10,7 +10,6 @@ Recovery detects the mismatch from the checksums in the main file, and the backu
 
 from __future__ import annotations
 
-import fcntl
 import json
 import os
 import shutil
@@ -22,6 +21,7 @@ from tempfile import TemporaryDirectory
 
 from attrs import frozen
 
+from bloompy.base.os_compat import file_locks, portable_os
 from bloompy.errors import StoreError, UsageError
 from bloompy.stores.atomic_files import new_file
 from bloompy.stores.error_translation import translating_errors
@@ -165,5 +165,6 @@ def _checkpoints_paused(log: str) -> Iterator[None]:
     """
     with ExitStack() as stack:
         with suppress(FileNotFoundError):
-            fcntl.flock(stack.enter_context(open(log, "rb")), fcntl.LOCK_SH)
+            file = stack.enter_context(open(log, "rb", opener=portable_os.open))
+            file_locks.lock(file.fileno(), shared=True, wait=True)
         yield

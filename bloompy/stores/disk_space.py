@@ -6,6 +6,10 @@ import errno
 import os
 import sys
 
+from bloompy.base.os_compat import portable_os
+from bloompy.base.os_compat.disks import disk_status
+from bloompy.base.os_compat.users import user_id
+
 NO_SPACE = (errno.ENOSPC, errno.EDQUOT)
 """The errnos of a full disk and of an exhausted quota."""
 NO_DESCRIPTORS = (errno.EMFILE, errno.ENFILE)
@@ -16,17 +20,16 @@ _ZEROS_BYTES = 2**20
 
 def free_bytes(path: str) -> int:
     """Return how many bytes this process can still write to the disk that holds `path`. Quotas are not taken into account."""
-    disk = os.statvfs(path)
-    if not disk.f_blocks:  # some network file systems do not say how large they are
+    disk = disk_status(path)
+    if not disk.total_bytes:  # some network file systems do not say how large they are
         return sys.maxsize
     # The root user may also use the blocks that the file system reserves.
-    return (disk.f_bfree if os.geteuid() == 0 else disk.f_bavail) * disk.f_frsize
+    return disk.free_bytes if user_id() == 0 else disk.available_bytes
 
 
 def disk_bytes(path: str) -> int:
     """Return the size of the disk that holds `path`, or `sys.maxsize` if the file system does not report it."""
-    disk = os.statvfs(path)
-    return disk.f_blocks * disk.f_frsize or sys.maxsize
+    return disk_status(path).total_bytes or sys.maxsize
 
 
 def allocate(file: int, start: int, end: int) -> None:
@@ -58,4 +61,4 @@ def _try_fallocate(file: int, start: int, end: int) -> bool:
 def write_zeros(file: int, start: int, end: int) -> None:
     """Overwrite the bytes from `start` to `end` of an open file with zeros. Do nothing if that range is empty."""
     while start < end:
-        start += os.pwrite(file, bytes(min(end - start, _ZEROS_BYTES)), start)
+        start += portable_os.pwrite(file, bytes(min(end - start, _ZEROS_BYTES)), start)

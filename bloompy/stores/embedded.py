@@ -29,6 +29,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 
 from bloompy.base.gc_pause import gc_disabled
+from bloompy.base.os_compat.disks import disk_status
 from bloompy.engine.rows.tick_types import DurableChanges, PlainRow
 from bloompy.errors import BloomError, StoreError
 from bloompy.interfaces import StoreFull
@@ -158,7 +159,7 @@ class EmbeddedStore:
             return ""
         try:
             files.check()
-            return "Read-only file system" if os.statvfs(main.name).f_flag & os.ST_RDONLY else ""
+            return "Read-only file system" if disk_status(main.name).is_read_only else ""
         except (StoreError, FileNotFoundError):
             return "a file of its store was removed or replaced"
         except OSError as error:

@@ -12,7 +12,8 @@ import sqlite3
 from collections.abc import Iterable, Iterator
 from contextlib import closing, contextmanager, suppress
 
-from bloompy.base.os_compat import fsync
+from bloompy.base.os_compat import fsync, portable_os
+from bloompy.base.os_compat.file_locks import SQLITE_BLOCKS_RENAMES
 from bloompy.errors import StoreError
 
 SUFFIX = "-begun"
@@ -33,7 +34,7 @@ def create_main_file(name: str, statements: Iterable[str]) -> None:
     # Only the owner may read the file, from the start. SQLite's WAL and the store's log get the same mode.
     # The temporary file, `draft`, exists already if an earlier start crashed here.
     with suppress(FileExistsError):
-        os.close(os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600))
+        os.close(portable_os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600))
     with closing(sqlite3.connect(draft, timeout=0, isolation_level=None)) as connection:
         connection.execute("PRAGMA fullfsync = ON")
         # This lets the file shrink. It must be set before the first table is created.
@@ -47,6 +48,8 @@ def create_main_file(name: str, statements: Iterable[str]) -> None:
         # The commit has made the draft durable, so a power failure after the rename cannot leave an empty store.
         # Lock the draft again, so that two nodes cannot both rename it.
         connection.execute("BEGIN EXCLUSIVE")
+        if SQLITE_BLOCKS_RENAMES:  # That system needs no lock, because its `rename` never replaces a file.
+            connection.close()
         # Another node may have been faster. It may even have renamed the same draft that this connection has open.
         if os.path.exists(name):
             with suppress(FileNotFoundError):

@@ -18,7 +18,7 @@ from __future__ import annotations
 import os
 from struct import Struct
 
-from bloompy.base.os_compat import fdatasync
+from bloompy.base.os_compat import fdatasync, portable_os
 from bloompy.stores.disk_space import write_zeros
 
 _WAL_HEAD = Struct(">16x8s8x")
@@ -53,9 +53,9 @@ class PageGaps:
 
     def __init__(self, name: str, page_bytes: int) -> None:
         self._page_bytes = page_bytes
-        self._wal = os.open(f"{name}-wal", os.O_RDONLY | os.O_CLOEXEC)
+        self._wal = portable_os.open(f"{name}-wal", os.O_RDONLY)
         try:
-            self._file = os.open(name, os.O_RDWR | os.O_CLOEXEC)
+            self._file = portable_os.open(name, os.O_RDWR)
         except BaseException:
             os.close(self._wal)
             raise
@@ -67,14 +67,14 @@ class PageGaps:
 
     def note_changes(self) -> None:
         """Read the new frames of the WAL, and remember which pages the last commit has changed."""
-        head = os.pread(self._wal, _WAL_HEAD.size, 0)
+        head = portable_os.pread(self._wal, _WAL_HEAD.size, 0)
         if len(head) < _WAL_HEAD.size:
             return
         (salt,) = _WAL_HEAD.unpack(head)
         if salt != self._salt:
             self._salt = salt
             self._next_frame_offset = _WAL_HEAD.size
-        while len(head := os.pread(self._wal, _FRAME_HEAD.size, self._next_frame_offset)) == _FRAME_HEAD.size:
+        while len(head := portable_os.pread(self._wal, _FRAME_HEAD.size, self._next_frame_offset)) == _FRAME_HEAD.size:
             page, frame_salt = _FRAME_HEAD.unpack(head)
             # A frame with another salt is left over from before the WAL was restarted.
             if frame_salt != salt:
@@ -112,7 +112,7 @@ class PageGaps:
     def _erase_gap(self, page: int) -> bool:
         """Overwrite the gap of one page, and return whether there was anything in it."""
         start = (page - 1) * self._page_bytes
-        data = os.pread(self._file, self._page_bytes, start)
+        data = portable_os.pread(self._file, self._page_bytes, start)
         kind, row_count, end = _PAGE_HEAD.unpack_from(data)
         if kind not in _HEAD_BYTES:
             return False

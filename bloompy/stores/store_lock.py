@@ -18,24 +18,19 @@ SQLite lists them in "How To Corrupt An SQLite Database File" (https://www.sqlit
 
 from __future__ import annotations
 
-import fcntl
 import os
 import sqlite3
-import sys
 import time
 from contextlib import suppress
-from struct import Struct
 from urllib.parse import quote
 
+from bloompy.base.os_compat import after_fork_in_child
+from bloompy.base.os_compat.file_locks import SQLITE_VFS_WITHOUT_LOCKS, try_lock_database, unlock_database
 from bloompy.errors import StoreError
 
 WAIT_S = 0.1
 """A node waits this long for a locked file, because `is_in_use` in another process locks it for a moment."""
 
-_FLOCK = Struct("hhqqi4x")
-"""Linux's `struct flock`: the kind of lock, whence, start, length and a process id."""
-_SQLITE_RANGE = (2**30, 512)
-"""The start and the length of the bytes that SQLite locks. Earlier releases of bloompy rely on those locks."""
 _HELD: set[StoreLock] = set()
 
 
@@ -63,7 +58,7 @@ class StoreLock:
         _HELD.add(self)
         try:
             deadline = time.monotonic() + WAIT_S
-            while not _set_lock(self._file.fileno(), fcntl.LOCK_EX):
+            while not try_lock_database(self._file.fileno()):
                 if time.monotonic() > deadline:
                     raise StoreError(f"{path} is in use by another node", hint="stop it, or give this node its own store")
                 time.sleep(0.005)  # A blocking lock has no timeout, so we poll.
@@ -73,7 +68,8 @@ class StoreLock:
 
     def connect(self) -> sqlite3.Connection:
         """Open the file with SQLite, which must not lock it again."""
-        self._connection = sqlite3.connect(f"file:{quote(os.fsencode(self._name))}?vfs=unix-none", isolation_level=None, uri=True)
+        uri = f"file:{quote(os.fsencode(self._name))}?vfs={SQLITE_VFS_WITHOUT_LOCKS}"
+        self._connection = sqlite3.connect(uri, isolation_level=None, uri=True)
         return self._connection
 
     def release(self) -> None:
@@ -82,7 +78,7 @@ class StoreLock:
         if not self._file.closed:
             # Closing alone is not enough while a subprocess that is just starting still has the descriptor.
             with self._file, suppress(OSError):
-                _set_lock(self._file.fileno(), fcntl.LOCK_UN)
+                unlock_database(self._file.fileno())
 
     def _disown(self) -> None:
         """In a forked child, close the descriptor, so that the lock ends with the parent."""
@@ -99,23 +95,12 @@ def is_in_use(name: str) -> bool:
     """Return whether this main file has an owner, in any process. The check does not change the file."""
     try:
         with open(name, "rb") as file:
-            return not (_set_lock(file.fileno(), fcntl.LOCK_SH) and _set_lock(file.fileno(), fcntl.LOCK_UN))
+            if not try_lock_database(file.fileno(), shared=True):
+                return True
+            unlock_database(file.fileno())
+            return False
     except OSError:  # The error is reported when somebody opens the file for writing.
         return False
-
-
-def _set_lock(file: int, operation: int) -> bool:
-    """Lock or unlock an open file, with an `operation` of `flock`. Return False if another lock is in the way."""
-    try:
-        if sys.platform == "linux":
-            kind = {fcntl.LOCK_EX: fcntl.F_WRLCK, fcntl.LOCK_SH: fcntl.F_RDLCK, fcntl.LOCK_UN: fcntl.F_UNLCK}[operation]
-            # Python lacks the name of this command if it was built with old headers.
-            fcntl.fcntl(file, getattr(fcntl, "F_OFD_SETLK", 37), _FLOCK.pack(kind, os.SEEK_SET, *_SQLITE_RANGE, 0))
-        else:  # On macOS, unlike Linux, `flock` excludes POSIX locks too.
-            fcntl.flock(file, operation | fcntl.LOCK_NB)
-    except (BlockingIOError, PermissionError):
-        return False
-    return True
 
 
 def _fill_standard_descriptors() -> None:
@@ -132,5 +117,4 @@ def _after_fork() -> None:
         _HELD.pop()._disown()
 
 
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_after_fork)
+after_fork_in_child(_after_fork)

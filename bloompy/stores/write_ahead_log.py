@@ -22,7 +22,6 @@ back, and not only at the fsync.
 from __future__ import annotations
 
 import errno
-import fcntl
 import os
 import secrets
 from collections.abc import Iterator, Sequence
@@ -35,7 +34,8 @@ from zlib import crc32
 from msgspec import Raw
 from msgspec.msgpack import Decoder
 
-from bloompy.base.os_compat import fdatasync, fsync
+from bloompy.base.os_compat import fdatasync, file_locks, fsync, portable_os
+from bloompy.base.os_compat.users import copy_access_rights
 from bloompy.errors import StoreError
 from bloompy.stores.disk_space import allocate, free_bytes, write_zeros
 
@@ -110,11 +110,9 @@ class WriteAheadLog:
 
     def __init__(self, name: str, previous_id: bytes, like: str, reserve_bytes: int = 0) -> None:
         status = os.stat(like)
-        self._init_state(name, os.open(name, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600), new_id(), reserve_bytes)
+        self._init_state(name, portable_os.open(name, os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o600), new_id(), reserve_bytes)
         try:
-            os.fchmod(self._file, status.st_mode & 0o777)
-            if os.geteuid() == 0:
-                os.fchown(self._file, status.st_uid, status.st_gid)
+            copy_access_rights(status, self._file)
             # A crash before these fsyncs may leave an empty file, which `read_log_ids` treats as no log.
             # The fsync of the directory keeps a power failure from losing the file's name, and with it all records.
             self._write(_MAGIC + self.id + previous_id, 0)
@@ -177,10 +175,10 @@ class WriteAheadLog:
             stretch_bytes = min(_FIRST_STRETCH_BYTES + offset, _STEP_BYTES)
             data += bytes(max(0, min(stretch_bytes, self._length - offset - len(data))))
             self._written_end = offset + len(data)
-        written = os.pwrite(self._file, data, offset)
+        written = portable_os.pwrite(self._file, data, offset)
         # A nearly full disk writes only a part, and reports the error only at the next call.
         while written < len(data):
-            written += os.pwrite(self._file, data[written:], offset + written)
+            written += portable_os.pwrite(self._file, data[written:], offset + written)
 
     # -- generations
 
@@ -210,14 +208,14 @@ class WriteAheadLog:
         A backup holds a shared lock on the log while it copies the files: see `backup.py`.
         """
         try:
-            fcntl.flock(self._file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            file_locks.lock(self._file)
         except BlockingIOError:
             yield False
             return
         try:
             yield True
         finally:
-            fcntl.flock(self._file, fcntl.LOCK_UN)
+            file_locks.unlock(self._file)
 
     def mark(self, over: bool = False) -> Mark:
         """Return the mark that the main file must store with a checkpoint.
@@ -326,7 +324,7 @@ class ResumedLog(WriteAheadLog):
             for record, body_offset, size, checksum in heads
             if record >= first_needed and size != _ECHO and crc32(memoryview(data)[body_offset : body_offset + size]) == checksum
         }
-        self._init_state(name, os.open(name, os.O_RDWR | os.O_CLOEXEC), log_id, reserve_bytes)
+        self._init_state(name, portable_os.open(name, os.O_RDWR), log_id, reserve_bytes)
         self.first = self.next = max([last_durable, *intact]) + 1
         self._first_needed = max(first_needed, 1)
         self._written_end = self._length = len(data)

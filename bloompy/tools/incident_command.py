@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import shlex
 import time
 from collections.abc import Sequence
 from contextlib import closing
@@ -15,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from bloompy.base.human_readable_text import counted, printable
+from bloompy.base.os_compat.paths import shell_quoted
 from bloompy.tools.command_base import CommandGroup, ConfigurableCommand
 from bloompy.tools.options import secret_option
 
@@ -192,7 +192,7 @@ def _report(combined: Incident, target: Path, recordings: Sequence[RecordingRead
     from bloompy.incidents.node_windows import names_of
 
     names = names_of(combined)
-    file = shlex.quote(str(target))
+    file = shell_quoted(str(target))
     servers = sorted({names[window.header.address] for window in combined.windows})
     ticks = counted(sum(len(window.ticks) for window in combined.windows), "tick")
     click.echo(

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import codecs
-import os
 from pathlib import Path
 
 import click
+
+from bloompy.base.os_compat.users import is_open_to_others
 
 
 def decoded(data: bytes) -> str:
@@ -28,5 +29,5 @@ def read_text(path: Path) -> str:
 
 def warn_if_others_read(path: Path, what: str = "") -> None:
     """Warn on standard error if other users have access to a secret file. `what` is extra text that is printed after the path."""
-    if os.name == "posix" and path.stat().st_mode & 0o077:
+    if is_open_to_others(path.stat()):
         click.echo(f"warning: other users can read {path}{what}; run chmod 600 {path}", err=True)

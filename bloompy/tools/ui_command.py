@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import secrets
-import shlex
 import webbrowser
 from collections.abc import Callable, Sequence
 from contextlib import closing
@@ -13,6 +12,7 @@ from typing import TYPE_CHECKING
 import click
 
 from bloompy.base.human_readable_text import printable
+from bloompy.base.os_compat.paths import shell_quoted
 from bloompy.tools.command_base import ConfigurableCommand
 from bloompy.tools.options import secret_option, typed
 from bloompy.tools.serving.log_setup import ServerLog
@@ -132,7 +132,7 @@ def show_run(target: str, word: str | None, listen: str, secret: Secret, opens: 
         return
     test, run = run_for_inspection(loaded, word)
     outcome = run.outcome if isinstance(run, Shrunk) else run
-    replay_command = f"bloompy ui {shlex.quote(target)} --replay={outcome.word}"
+    replay_command = f"bloompy ui {shell_quoted(target)} --replay={outcome.word}"
     _serve(site_of(run, test, title=target, again=replay_command), listen, secret, opens, locked=locked)
 
 

@@ -15,6 +15,7 @@ import asyncio
 import errno
 from enum import Enum, auto
 
+from bloompy.base.os_compat.sockets import errno_of
 from bloompy.errors import BloomError
 from bloompy.transports.greeting import Greeting
 from bloompy.transports.link_reports import LinkQuestion, LinkReport
@@ -90,7 +91,7 @@ async def _probe(owner: TcpTransportBase, connection: OutboundConnection) -> _Fi
     except OSError as error:
         # A timeout that comes late says nothing: this node was in a long tick itself, and may have missed the peer's acceptance.
         has_timed_out = isinstance(error, TimeoutError) and owner.loop.time() < deadline + _LATE_S
-        is_unreachable = not probe.was_accepted and (has_timed_out or error.errno in _UNREACHABLE)
+        is_unreachable = not probe.was_accepted and (has_timed_out or errno_of(error) in _UNREACHABLE)
         return _Finding.UNREACHABLE if is_unreachable else _Finding.BUSY
     except BloomError:  # The peer runs, but rejects the probe. For example, it has too many connections.
         return _Finding.BUSY

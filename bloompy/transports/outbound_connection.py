@@ -22,6 +22,8 @@ from contextlib import suppress
 from functools import partial
 from typing import cast
 
+from bloompy.base.os_compat import portable_os
+from bloompy.base.os_compat.sockets import errno_of
 from bloompy.base.traceback_logger import traceback_logger
 from bloompy.errors import AuthenticationError, BloomError, CertificateError, IncompatibleVersion, TransportError, WireError
 from bloompy.transports import link_reports, transfer_progress
@@ -519,6 +521,6 @@ def _reason(error: BloomError) -> str:
 
 def _describe_error(error: Exception) -> str:
     """Describe a connection error in the words of the operating system. asyncio's own message would repeat the address."""
-    if isinstance(error, OSError) and error.errno is not None and not isinstance(error, socket.gaierror):
-        return os.strerror(error.errno)
+    if isinstance(error, OSError) and (code := errno_of(error)) is not None and not isinstance(error, socket.gaierror):
+        return portable_os.strerror(code)
     return str(error) or "it does not answer"

@@ -11,7 +11,6 @@ from __future__ import annotations
 import asyncio
 import re
 import socket
-import struct
 from collections import deque
 from collections.abc import Callable, Mapping
 from contextlib import aclosing, suppress
@@ -23,6 +22,7 @@ from urllib.parse import parse_qsl, unquote
 import httptools
 from attrs import frozen
 
+from bloompy.base.os_compat.sockets import LINGER_RESET
 from bloompy.base.traceback_logger import traceback_logger
 from bloompy.transports.stream_framing import enable_keepalive
 from bloompy.web.https import HttpsSession, NotEncrypted
@@ -33,8 +33,6 @@ if TYPE_CHECKING:
     from bloompy.web.server import WebServer
 
 _LOG = traceback_logger("bloompy.web")
-_LINGER_RESET = struct.pack("ii", 1, 0)
-"""The value of SO_LINGER that makes closing a socket send a reset: linger for 0 s."""
 HEAD_BYTES = 64 * 1024
 """The maximum number of consecutive bytes in a request that are not body data. This limits headers, chunk headers and trailers."""
 _FORBIDDEN_IN_HEADER = re.compile(r"[\r\n\0]")
@@ -408,7 +406,7 @@ class HttpConnection(asyncio.Protocol):
     def _reset(self) -> None:
         """Abort the connection with a TCP reset. Many clients mistake a normal close for the end of the body, even if bytes are missing."""
         with suppress(OSError):
-            self._transport.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _LINGER_RESET)
+            self._transport.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, LINGER_RESET)
         self._transport.abort()
 
     def close(self) -> asyncio.Task[None] | None:

@@ -6,7 +6,6 @@ The server accepts connections (`connection.py`), checks each request (`access_c
 from __future__ import annotations
 
 import asyncio
-import os
 import socket
 from collections.abc import Collection
 from typing import Any, Self
@@ -133,7 +132,7 @@ class WebServer:
 
     def listener(self) -> socket.socket:
         """Return a duplicate of the listening socket. A new connection goes to whichever of the two sockets accepts it first."""
-        return socket.socket(fileno=os.dup(self._server.sockets[0].fileno()))
+        return socket.socket(fileno=socket.dup(self._server.sockets[0].fileno()))
 
     def twin(self, answer: Answer) -> WebServer:
         """Return a second server for the same port, with another handler but the same TLS and access rules."""

@@ -5,13 +5,14 @@ The public functions are pure. Each call takes at most 1 MiB of data.
 
 from __future__ import annotations
 
-import os
 import sys
 import threading
 from array import array
 from operator import ne
 
 from google_crc32c import value
+
+from bloompy.base.os_compat import after_fork_in_child
 
 PIECE_BYTES = 512
 """The size of a piece, the unit of data that has its own checksum. The last piece of the data may be shorter."""
@@ -69,7 +70,7 @@ class _ChecksumBuffer:
 
 
 _buffer = _ChecksumBuffer()
-os.register_at_fork(after_in_child=_buffer.reset_lock)
+after_fork_in_child(_buffer.reset_lock)
 
 
 def sums_of(data: bytes | memoryview) -> bytes:

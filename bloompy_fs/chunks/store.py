@@ -23,6 +23,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from bloompy.base.os_compat import portable_os
 from bloompy.base.resource_errors import is_shortage
 from bloompy.errors import UsageError
 from bloompy.machine import current_machine
@@ -87,7 +88,7 @@ class ChunkStore:
         self.machine = current_machine()
         self._files = self.machine.files
         self._files.ensure_directory(self.directory, durable=True)
-        self._fd = self._files.open(self.directory, os.O_RDONLY | os.O_DIRECTORY)
+        self._fd = self._files.open(self.directory, os.O_RDONLY | portable_os.O_DIRECTORY)
         self._temporary = count()  # makes temporary names unique
         self._lock = self.machine.lock()  # held while a writer takes over a file or gives one up
         self._writers: dict[int, ChunkWriter] = {}  # the current writer of each file, by inode
@@ -354,7 +355,7 @@ class ChunkStore:
             return shared
         try:
             # O_NONBLOCK keeps the call from hanging if a FIFO has the chunk's name.
-            file = self._files.open(_file_name(chunk), os.O_RDONLY | os.O_NONBLOCK, dir_fd=self._fd)
+            file = self._files.open(_file_name(chunk), os.O_RDONLY | portable_os.O_NONBLOCK, dir_fd=self._fd)
         except FileNotFoundError:
             raise
         except OSError as error:

@@ -9,6 +9,8 @@ import tempfile
 from collections.abc import Callable
 from typing import BinaryIO
 
+from bloompy.base.os_compat import portable_os
+
 _MEMORY_BYTES = 8 * 1024 * 1024
 
 
@@ -76,5 +78,5 @@ def resend_buffer_for(file: BinaryIO, is_whole: bool) -> ResendBuffer:
         data = file.getvalue()
         return SourceResendBuffer(lambda position, count: data[position : position + count])
     if is_whole and stat.S_ISREG(os.fstat(file.fileno()).st_mode):
-        return SourceResendBuffer(lambda position, count: os.pread(file.fileno(), count, position))
+        return SourceResendBuffer(lambda position, count: portable_os.pread(file.fileno(), count, position))
     return ResendBuffer()

@@ -7,7 +7,6 @@
 from __future__ import annotations
 
 import errno
-import fcntl
 import logging
 import os
 import re
@@ -22,6 +21,7 @@ from typing import IO, Any
 from attrs import evolve, frozen
 
 from bloompy.base.human_readable_text import counted
+from bloompy.base.os_compat import file_locks
 from bloompy.errors import UsageError
 from bloompy.tools.serving.launchers import ProcessServer, Server
 from bloompy.tools.serving.local_cluster import settings_options
@@ -169,7 +169,7 @@ class ServedDirectory(LocalCluster):
         deadline = time.monotonic() + timeout_s
         while True:
             try:
-                fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                file_locks.lock(file.fileno())
                 return file
             except BlockingIOError:
                 if time.monotonic() >= deadline:

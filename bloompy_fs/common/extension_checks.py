@@ -46,7 +46,7 @@ def errno_name(code: Any) -> str:
     """Return the name of an errno that is given by name or by number. Anything else becomes "EPERM", so it still refuses."""
     if isinstance(code, str) and code.isupper() and hasattr(errno, code):
         return code
-    return errno.errorcode.get(code, "EPERM")
+    return errno.errorcode.get(code, "EPERM").removeprefix("WSA")  # Windows has names such as "WSAEDQUOT".
 
 
 def given_arguments(catalog: OperationCatalog, op: str, args: tuple[Any, ...]) -> tuple[Any, ...]:

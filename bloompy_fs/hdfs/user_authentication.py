@@ -7,9 +7,6 @@ NameNode's machine. HDFS uses delegation tokens for the same purpose.
 
 from __future__ import annotations
 
-import grp
-import os
-import pwd
 import time
 from base64 import urlsafe_b64decode, urlsafe_b64encode
 from contextlib import suppress
@@ -17,6 +14,7 @@ from contextlib import suppress
 from anyio import to_thread
 from attrs import frozen
 
+from bloompy.base.os_compat.users import local_groups
 from bloompy.web.access_control import user_of
 from bloompy.web.messages import HttpRequest
 from bloompy_fs.common import hdfs_tickets
@@ -93,16 +91,6 @@ class UserGroupCache:
             while len(self._entries) > GROUP_CACHE_SIZE:
                 del self._entries[next(iter(self._entries))]
         return groups
-
-
-def local_groups(user: str) -> tuple[str, ...]:
-    """Return the groups of a user on this machine. An unknown user has no groups."""
-    groups = []
-    with suppress(KeyError):
-        for gid in os.getgrouplist(user, pwd.getpwnam(user).pw_gid):
-            with suppress(KeyError):
-                groups.append(grp.getgrgid(gid).gr_name)
-    return tuple(groups)
 
 
 class WebHdfsTickets:

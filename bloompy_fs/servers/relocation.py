@@ -7,7 +7,6 @@ and the DataNodes' directories, so that all of them get the same new id.
 
 from __future__ import annotations
 
-import fcntl
 from collections.abc import Iterable, Mapping
 from contextlib import closing, suppress
 from pathlib import Path
@@ -15,6 +14,7 @@ from typing import IO
 
 from attrs import evolve
 
+from bloompy.base.os_compat import file_locks
 from bloompy.engine.rows.tick_types import DurableChanges
 from bloompy.errors import UsageError
 from bloompy.stores.durable_table_schemas import tables_of
@@ -128,7 +128,7 @@ def set_cluster(directory: Path, cluster: str) -> None:
 def _lock(file: IO[str], directory: Path) -> None:
     """Lock the open lock file of a DataNode's directory. Raise UsageError if a running DataNode holds the lock."""
     try:
-        fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        file_locks.lock(file.fileno())
     except OSError:
         raise UsageError(f"{directory} is in use by a DataNode", hint="stop it first") from None
 

@@ -5,14 +5,15 @@ Workers cannot simply change their umask, because the job's output files must st
 
 from __future__ import annotations
 
-import os
 from pathlib import Path
 from typing import BinaryIO
+
+from bloompy.base.os_compat import portable_os
 
 
 def create_private(path: str | Path, buffering: int = -1) -> BinaryIO:
     """Open a file for writing, as `open(path, "wb")` does. A new file gets the mode 0600."""
-    return open(path, "wb", buffering, opener=lambda name, flags: os.open(name, flags, 0o600))
+    return open(path, "wb", buffering, opener=lambda name, flags: portable_os.open(name, flags, 0o600))
 
 
 def make_private(directory: Path) -> None:

@@ -26,6 +26,7 @@ from bloompy.analysis.null_joins import find_null_joins
 from bloompy.base.gc_pause import gc_slowed
 from bloompy.base.human_readable_text import closest
 from bloompy.base.notebook_cells import file_for_warnings
+from bloompy.base.os_compat.paths import absolute_path, with_slashes
 from bloompy.declarations import Collection, ModuleDeclaration, Param
 from bloompy.engine.rows.tick_types import Tick
 from bloompy.engine.split_evaluation import unique
@@ -200,7 +201,7 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
             for name, declaration in cls._declared.items()
             if isinstance(declaration, Collection) and declaration.kind in ("output", "table")
         }
-        self._targets = [OutputTarget(name, os.fspath(given.pop(name))) for name in sorted(outputs) if name in given]
+        self._targets = [OutputTarget(name, with_slashes(given.pop(name))) for name in sorted(outputs) if name in given]
         self._check_names(given, outputs)
         given |= _zoned_params(cls, given)
         super().__init__(me, **given)
@@ -341,7 +342,7 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
         # The modules that a run loads stay alive, as do the rows of its results. The collector would scan them again and again.
         with gc_slowed(), faulthandler_enabled(), self._own_classes(), ExitStack() as stack:
             secret = on.fs_secret if on is not None else b""
-            place = WorkDirectory(_absolute(os.fspath(work)) if work is not None else stack.enter_context(_temporary()), secret)
+            place = WorkDirectory(_absolute(with_slashes(work)) if work is not None else stack.enter_context(_temporary()), secret)
             check_all(self._targets, collections, place)
             publisher = self._snapshot_publisher(early, place) if early is not None else None
             watch = publisher.watch if publisher else None
@@ -510,7 +511,7 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
         source = self._given.get(collection.name, data_set.path)
         if isinstance(source, str | os.PathLike):
             is_needed = tick_loop.partition_filter(collection.name) if tick_loop else None
-            files = found(data_set, os.fspath(source), place.secret, split_bytes, slots, is_needed)
+            files = found(data_set, with_slashes(source), place.secret, split_bytes, slots, is_needed)
             if not files.splits and not data_set.options.bad:  # A job needs a split of each input.
                 return CollectionData.of(collection, [])
             if (read := columns_read_by(machine_of(self).program.rules, collection.name, collection.schema)) is not None:
@@ -553,7 +554,7 @@ def _check_counts(**counts: int | None) -> None:
 
 def _absolute(path: str) -> str:
     """Make a local path absolute, because task processes have a different working directory."""
-    return path if path.startswith(FS_SCHEME) else os.path.abspath(path)
+    return path if path.startswith(FS_SCHEME) else absolute_path(path)
 
 
 def _no_job(*_: object) -> NoReturn:

@@ -18,6 +18,8 @@ from typing import Any, BinaryIO, Protocol
 
 from attrs import frozen
 
+from bloompy.base.os_compat import portable_os
+from bloompy.base.os_compat.paths import absolute_path, real_path, with_slashes
 from bloompy.errors import UsageError
 from bloompy.machine import REAL_MACHINE, Machine, current_machine, machine_for
 from bloompy.machine.current import shares_network
@@ -164,7 +166,7 @@ class LocalFiles:
         """
         # A path that exists is taken literally, even if it contains wildcard characters.
         is_literal = os.path.lexists(pattern)
-        paths = [pattern] if is_literal else glob.glob(pattern, recursive=True)
+        paths = list(map(with_slashes, [pattern] if is_literal else glob.glob(pattern, recursive=True)))
         matches = _entries(paths)
         if is_literal and matches[0].kind not in (FILE, DIRECTORY):
             raise JobError(
@@ -244,14 +246,14 @@ class LocalFiles:
 
     def move(self, source: str, target: str) -> bool:
         """Rename durably, and return whether it worked. A directory may replace an empty directory, but nothing else is replaced."""
-        # `os.rename` would silently replace an existing file.
+        # The rename would silently replace an existing file.
         if not os.path.isdir(source) and os.path.lexists(target):
             return False
         os.makedirs(os.path.dirname(target) or ".", exist_ok=True)
         if os.path.isdir(source):
             _fsync_if_supported(source)
         try:
-            os.rename(source, target)
+            portable_os.replace(source, target)
         except OSError as error:
             if error.errno in _RENAME_CONFLICTS or (error.errno in _TARGET_NOT_REPLACEABLE and os.path.isdir(target)):
                 return False
@@ -287,7 +289,7 @@ _KINDS = {stat.S_IFREG: FILE, stat.S_IFDIR: DIRECTORY, stat.S_IFSOCK: "a socket"
 def _absolute(path: str) -> str:
     """Return a full path that keeps the names of links. Only those before a ".." are resolved, because it leaves the link's target."""
     before, up, after = f"{path}/".rpartition("/../")
-    return os.path.abspath(os.path.join(os.path.realpath(before + up), after.lstrip("/")) if up else path)
+    return absolute_path(os.path.join(real_path(before + up), after.lstrip("/")) if up else path)
 
 
 def _list_directory(directory: str) -> list[ListedPath]:
@@ -299,12 +301,12 @@ def _entries(paths: Iterable[str]) -> list[ListedPath]:
     real_directories = dict[str, str]()
     entries = []
     for path in paths:
-        parent, _, name = path.rpartition("/")
+        parent, slash, name = path.rpartition("/")
         if name in ("", ".", "..") or os.path.islink(path):
-            entries.append(_entry(path, os.path.realpath(path)))
+            entries.append(_entry(path, real_path(path)))
             continue
         if parent not in real_directories:
-            real_directories[parent] = os.path.realpath(parent or ("/" if path.startswith("/") else "."))
+            real_directories[parent] = real_path(parent + slash or ".")
         entries.append(_entry(path, f"{real_directories[parent].rstrip('/')}/{name}"))
     return entries
 
@@ -317,5 +319,5 @@ def _entry(path: str, real: str) -> ListedPath:
     except OSError as error:
         if error.errno not in (errno.ENOENT, errno.ELOOP):
             raise
-        return ListedPath(name, os.path.abspath(path), "a link to nothing")
+        return ListedPath(name, absolute_path(path), "a link to nothing")
     return ListedPath(name, real, kind)

@@ -6,6 +6,7 @@ import logging
 import os
 from pathlib import Path
 
+from bloompy.base.os_compat.paths import real_path, with_slashes
 from bloompy_mr.credentials import FsSecret
 from bloompy_mr.errors import JobError
 from bloompy_mr.io.file_systems import FS_SCHEME, files_of, join
@@ -23,7 +24,7 @@ def absolute_output(path: str) -> str:
     """
     if path.startswith(FS_SCHEME):
         return path
-    return os.path.realpath(path) if os.path.islink(path) else str(Path(path).absolute())
+    return real_path(path) if os.path.islink(path) else with_slashes(Path(path).absolute())
 
 
 def check_output(output: str, secret: FsSecret) -> list[str]:

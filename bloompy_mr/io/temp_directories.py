@@ -13,6 +13,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import IO, Any
 
+from bloompy.base.os_compat import file_locks
 from bloompy.machine import current_machine
 from bloompy_mr.data.private_files import create_private
 
@@ -54,12 +55,9 @@ def own(directory: Path) -> IO[Any]:
 
 def is_orphan(directory: Path) -> bool:
     """Return whether all owners of a directory are gone. Return False for a directory without a lock file."""
-    with suppress(ImportError, OSError):
-        import fcntl
-
-        with (directory / OWNERS).open("rb+") as file:
-            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            return True
+    with suppress(OSError), (directory / OWNERS).open("rb+") as file:
+        file_locks.lock(file.fileno())
+        return True
     return False
 
 

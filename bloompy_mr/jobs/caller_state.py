@@ -19,6 +19,7 @@ from typing import Any, Self, TypeVar
 
 import msgspec
 
+from bloompy.base.os_compat import reload_time_zone
 from bloompy.machine import current_machine
 
 T = TypeVar("T")
@@ -195,7 +196,7 @@ def _set_zone_variable(name: str | None) -> None:
         del os.environ["TZ"]
     else:
         os.environ["TZ"] = name
-    time.tzset()
+    reload_time_zone()
 
 
 def _changed_numpy_errors() -> dict[str, str]:

@@ -13,6 +13,7 @@ from typing import Any
 
 from attrs import evolve
 
+from bloompy.base.os_compat import portable_os
 from bloompy_mr.io.file_systems import TaskFileSystem
 from bloompy_mr.io.line_reader import LineBatch, batches_of, line_number
 from bloompy_mr.io.splits import Split
@@ -25,11 +26,11 @@ class CrashBreadcrumb:
     """A file that holds only the most recent note."""
 
     def __init__(self, path: str) -> None:
-        self._file = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
+        self._file = portable_os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
 
     def note(self, text: str) -> None:
         """Overwrite the previous note with `text`."""
-        os.pwrite(self._file, text.encode("utf-8", "backslashreplace")[:_NOTE_BYTES].ljust(_NOTE_BYTES, b"\0"), 0)
+        portable_os.pwrite(self._file, text.encode("utf-8", "backslashreplace")[:_NOTE_BYTES].ljust(_NOTE_BYTES, b"\0"), 0)
 
     def close(self) -> None:
         """Empty the file and close it."""

@@ -12,11 +12,11 @@ import inspect
 import os
 import sys
 import tempfile
-import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from io import BytesIO
 from typing import IO, Any, Self
 
+from bloompy.base.os_compat import reload_time_zone
 from bloompy_mr.errors import JobError
 from bloompy_mr.jobs.job import Pair
 from bloompy_mr.mrjob import step_calls
@@ -49,7 +49,7 @@ class MRJobDefinition:
     _written_output: IO[bytes] | None = None
 
     def __init__(self, args: Sequence[str] | None = None) -> None:
-        time.tzset()  # A task may have got the variable TZ from --cmdenv.
+        reload_time_zone()  # A task may have got the variable TZ from --cmdenv.
         self._arguments = list(map(os.fspath, sys.argv[1:] if args is None else args))
         self._file_options: list[str] = []  # the argparse `dest` of each option from `add_file_arg`
         self._streams: dict[str, Any] = {}  # the standard streams that `sandbox` has substituted, by name

@@ -17,7 +17,7 @@ from pathlib import Path
 from bloompy.user_code.ownership import is_our_file
 from bloompy_mr.tracker.tasklogs import KEPT_BYTES, log_tail_text
 
-CRASHES = frozenset({signal.SIGSEGV, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGABRT})
+CRASHES = frozenset(number for number in signal.Signals if number.name in ("SIGSEGV", "SIGBUS", "SIGFPE", "SIGILL", "SIGABRT"))
 """The signals that indicate a crash, as opposed to a kill from outside."""
 _DUMP = re.compile(r"^Fatal Python error: .*\Z", re.DOTALL | re.MULTILINE)
 """Matches `faulthandler`'s dump, which extends to the end of the log."""

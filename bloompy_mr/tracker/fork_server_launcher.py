@@ -13,6 +13,9 @@ import tempfile
 from contextlib import suppress
 from pathlib import Path
 
+from bloompy.base.os_compat import portable_os
+from bloompy.machine.unix_only import REAL_JOBS, require_unix
+
 
 class ForkServerProcess:
     """A fork server process. It starts at once, and exits when its socket is closed.
@@ -25,6 +28,7 @@ class ForkServerProcess:
     """
 
     def __init__(self) -> None:
+        require_unix(REAL_JOBS)
         self._output_file = tempfile.TemporaryFile()  # noqa: SIM115 - `end` closes the file
         self.socket, server_socket = socket.socketpair()
         with server_socket:
@@ -49,7 +53,7 @@ class ForkServerProcess:
         self._process.kill()
         self._process.wait()
         with self._output_file:
-            return os.pread(self._output_file.fileno(), 1 << 16, 0).decode(errors="replace").strip()
+            return portable_os.pread(self._output_file.fileno(), 1 << 16, 0).decode(errors="replace").strip()
 
 
 def start_fork_servers(count: int) -> list[ForkServerProcess]:

@@ -20,6 +20,7 @@ from typing import Any, Protocol
 
 import msgspec
 
+from bloompy.base.os_compat import SIGKILL
 from bloompy_mr.tracker import crash_reports
 from bloompy_mr.tracker.fork_server_launcher import ForkServerProcess
 from bloompy_mr.tracker.tasklogs import log_tail_text
@@ -190,7 +191,7 @@ def _describe_exit(status: int) -> str:
     """Describe an exit status for an error message. A negative status means that a signal killed the process."""
     if status >= 0:
         return f"status {status}"
-    if status == -signal.SIGKILL:
+    if status == -SIGKILL:
         return "signal SIGKILL, which the system sends when memory runs out"
     try:
         return f"signal {signal.Signals(-status).name}"
@@ -248,7 +249,7 @@ class ForkedWorker(TaskWorkerProcess):
         """Give up on a worker that could not be forked, or whose fork server has exited."""
         if self.status is None:
             self._kill_process_group()
-            self.status = -signal.SIGKILL
+            self.status = -SIGKILL
             self._lost_reason = why
 
     def _kill_process_group(self) -> None:
@@ -256,7 +257,7 @@ class ForkedWorker(TaskWorkerProcess):
         # If the pid is not known yet, `begun` kills the process later.
         if self.pid:
             with suppress(ProcessLookupError, PermissionError):
-                os.killpg(self.pid, signal.SIGKILL)
+                os.killpg(self.pid, SIGKILL)
 
     def _read_bytes(self) -> bytes:
         return os.read(self._from_worker, READ_BYTES)

@@ -12,7 +12,6 @@ import gc
 import logging
 import os
 import queue
-import resource
 import shutil
 import sys
 import traceback
@@ -23,6 +22,7 @@ from io import BytesIO
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, BinaryIO
 
+from bloompy.base.os_compat import limit_memory
 from bloompy.machine import current_machine
 from bloompy_mr.data.map_output_files import map_output_path
 from bloompy_mr.data.private_files import make_private
@@ -166,7 +166,7 @@ class TaskWorker:
 
     def _set_up_memory(self) -> None:
         if self.hello.memory_bytes:
-            resource.setrlimit(resource.RLIMIT_DATA, (self.hello.memory_bytes, self.hello.memory_bytes))
+            limit_memory(self.hello.memory_bytes)
         gc.freeze()
         # Run the garbage collector less often, because a map task creates many small objects that stay alive.
         gc.set_threshold(100_000, 20, 20)

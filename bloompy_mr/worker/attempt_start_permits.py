@@ -11,6 +11,7 @@ from __future__ import annotations
 import os
 from contextlib import suppress
 
+from bloompy.base.os_compat import portable_os
 from bloompy.machine import current_machine
 
 MOST = 256
@@ -25,22 +26,19 @@ class TicketPipe:
     """
 
     def __init__(self, path: str, *, make: bool = False) -> None:
-        if make:
-            os.mkfifo(path, 0o600)
         self.path = path
         self._files = current_machine().files
-        self._pipe = self._files.open(path, os.O_RDWR | os.O_NONBLOCK)
+        if make:
+            self._files.mkfifo(path)
+        self._pipe = self._files.open(path, os.O_RDWR | portable_os.O_NONBLOCK)
 
     def give(self, count: int) -> None:
         """Put `count` tickets into the pipe, which must be empty."""
-        os.write(self._pipe, bytes(count))
+        self._files.write_pipe(self._pipe, bytes(count))
 
     def take(self, most: int = MOST) -> int:
         """Take up to `most` tickets without blocking, and return how many were taken."""
-        try:
-            return len(os.read(self._pipe, most))
-        except BlockingIOError:
-            return 0
+        return len(self._files.read_pipe(self._pipe, most))
 
     def remove(self) -> None:
         """Close and remove the pipe."""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -10,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from bloompy.base.human_readable_text import printable
+from bloompy.base.os_compat.paths import shell_quoted
 from bloompy.tools.serving.program_option import program_arguments
 
 if TYPE_CHECKING:
@@ -35,7 +35,7 @@ def addresses_in(text: str) -> tuple[str, ...]:
 
 def quoted(path: Path) -> str:
     """Return a path quoted for a shell, with control characters escaped."""
-    return printable(shlex.quote(str(path)))
+    return printable(shell_quoted(str(path)))
 
 
 def program_words(program: type[Bloom] | None, parameters: Mapping[str, Any]) -> str:
@@ -43,4 +43,4 @@ def program_words(program: type[Bloom] | None, parameters: Mapping[str, Any]) ->
     if program is None:
         return ""
     words = [word for word in program_arguments(program, parameters) if not word.startswith("--import-path=")]
-    return printable(f" {shlex.join(words)}")
+    return printable(f" {' '.join(map(shell_quoted, words))}")

@@ -1,4 +1,4 @@
-"""What macOS lacks or does otherwise, on Linux: see `bloompy/base/os_compat.py`. What `os` lacks there, mypy tells as well."""
+"""What macOS lacks or does otherwise, on Linux: see `bloompy/base/os_compat`. What `os` lacks there, mypy tells as well."""
 
 from __future__ import annotations
 

@@ -16,8 +16,9 @@ import pytest
 
 from bloompy import Node
 from bloompy.base.limits import Limits
+from bloompy.base.os_compat.processes import NICE
 from bloompy.errors import UsageError
-from bloompy.explainer import child_process, child_process_proxy, window_transfer
+from bloompy.explainer import child_process_proxy, window_transfer
 from bloompy.explainer.program_pickling import NotPortable, ProgramRecipe, pack_program, unpack_program
 from bloompy.explainer.window_transfer import windows_of_node
 from bloompy.recording.header import RecordingHeader
@@ -52,7 +53,7 @@ async def test_the_first_question_starts_it_and_the_end_of_the_node_ends_it(capl
             assert error in (await ask("window", given))["error"]
         process = process_of(node)
         assert process is not None
-        assert os.getpriority(os.PRIO_PROCESS, process.pid) == min(19, os.getpriority(os.PRIO_PROCESS, 0) + child_process.NICE)
+        assert os.getpriority(os.PRIO_PROCESS, process.pid) == min(19, os.getpriority(os.PRIO_PROCESS, 0) + NICE)
     assert not exists(process.pid)
 
 

@@ -12,6 +12,7 @@ import pytest
 
 from bloompy import Node
 from bloompy.base.limits import Limits
+from bloompy.base.os_compat.disks import DiskStatus
 from bloompy.recording import disk_quota, file_ring, incident_autosave, recorder, writer
 from bloompy.recording.file_ring import NoRoom, files_of
 from bloompy.recording.reader import RecordingReader
@@ -55,11 +56,11 @@ class Disk:
     def __init__(self, monkeypatch: pytest.MonkeyPatch, directory: Path, room_bytes: int) -> None:
         self.room_bytes = room_bytes
 
-        def statvfs(path: Path) -> SimpleNamespace:
+        def disk_status(path: Path) -> DiskStatus:
             used = sum(one.stat().st_size for one in directory.iterdir())
-            return SimpleNamespace(f_blocks=10**12, f_frsize=1, f_bavail=max(0, self.room_bytes - used))
+            return DiskStatus(total_bytes=10**12, available_bytes=max(0, self.room_bytes - used))
 
-        monkeypatch.setattr(disk_quota, "os", SimpleNamespace(statvfs=statvfs))
+        monkeypatch.setattr(disk_quota, "disk_status", disk_status)
 
 
 def holds(directory: Path, text: str) -> bool:

@@ -237,7 +237,7 @@ def test_a_later_format_is_not_misread(tmp_path: Path) -> None:
 
 def test_old_temporary_recordings_of_dead_processes_are_deleted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
-    monkeypatch.setattr(file_ring, "_is_running", lambda pid: pid == 1)
+    monkeypatch.setattr(file_ring, "is_running", lambda pid: pid == 1)
     alive, old, young = (tmp_path / f"bloompy-recording-{name}" for name in ("1-a", "2-a", "3-a"))
     for path in (alive, old, young):
         path.mkdir()

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import importlib
 import math
-import os
 import sys
 import time
 from collections.abc import Callable
@@ -19,7 +18,7 @@ from attrs import evolve, frozen
 
 from bloompy.base.gc_pause import gc_slowed
 from bloompy.base.human_readable_text import counted
-from bloompy.base.os_compat import own_memory_bytes
+from bloompy.base.os_compat import own_memory_bytes, physical_memory_bytes
 from bloompy.checker.checks.property_checker import PropertyChecker
 from bloompy.checker.checks.state_reader import ReadSet
 from bloompy.checker.description.model import ModelDescription
@@ -235,7 +234,7 @@ class ModelSearch:
         self._started_at = started_at
         self._reported_at = time.monotonic()
         self._deadline = math.inf if options.limit_s is None else started_at + options.limit_s
-        self._max_memory_bytes = own_memory_bytes() + os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") // 2
+        self._max_memory_bytes = own_memory_bytes() + physical_memory_bytes() // 2
         self._next_walks_at = math.inf if options.walks == 0 else FIRST_WALKS_AT
         self._paused_walk_steps = 0  # The result of `_fair_walk_steps` at the last pause.
 

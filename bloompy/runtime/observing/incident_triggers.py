@@ -10,7 +10,6 @@ from __future__ import annotations
 import json
 import logging
 import os
-import shlex
 import subprocess
 import time
 from collections import deque
@@ -19,10 +18,11 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from bloompy.base.limits import Limits
+from bloompy.base.os_compat.paths import shell_quoted
+from bloompy.base.os_compat.processes import start_interpreter
 from bloompy.base.resource_errors import described
 from bloompy.base.throttled_failure_log import only_watches
 from bloompy.errors import InvariantViolation
-from bloompy.explainer.child_process import start_interpreter
 from bloompy.interfaces import Clock, Timer
 from bloompy.recording.crash_copies import keep_if_crashed
 from bloompy.recording.file_ring import FileRing
@@ -186,7 +186,7 @@ class IncidentTriggers:
         """Log where the incident was saved. If `path` is empty, log the error instead."""
         me = self._recorder.life[0]
         if path:
-            _LOG.warning("%s saved an incident, because %s. Open it: bloompy ui %s", me, alarm.reason, shlex.quote(path))
+            _LOG.warning("%s saved an incident, because %s. Open it: bloompy ui %s", me, alarm.reason, shell_quoted(path))
         else:
             _LOG.warning("%s could not save an incident, though %s: %s", me, alarm.reason, error)
 

@@ -17,6 +17,7 @@ from typing import NamedTuple
 
 from attrs import define, field
 
+from bloompy.base.os_compat import portable_os
 from bloompy.machine.files import DiskSpace
 from bloompy.sim.machines.unsynced_bytes import ByteChange, after_power_cut
 
@@ -33,6 +34,7 @@ class Inode:
         modified_ns, changed_ns: the virtual times of the last change of its bytes, and of its bytes or names.
         unsynced: the changes of its bytes that a power cut may undo, the oldest first.
         last_content: its bytes after it has lost its last name, because a power cut may bring that name back.
+        piped: the unread bytes of a named pipe.
     """
 
     number: int
@@ -43,6 +45,7 @@ class Inode:
     changed_ns: int
     unsynced: list[ByteChange] = field(factory=list)
     last_content: bytes = b""
+    piped: bytes = b""
 
 
 class _NameChange(NamedTuple):
@@ -133,7 +136,7 @@ class MachineDisk:
     def _note_write(self, inode: Inode, file: int | str, clears_real_time: bool = True) -> None:
         if clears_real_time:
             # The real clock is coarse. Without this, it would depend on luck whether the next change by hand gives another time.
-            os.utime(file, ns=(0, 0))
+            portable_os.utime(file, ns=(0, 0))
         real = os.stat(file)
         inode.real_mtime_ns = real.st_mtime_ns
         inode.size = real.st_size
@@ -146,7 +149,7 @@ class MachineDisk:
     def changing_bytes(self, inode: Inode, file: int, offset: int, length: int) -> Iterator[None]:
         """Record that a `with` block writes or cuts off a range of an open file."""
         old_size = os.fstat(file).st_size
-        old = os.pread(file, length, offset) if offset < old_size else b""
+        old = portable_os.pread(file, length, offset) if offset < old_size else b""
         yield
         self._note_write(inode, file)
         inode.unsynced.append(ByteChange(self.next_serial(), offset, length, old, old_size, inode.size))
@@ -244,7 +247,7 @@ class MachineDisk:
             if os.path.isdir(path):
                 self.remove_tree(path)
             elif os.path.lexists(path):
-                os.unlink(path)
+                portable_os.unlink(path)
             self._inodes.pop(path, None)
         for path, earlier in restored.items():
             if earlier is not None and stat.S_ISREG(earlier.mode) and os.path.isdir(os.path.dirname(path)):
@@ -256,7 +259,7 @@ class MachineDisk:
         else:
             Path(path).write_bytes(inode.last_content)
             os.chmod(path, stat.S_IMODE(inode.mode))
-            os.utime(path, ns=(inode.real_mtime_ns, inode.real_mtime_ns))
+            portable_os.utime(path, ns=(inode.real_mtime_ns, inode.real_mtime_ns))
         inode.last_content = b""
         self._inodes[path] = inode
 

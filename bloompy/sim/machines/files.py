@@ -11,6 +11,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, BinaryIO, NamedTuple, cast
 
+from bloompy.base.os_compat import portable_os
+from bloompy.base.os_compat.file_locks import NoFileLocks
 from bloompy.machine.files import AnyPath, DiskSpace, FileMode, Files
 from bloompy.sim.machines.disk import Inode, MachineDisk
 
@@ -92,7 +94,7 @@ class SimulatedFiles(Files):
         is_new = not os.path.exists(path)
         if flags & os.O_WRONLY:  # The disk must read the bytes that a write replaces.
             flags = flags & ~os.O_WRONLY | os.O_RDWR
-        file = os.open(path, flags & ~os.O_TRUNC, permissions)
+        file = portable_os.open(path, flags & ~os.O_TRUNC, permissions)
         if is_new:
             self._disk.note_created(path)
         self._open_files[file] = _OpenFile(self._existing(path), path)
@@ -119,7 +121,7 @@ class SimulatedFiles(Files):
         inode = self._opened(file).inode
         real = os.fstat(file)
         if stat.S_ISREG(real.st_mode) and not real.st_nlink:  # The process may have written since the file lost its last name.
-            inode.last_content = os.pread(file, real.st_size, 0)
+            inode.last_content = portable_os.pread(file, real.st_size, 0)
         del self._open_files[file]
         os.close(file)
 
@@ -143,7 +145,24 @@ class SimulatedFiles(Files):
 
     def lock(self, file: int, *, shared: bool = False) -> None:
         self._opened(file)
-        super().lock(file, shared=shared)  # Such a lock belongs to the open file, so it also works within one real process.
+        with suppress(NoFileLocks):  # Then no other process can test the lock, and a simulated server has its disk to itself.
+            super().lock(file, shared=shared)  # Such a lock belongs to the open file, so it also works within one real process.
+
+    # -- named pipes
+
+    def mkfifo(self, path: AnyPath) -> None:
+        path = self._absolute(path)
+        Path(path).touch(0o600, exist_ok=False)  # Windows has no such pipes, so an empty file holds the name.
+        self._existing(path).piped = b""
+
+    def write_pipe(self, pipe: int, data: bytes) -> None:
+        self._opened(pipe).inode.piped += data
+
+    def read_pipe(self, pipe: int, count: int) -> bytes:
+        inode = self._opened(pipe).inode
+        data = inode.piped[:count]
+        inode.piped = inode.piped[count:]
+        return data
 
     # -- durability
 
@@ -167,7 +186,7 @@ class SimulatedFiles(Files):
         return self._disk.status(self._existing(path), path)
 
     def listdir(self, directory: int | AnyPath) -> list[str]:
-        return sorted(os.listdir(self._opened(directory).path if isinstance(directory, int) else self._absolute(directory)))
+        return sorted(portable_os.listdir(self._opened(directory).path if isinstance(directory, int) else self._absolute(directory)))
 
     def link(self, source: AnyPath, target: AnyPath, *, src_dir_fd: int | None = None, dst_dir_fd: int | None = None) -> None:
         source = self._followed(source, src_dir_fd)
@@ -180,17 +199,17 @@ class SimulatedFiles(Files):
         target = self._absolute(target, dir_fd)
         inode = self._existing(source)
         if stat.S_ISDIR(inode.mode):
-            os.replace(source, target)
+            portable_os.replace(source, target)
             self._disk.note_directory_moved(source, target)
         elif inode is not self._disk.inode_at(target):  # POSIX keeps both names if they are links to one file.
             with self._disk.changing_names({source: None, target: inode}):
-                os.replace(source, target)
+                portable_os.replace(source, target)
 
     def unlink(self, path: AnyPath, *, dir_fd: int | None = None, missing_ok: bool = False) -> None:
         path = self._absolute(path, dir_fd)
         if not missing_ok or os.path.lexists(path):
             with self._disk.changing_names({path: None}):
-                os.unlink(path)
+                portable_os.unlink(path)
 
     def mkdir(self, path: AnyPath, permissions: int = 0o700) -> None:
         path = self._absolute(path)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import signal
 import socket
 import sys
 import threading
@@ -22,6 +21,7 @@ import anyio
 from anyio.lowlevel import checkpoint
 from attrs import Factory, frozen
 
+from bloompy.base.os_compat import SIGKILL
 from bloompy.errors import UsageError
 from bloompy.machine.interface import Machine
 from bloompy.machine.processes import StartChild
@@ -76,7 +76,7 @@ class SimulatedMachine(Machine):
         self.shared = shared
         self.create_node: Callable[..., Any] | None = None
         self.is_starting = False
-        self.exit_status: int = -signal.SIGKILL
+        self.exit_status: int = -SIGKILL
         self.owns_interpreter = False
         self._host = host
         self._lineage = lineage

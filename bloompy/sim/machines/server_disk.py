@@ -63,6 +63,6 @@ class ServerDisk(Disk):
                 self.append(encode_transaction([(table, key, None) for key in self.rows().get(table, ())]))
             self._noted_classes = store.extensions.tables
         # Servers look at this file to see whether they have lost their store.
-        Path(store.path).write_text("The rows of this store are in a simulation.\n")
+        Path(store.path).write_bytes(b"The rows of this store are in a simulation.\n")
         if isinstance(store, OwnedStore):
             store.claim()

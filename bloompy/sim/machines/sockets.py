@@ -5,7 +5,6 @@ from __future__ import annotations
 import errno
 import io
 import math
-import os
 import socket
 import struct
 from collections import Counter, deque
@@ -14,6 +13,7 @@ from itertools import count
 from random import Random
 from typing import Any, NoReturn, Self, cast
 
+from bloompy.base.os_compat import portable_os
 from bloompy.errors import UsageError
 from bloompy.sim.machines.host import MachineHost
 from bloompy.sim.machines.process import Process
@@ -25,7 +25,7 @@ _TIMEVAL = struct.Struct("@ll")
 
 
 def _os_error(code: int) -> OSError:
-    return OSError(code, os.strerror(code))
+    return OSError(code, portable_os.strerror(code))
 
 
 class Ports:

@@ -7,9 +7,11 @@ import logging
 import os
 import sys
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import TextIO
 
+from bloompy.base.os_compat import portable_os, remember_working_directory
 from bloompy.user_code.ownership import OUR_PACKAGES
 
 
@@ -23,7 +25,8 @@ class Surroundings:
     """
 
     def __init__(self, output: Path) -> None:
-        self._output = io.TextIOWrapper(output.open("ab", buffering=0), "utf-8", "backslashreplace", write_through=True)
+        file = io.FileIO(output, "ab", opener=partial(portable_os.open, mode=0o666))
+        self._output = io.TextIOWrapper(file, "utf-8", "backslashreplace", newline="\n", write_through=True)
         handler = logging.StreamHandler(self._output)
         handler.setFormatter(logging.Formatter(logging.BASIC_FORMAT))
         # A search hides our own warnings, and a replay shows them. The parent reads this file, and must find the same in both.
@@ -37,7 +40,7 @@ class Surroundings:
         self._level = logging.WARNING
 
     def __enter__(self) -> None:
-        self._outer_directory = os.open(os.curdir, os.O_RDONLY)
+        self._restore_directory = remember_working_directory()
         with suppress(OSError):  # Another process may have removed it.
             os.chdir(self._directory)
         self._exchange()
@@ -46,8 +49,7 @@ class Surroundings:
         self._exchange()
         with suppress(OSError):
             self._directory = os.getcwd()
-        os.fchdir(self._outer_directory)
-        os.close(self._outer_directory)
+        self._restore_directory()
 
     def _exchange(self) -> None:
         sys.stdout, self._stdout = self._stdout, sys.stdout

@@ -56,11 +56,13 @@ def run(files: Sequence[Path] = (), *, in_process: bool = False, replicated: boo
         click.ClickException, BloomError, OSError, RuntimeError: if the demo fails. If one of its steps fails, the last lines of the
             servers' logs are first written to standard error.
     """
-    from bloompy.tools.demo.cluster import DemoCluster  # Deferred, because shell completion imports this module too.
+    from bloompy.machine.unix_only import require_unix  # Deferred, because shell completion imports this module too.
+    from bloompy.tools.demo.cluster import DemoCluster
     from bloompy.tools.demo.scenario import DemoScenario
     from bloompy.tools.demo.word_count_input import write_reference
     from bloompy.tools.serving.launchers import temporary_directory
 
+    require_unix("the demo")
     started = time.monotonic()
     screen = Screen()
     cluster = DemoCluster(not in_process, replicated)

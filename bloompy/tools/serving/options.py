@@ -47,8 +47,10 @@ def serving_options(command: Callable[..., Any]) -> Callable[..., Any]:
     def run(
         *arguments: Any, name: str, web: str | None, web_secret_file: Path | None, log_format: Form, log_level: str, **options: Any
     ) -> Any:
-        from bloompy.base.os_compat import raise_open_files_limit  # `--help` and the completion of a shell do not need it.
+        from bloompy.base.os_compat import raise_open_files_limit  # `--help` and the completion of a shell do not need them.
+        from bloompy.machine.unix_only import require_unix
 
+        require_unix("a server command")
         raise_open_files_limit()
         log = ServerLog(log_format, log_level)
         with log.ending():

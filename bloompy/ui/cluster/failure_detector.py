@@ -12,13 +12,13 @@ from __future__ import annotations
 
 import errno
 import math
-import os
 from collections.abc import Callable, Iterable
 from itertools import count
 
 from attrs import define, field
 
 from bloompy.base.default_server_display_names import default_name
+from bloompy.base.os_compat import portable_os
 from bloompy.runtime.observing.tick_rates import HALF_S
 from bloompy.transports.addresses import is_return_address, owner_of
 from bloompy.ui.cluster.activity_history import ClusterHistory, ServerHistory
@@ -36,7 +36,7 @@ FORGOTTEN_S = 600.0
 
 It stays on the page if it is a member of a replica group, or if another server reports it as missing.
 """
-REFUSED = os.strerror(errno.ECONNREFUSED)
+REFUSED = portable_os.strerror(errno.ECONNREFUSED)
 """The error text for an address at which no process listens."""
 
 _MAX_EAGER = 16

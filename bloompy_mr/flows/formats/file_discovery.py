@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import cache
@@ -12,6 +11,7 @@ from typing import Any, TypeAlias
 from attrs import evolve, frozen
 
 from bloompy.base.human_readable_text import closest
+from bloompy.base.os_compat.paths import absolute_path
 from bloompy.schema import Column
 from bloompy_mr.credentials import FsSecret
 from bloompy_mr.errors import InputError, JobError
@@ -204,7 +204,7 @@ def _reader_of(access: FormatAccess, opened: Sequence[_OpenedFile]) -> Reader:
 
 def _check_plain_files(files: TaskFileSystem, path: str, options: FileOptions, table: Sequence[TableFile]) -> None:
     """Raise InputError if some files belong to a table with a log. A user who names a single file gets the rows of that file."""
-    if len(table) == 1 and table[0].listed_path in (path, os.path.abspath(path)):
+    if len(table) == 1 and table[0].listed_path in (path, absolute_path(path)):
         return
     paths = (name for file in table for name in (file.listed_path, file.path))
     check_no_table_log(files, path, (name for name in paths if options.format == "parquet" or name.lower().endswith(DATA_SUFFIXES)))

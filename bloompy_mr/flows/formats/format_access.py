@@ -9,6 +9,7 @@ from contextlib import suppress
 from attrs import evolve, frozen
 from msgspec.structs import replace
 
+from bloompy.base.os_compat.paths import with_slashes
 from bloompy.schema import Column
 from bloompy_mr.errors import InputError
 from bloompy_mr.flows.formats.csv_layout import DELIMITERS, identifier
@@ -67,7 +68,7 @@ class FormatAccess:
         return RowShape(
             tuple(columns),
             skips=self.options.bad > 0,
-            below="" if self.path.startswith((FS_SCHEME, "/")) else f"{os.getcwd()}/",
+            below="" if self.path.startswith(FS_SCHEME) or os.path.isabs(self.path) else f"{with_slashes(os.getcwd())}/",
             witness=witness_column(columns) if is_text else None,
             spelling=self.options.spelling if is_text else None,
         )

@@ -21,6 +21,7 @@ from attrs import evolve, fields_dict, frozen
 from msgspec.structs import replace
 
 from bloompy.base.human_readable_text import printable
+from bloompy.base.os_compat.paths import with_slashes
 from bloompy.schema import Column
 from bloompy_mr.credentials import FsSecret
 from bloompy_mr.errors import InputError
@@ -179,7 +180,7 @@ def _lines_by_file(path: str, data_set: DataSetFiles, secret: FsSecret) -> dict[
 
 def _shown_name(path: str, file: str) -> str:
     """Return the name of a file for messages. It is relative if the `path` that the user has given is relative."""
-    return file if path.startswith("/") else file.removeprefix(f"{os.getcwd()}/")
+    return file if os.path.isabs(path) else file.removeprefix(f"{with_slashes(os.getcwd())}/")
 
 
 def _last_lines(path: str, data_set: DataSetFiles, secret: FsSecret, name: str) -> list[str]:

@@ -137,7 +137,7 @@ def test_each_call_of_a_watcher_may_fail(tmp_path: Path, monkeypatch: pytest.Mon
             (directory := tmp_path / f"{life} of {lives}").mkdir()
             asyncio.run(sabotaged_life(directory, saboteur))
         assert {"recorder", "incident_triggers", "self_monitor", "introspection", "tick_rates"} <= {Path(file).stem for file, _, _ in saboteur.failed}
-        assert lives == 1 or {"open", "write", "statvfs"} <= {name for _, _, name in saboteur.failed}
+        assert lives == 1 or {"open", "write", "disk_status"} <= {name for _, _, name in saboteur.failed}
 
 
 @contextmanager

@@ -1,13 +1,17 @@
-"""System calls that differ between Linux, macOS and a browser.
+"""All that differs between Linux, macOS, Windows and a browser. Other modules need not know on which system they run.
 
-Other modules use these functions, and need not know on which system they run. In a browser, Python is Pyodide, whose platform is
-"emscripten".
+This module syncs files, and measures the resources of a process. Its `portable_os` has the calls of `os` on files that Windows lacks or
+does otherwise, such as `open` and `pread`. On other systems it is `os` itself, and so costs nothing.
+
+The other subjects have a module each: `disks`, `file_locks`, `paths`, `processes`, `sockets` and `users`.
+In a browser, Python is Pyodide, whose platform is "emscripten".
 """
 
 from __future__ import annotations
 
 import errno
 import os
+import stat
 import sys
 import time
 from collections.abc import Callable, Iterable
@@ -15,9 +19,19 @@ from contextlib import suppress
 
 try:
     import fcntl
-except ImportError:  # Windows has no fcntl, but clients must run there.
+except ImportError:  # Windows and browsers
     fcntl = None  # type: ignore[assignment]
 
+if sys.platform == "win32":
+    from bloompy.base.os_compat.windows import files, kernel
+
+    portable_os = files
+else:
+    portable_os = os
+
+IS_WINDOWS = sys.platform == "win32"
+SIGKILL = 9
+"""The number of this signal on all Unix systems. Simulated processes need it on Windows too."""
 LIMITS_MEMORY = sys.platform != "darwin"
 """Whether the system enforces `RLIMIT_DATA`. macOS accepts the limit, but ignores it."""
 HAS_THREADS = sys.platform != "emscripten"
@@ -40,7 +54,7 @@ def fdatasync(file: int) -> None:
 
 
 def fsync(file: int | str | os.PathLike[str]) -> None:
-    """Make a file or directory durable, including its metadata and, for a directory, its entries.
+    """Make a file or directory durable, including its metadata and, for a directory, its entries. Windows cannot sync a directory.
 
     Args:
         file: a file descriptor, or a path.
@@ -48,10 +62,12 @@ def fsync(file: int | str | os.PathLike[str]) -> None:
     Raises:
         OSError: the data may be lost. Do not retry: a second call can succeed although the data is not on disk.
     """
+    if IS_WINDOWS and stat.S_ISDIR(os.stat(file).st_mode):
+        return
     if isinstance(file, int):
         _flush_to_disk(file, os.fsync)
         return
-    descriptor = os.open(file, os.O_RDONLY)
+    descriptor = portable_os.open(file, os.O_RDWR if IS_WINDOWS else os.O_RDONLY)
     try:
         _flush_to_disk(descriptor, os.fsync)
     finally:
@@ -89,6 +105,32 @@ def unacknowledged_bytes(connection: int) -> int:
     return int.from_bytes(fcntl.ioctl(connection, termios.TIOCOUTQ, bytes(4)), sys.byteorder)
 
 
+def after_fork_in_child(function: Callable[[], object]) -> None:
+    """Let each forked child of this process call a function. Windows and browsers never fork."""
+    if hasattr(os, "register_at_fork"):
+        os.register_at_fork(after_in_child=function)
+
+
+def remember_working_directory() -> Callable[[], None]:
+    """Return a function that goes back to the present working directory. Call it exactly once."""
+    if not hasattr(os, "fchdir"):
+        path = os.getcwd()
+        return lambda: os.chdir(path)
+    directory = os.open(os.curdir, os.O_RDONLY)  # Unlike a path, a descriptor also leads to a directory that was removed.
+
+    def go_back() -> None:
+        os.fchdir(directory)
+        os.close(directory)
+
+    return go_back
+
+
+def reload_time_zone() -> None:
+    """Apply a change of the variable TZ. A process on Windows keeps the zone with which it has started."""
+    if hasattr(time, "tzset"):
+        time.tzset()
+
+
 def cores() -> int:
     """Return how many processor cores this process may use."""
     return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
@@ -106,8 +148,10 @@ def open_files_limit() -> int:
 
 def raise_open_files_limit() -> None:
     """Raise the limit on open files as far as the system allows, up to 65,536. Most systems start a process with a far lower limit."""
-    import resource
-
+    try:
+        import resource
+    except ImportError:  # Windows
+        return
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     for wanted in (65_536, 10_240):  # macOS may reject more than 10,240, although it reports no hard limit.
         wanted = wanted if hard == resource.RLIM_INFINITY else min(wanted, hard)
@@ -115,6 +159,20 @@ def raise_open_files_limit() -> None:
             with suppress(ValueError, OSError):
                 resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
                 return
+
+
+def limit_memory(limit_bytes: int) -> None:
+    """Limit the data of this process, which must run on Unix. `LIMITS_MEMORY` says whether the system enforces that."""
+    import resource
+
+    resource.setrlimit(resource.RLIMIT_DATA, (limit_bytes, limit_bytes))
+
+
+def physical_memory_bytes() -> int:
+    """Return the size of this computer's memory, or `sys.maxsize` if the system does not tell."""
+    if sys.platform == "win32":
+        return kernel.physical_memory_bytes()
+    return os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") if hasattr(os, "sysconf") else sys.maxsize
 
 
 def resident_bytes(processes: Iterable[int]) -> dict[int, int]:
@@ -131,9 +189,9 @@ def resident_bytes(processes: Iterable[int]) -> dict[int, int]:
 def own_memory_bytes() -> int:
     """Return the memory of this process in bytes, without starting a subprocess.
 
-    On Linux, this is the current resident size. On macOS it is the peak, and on Windows it is 0.
+    On Linux and Windows, this is the current resident size. On macOS it is the peak, and in a browser it is 0.
     """
-    if sys.platform == "linux" and os.path.exists("/proc/self/statm"):
+    if IS_WINDOWS or (sys.platform == "linux" and os.path.exists("/proc/self/statm")):
         with suppress(OSError):  # If no file descriptor is left, fall back to the peak.
             return own_resident_bytes()
     try:
@@ -145,7 +203,9 @@ def own_memory_bytes() -> int:
 
 
 def own_resident_bytes() -> int:
-    """Return the current resident memory of this process in bytes. On systems without `/proc`, this runs `ps`."""
+    """Return the current resident memory of this process in bytes. On a Unix without `/proc`, this runs `ps`."""
+    if sys.platform == "win32":
+        return kernel.working_set_bytes()
     try:
         with open("/proc/self/statm", "rb") as file:
             return int(file.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")

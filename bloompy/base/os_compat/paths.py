@@ -1,0 +1,45 @@
+"""How each system writes paths, and the arguments of commands that we print."""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+
+from bloompy.base.os_compat import IS_WINDOWS
+
+_PLAIN_WINDOWS_ARGUMENT = r"[\w+=:./\\~-]+"
+_FORBIDDEN_WINDOWS_NAME = r'(?is).*[<>:"\\|?*\x00-\x1f].*|.*[. ]|(CON|CONIN\$|CONOUT\$|PRN|AUX|NUL|(COM|LPT)[1-9¹²³]) *(\..*)?'
+"""The rules are from Microsoft's page "Naming Files, Paths, and Namespaces"."""
+
+
+def with_slashes(path: str | os.PathLike[str]) -> str:
+    """Return a local path with "/" between its parts, which all systems accept. A URL stays as it is."""
+    path = os.fspath(path)
+    return path.replace("\\", "/") if IS_WINDOWS and "://" not in path else path
+
+
+def absolute_path(path: str) -> str:
+    """Return `os.path.abspath` with slashes."""
+    return with_slashes(os.path.abspath(path))
+
+
+def real_path(path: str) -> str:
+    """Return `os.path.realpath` with slashes."""
+    return with_slashes(os.path.realpath(path))
+
+
+def is_forbidden_name(name: str) -> bool:
+    """Return whether no local file can have this name. Windows would take it for a device, a drive, a path or another name."""
+    return IS_WINDOWS and re.fullmatch(_FORBIDDEN_WINDOWS_NAME, name) is not None
+
+
+def shell_quoted(argument: str) -> str:
+    """Quote an argument of a command that the user can paste. On Windows, only double quotes work in both cmd and PowerShell."""
+    if not IS_WINDOWS:
+        return shlex.quote(argument)
+    if re.fullmatch(_PLAIN_WINDOWS_ARGUMENT, argument):
+        return argument
+    # Backslashes before a quote, also before the closing one, would escape it.
+    escaped = re.sub(r'(\\+)(?="|\Z)', r"\1\1", argument).replace('"', '""')
+    return f'"{escaped}"'
