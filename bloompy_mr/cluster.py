@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 import bloompy.engine.incremental.evaluator  # noqa: F401 - the JobTracker needs this module; loading it now shortens the start of a cluster
 from bloompy.base.os_compat import cores
 from bloompy.errors import BloomError, CallTimeout, UsageError
+from bloompy.machine.unix_only import REAL_JOBS, require_unix
 from bloompy.runtime.deferred_signals import let_interrupts_through
 from bloompy.runtime.node import Node
 from bloompy.runtime.not_running import ended_by, set_at_start
@@ -122,6 +123,8 @@ class InProcessCluster(LocalServers):
 
     def __init__(self, secret: Secret, fs_secret: Secret, tls: GivenTLS, parameters: dict[str, Any], sim: Simulation | None = None) -> None:
         super().__init__(sim=sim)
+        if sim is None:
+            require_unix(REAL_JOBS)
         if tls is not None:
             self.machine.require_real("TLS", "leave out tls=; the cluster then uses a secret")
         callers_secret = cluster_secret_of(secret or None, tls)

@@ -19,6 +19,7 @@ from bloompy.analysis.point_of_order_explanations import remedy, what, why
 from bloompy.base.human_readable_text import counted
 from bloompy.base.markup import html_markup
 from bloompy.base.notebook_cells import cell_name
+from bloompy.base.os_compat.paths import relative_path
 from bloompy.base.source_span import Span
 from bloompy.ir.program import Program, shown_name
 from bloompy.lang.enclosing_lines import with_enclosing_lines
@@ -178,7 +179,7 @@ def place(span: Span) -> str:
         return "somewhere"
     inside = span.file.startswith(os.getcwd() + os.sep)
     if inside and cell_name(span.file) is None:
-        return printable(f"{os.path.relpath(span.file)}:{span.line}")
+        return printable(f"{relative_path(span.file)}:{span.line}")
     return printable(str(span))
 
 

@@ -17,6 +17,7 @@ from bloompy.base.human_readable_text import short_place
 from bloompy.base.markup import result_cards
 from bloompy.base.markup.value_format import cut, one_line
 from bloompy.base.notebook_cells import print_as_text, shows_html
+from bloompy.base.os_compat.paths import in_shell_quotes
 from bloompy.errors import InvariantViolation, NodeStopped, OutcomeMissing
 from bloompy.failures import fault_descriptions
 from bloompy.failures.diagnosis import MAX_FAULT_LINES, Diagnosis, report_length
@@ -153,7 +154,7 @@ class Report:
     def again(self) -> str:
         """The command or Python call that repeats the run."""
         if self.under_pytest:
-            return f"pytest {_shell_quoted(self.test)} --bloompy-replay={self.word}"
+            return f"pytest {in_shell_quotes(self.test)} --bloompy-replay={self.word}"
         return self.call or f'bloompy.testing.replay({self.test}, "{self.word}")'
 
 
@@ -299,11 +300,6 @@ def _test_decision_lines(report: Report) -> Iterator[str]:
         yield f"  the test needs {total - skipped} of its {total} operations (left out: {', '.join(map(str, left_out))})"
     if drawn:
         yield f"  random choices of the test: {', '.join(drawn)}; all others give their least value"
-
-
-def _shell_quoted(text: str) -> str:
-    """Put `text` in single quotes for a POSIX shell."""
-    return "'" + text.replace("'", "'\"'\"'") + "'"
 
 
 def _diagram_text(outcome: Outcome, diagnosis: Diagnosis) -> str:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import re
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -11,6 +10,7 @@ from zlib import crc32
 from attrs import define, field
 
 from bloompy.base.aliased_paths import folded
+from bloompy.base.os_compat.paths import relative_path
 from bloompy.search.failure_report import Report
 from bloompy.search.running import Outcome, Test
 from bloompy.search.shrinking import Shrunk
@@ -96,7 +96,7 @@ class FailurePages:
         try:
             save(run, path, test=test, forks=forks, title=report.test, again=report.again)
             self._delete_old_pages()
-            return os.path.relpath(path, self.seen_from)
+            return relative_path(path, self.seen_from)
         except Exception as error:
             return f"none: {type(error).__name__}: {error}"
 

@@ -97,7 +97,8 @@ class CommandGroup(ConfigurableCommand, click.Group):
         thresholds = gc.get_threshold()
         gc.set_threshold(_GC_THRESHOLD)
         try:
-            return super().__call__(*arguments, **settings)
+            # On Windows, click would replace each "*" by local file names, also in a key, a row or a path of the file system.
+            return super().__call__(*arguments, windows_expand_args=False, **settings)
         finally:
             gc.set_threshold(*thresholds)
 

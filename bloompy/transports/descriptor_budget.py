@@ -28,7 +28,7 @@ import socket
 import threading
 import time
 
-from bloompy.base.os_compat import open_files_limit, raise_open_files_limit
+from bloompy.base.os_compat import after_fork_in_child, open_files_limit, raise_open_files_limit
 from bloompy.base.resource_errors import is_shortage
 from bloompy.errors import TooFewOpenFiles
 
@@ -152,8 +152,7 @@ class DescriptorBudget:
 
 
 BUDGET = DescriptorBudget()
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=BUDGET.after_fork)
+after_fork_in_child(BUDGET.after_fork)
 
 
 def accept_backlog() -> int:
@@ -169,5 +168,5 @@ def lengthen_queue(server: asyncio.Server) -> None:
     """Raise the kernel's accept queue of a listening server to the maximum. Queued connections need no descriptor until accepted."""
     for listener in server.sockets:
         # asyncio's socket wrapper has no `listen`, so this goes through a duplicate of the descriptor.
-        with socket.socket(fileno=os.dup(listener.fileno())) as duplicate:
+        with socket.socket(fileno=socket.dup(listener.fileno())) as duplicate:
             duplicate.listen(socket.SOMAXCONN)

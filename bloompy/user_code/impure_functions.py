@@ -64,7 +64,7 @@ _TABLE = (
     ImpureFunctions(r"time\.asctime", CLOCK, pure_from=1),
     ImpureFunctions(r"time\.strftime", CLOCK, pure_from=2),
     ImpureFunctions(r"datetime\.(datetime|date)\.(now|utcnow|today)", CLOCK, ("rules", "replicas")),
-    ImpureFunctions(r"(os|posix)\.times|(pandas[\w.]*\.Timestamp|arrow|pendulum)\.(now|utcnow|today)", CLOCK),
+    ImpureFunctions(r"(os|posix|nt)\.times|(pandas[\w.]*\.Timestamp|arrow|pendulum)\.(now|utcnow|today)", CLOCK),
     ImpureFunctions(r"random\.Random|numpy\.random\.(\w+\.)?(default_rng|Generator|RandomState)", RANDOM, pure_from=1),
     ImpureFunctions(r"numpy\.random\.(\w+\.)?(SeedSequence|PCG64|MT19937|Philox|SFC64)", RANDOM, pure_from=1),
     ImpureFunctions(r"(random|secrets)\.SystemRandom|numpy\.random(\.mtrand)?\.\w+|(os|posix)\.getrandom", RANDOM, ("replicas",)),
@@ -77,11 +77,12 @@ _TABLE = (
     ImpureFunctions(r"builtins\.print", OUTPUT, ("rules",)),
     ImpureFunctions(r"builtins\.(eval|exec)", EVALUATION, ("rules",)),
     ImpureFunctions(r"os\.(environ|getenv)", ENVIRONMENT, ("replicas",)),
-    ImpureFunctions(r"os\.(environb|getenvb)|posixpath\.expandvars", ENVIRONMENT),
+    ImpureFunctions(r"os\.(environb|getenvb)|(posix|nt)path\.expandvars", ENVIRONMENT),
     ImpureFunctions(r"(builtins|io|_io)\.open|subprocess\.\w+|urllib\.request\.urlopen|glob\.i?glob", MACHINE, ("replicas",)),
     ImpureFunctions(r"socket\.(gethostname|getfqdn|gethostbyname|socket)|platform\.node", MACHINE, ("replicas",)),
-    ImpureFunctions(r"(os|posix)\.(getpid|getcwd|listdir|scandir|stat|walk|uname|cpu_count)", MACHINE, ("replicas",)),
+    ImpureFunctions(r"(os|posix|nt)\.(getpid|getcwd|listdir|scandir|stat|walk|uname|cpu_count)", MACHINE, ("replicas",)),
     ImpureFunctions(r"(os\.path|posixpath|genericpath)\.(exists|isfile|isdir|getsize|getmtime)", MACHINE, ("replicas",)),
+    ImpureFunctions(r"nt\.(_path)?_(exists|isfile|isdir)", MACHINE, ("replicas",)),
 )
 """The first row that matches a name counts."""
 

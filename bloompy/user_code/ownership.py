@@ -20,6 +20,8 @@ _CORE_FOLDERS = tuple(f"{root}bloompy{os.sep}" for root in _ROOTS)
 _OUR_FOLDERS = tuple(f"{root}{package}{os.sep}" for root in _ROOTS for package in OUR_PACKAGES)
 _STANDARD_FILES = {lru_cache.__code__.co_filename, str(getattr(os, "__file__", ""))}
 _STANDARD_FOLDERS = tuple(os.path.dirname(file) + os.sep for file in _STANDARD_FILES if os.path.dirname(file))
+_WINDOWS_EXTENSIONS = os.path.join(sys.base_exec_prefix, "DLLs", "")
+"""On Windows, the compiled modules of the standard library lie beside its folder."""
 _INSTALLATION_FOLDERS = frozenset({"site-packages", "dist-packages"})
 
 
@@ -41,7 +43,9 @@ def owner_of_file(file: str) -> Owner:
     # This test comes first, because installed packages may lie inside the folder of the standard library.
     if not _INSTALLATION_FOLDERS.isdisjoint(folders):
         return Owner.INSTALLED
-    return Owner.PYTHON if file.startswith(("<frozen ", *_STANDARD_FOLDERS)) or "lib-dynload" in folders else Owner.USER
+    return (
+        Owner.PYTHON if file.startswith(("<frozen ", _WINDOWS_EXTENSIONS, *_STANDARD_FOLDERS)) or "lib-dynload" in folders else Owner.USER
+    )
 
 
 def owner_of_module(name: str) -> Owner:

@@ -6,6 +6,7 @@ All sources are listed before the copy begins. This lets the client copy several
 from __future__ import annotations
 
 import errno
+import posixpath
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
@@ -14,6 +15,7 @@ from typing import Any, Generic, TypeAlias, TypeVar
 
 from bloompy.base.aliased_paths import folded
 from bloompy_fs.client.concurrent_operations import OnError, for_each
+from bloompy_fs.client.local_trees import local_path
 from bloompy_fs.client.writes import Progress
 from bloompy_fs.common.paths import parent_of
 from bloompy_fs.errors import FsTimeout
@@ -40,6 +42,10 @@ class CopyPlan(Generic[S]):
         self._on_error = on_error
         self._directories: dict[str, S] = {}
         self._files: dict[str, S] = {}
+
+    def target_below(self, directory: str, relative: str) -> str:
+        """Return the path of a target below a directory. Raise OSError if no local file can have that path."""
+        return local_path(directory, relative) if self._is_local else posixpath.join(directory, relative)
 
     def add(self, source: S, target: str, is_dir: bool) -> None:
         """Add a source with its target. Add a directory before its contents.

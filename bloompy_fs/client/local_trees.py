@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 import os
+import posixpath
 import stat
 import sys
 from collections.abc import Callable, Iterator
@@ -11,6 +12,7 @@ from collections.abc import Callable, Iterator
 from attrs import frozen
 
 from bloompy.base.aliased_paths import WrittenPaths
+from bloompy.base.os_compat.paths import is_forbidden_name, with_slashes
 
 
 @frozen
@@ -58,7 +60,7 @@ def local_tree(source: str, on_error: Callable[[OSError], object]) -> Iterator[L
                 ancestors_by_path[path] = *ancestors, identity
                 subdirectories.append(name)
         relative = os.path.relpath(directory, source)
-        yield LocalEntry(directory, "" if relative == "." else relative, True, 0)
+        yield LocalEntry(directory, "" if relative == "." else with_slashes(relative), True, 0)
         for name in sorted(files):
             path = os.path.join(directory, name)
             try:
@@ -68,7 +70,7 @@ def local_tree(source: str, on_error: Callable[[OSError], object]) -> Iterator[L
             except OSError as error:
                 on_error(error)
             else:
-                yield LocalEntry(path, os.path.normpath(os.path.join(relative, name)), False, info.st_size)
+                yield LocalEntry(path, with_slashes(os.path.normpath(os.path.join(relative, name))), False, info.st_size)
 
 
 def _identity(path: str) -> tuple[int, int]:
@@ -90,6 +92,19 @@ def check_is_no_alias(path: str, written: WrittenPaths) -> None:
     """Raise FileExistsError if writing to `path` would replace another file of the same copy, as on a disk that ignores case."""
     if other := written.alias_of(path):
         raise FileExistsError(errno.EEXIST, f"this disk cannot tell the name from {other}; copy the file alone under a new name", path)
+
+
+def local_path(directory: str, relative: str) -> str:
+    """Return the local path for names from the file system, which `relative` separates by slashes.
+
+    Raises:
+        OSError: Windows forbids one of the names. With "C:x", for example, the copy would leave the directory.
+    """
+    path = posixpath.join(with_slashes(directory), relative)
+    for name in relative.split("/"):
+        if is_forbidden_name(name):
+            raise OSError(errno.EINVAL, f"Windows does not allow the name {name!r}; copy it alone under a new name", path)
+    return path
 
 
 def check_can_be_local(path: str) -> None:

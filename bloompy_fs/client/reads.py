@@ -20,6 +20,7 @@ from bloompy_fs.chunks.file_checksum import checksum_of
 from bloompy_fs.client.admin import AdminOperations
 from bloompy_fs.client.atomic_local_files import atomic_write_async
 from bloompy_fs.client.backoff import DataNodeBackoff, expected_back
+from bloompy_fs.client.local_trees import local_path
 from bloompy_fs.client.namespace import NamespaceOperations
 from bloompy_fs.client.writes import Progress
 from bloompy_fs.common.argument_checks import byte_range_of, check_target, path_of
@@ -311,7 +312,7 @@ class ReadOperations(AdminOperations, NamespaceOperations):
             return await self._copy_out(path, target, progress)
         local = os.fspath(target)
         if os.path.isdir(local):
-            local = os.path.join(local, name_of(path))
+            local = local_path(local, name_of(path))
         if os.path.lexists(local) and not replace:
             raise FsExists(errno.EEXIST, os.strerror(errno.EEXIST), local)
         # Fail early if the source is missing, before a local file is created.

@@ -14,10 +14,11 @@ from pathlib import Path
 from typing import Any, Literal, TypeAlias
 
 from bloompy.base.aliased_paths import WrittenPaths
+from bloompy.base.os_compat.paths import with_slashes
 from bloompy_fs.client.atomic_local_files import atomic_write_async
 from bloompy_fs.client.concurrent_operations import OnError
 from bloompy_fs.client.copy_plan import CopyPlan
-from bloompy_fs.client.local_trees import LocalEntry, check_can_be_local, check_is_no_alias, check_name, local_tree
+from bloompy_fs.client.local_trees import LocalEntry, check_can_be_local, check_is_no_alias, check_name, local_path, local_tree
 from bloompy_fs.client.reads import ReadOperations
 from bloompy_fs.client.tree_walk import TreeWalkOperations
 from bloompy_fs.client.writes import Progress, WriteOperations, opened
@@ -119,7 +120,7 @@ class TreeCopyOperations(TreeWalkOperations, WriteOperations, ReadOperations):
         plan = CopyPlan[Status](on_error, is_local=True)
         written = WrittenPaths()
         check_target(target)
-        local = os.fspath(target)
+        local = with_slashes(target)
         sources = _source_list(paths)
         into = os.path.isdir(local)
         if len(sources) > 1 and not into:
@@ -145,8 +146,8 @@ class TreeCopyOperations(TreeWalkOperations, WriteOperations, ReadOperations):
             os.utime(target, (status.accessed, status.modified))
 
         for path in map(path_of, sources):
-            root = os.path.join(local, name_of(path)) if into else local
             with plan.errors():
+                root = local_path(local, name_of(path)) if into else local
                 await self._add_tree_to_plan(path, root, plan)
         return await plan.carry_out(make_directory, get, copy_attributes if preserve else None, progress)
 
@@ -270,7 +271,8 @@ class TreeCopyOperations(TreeWalkOperations, WriteOperations, ReadOperations):
         async with aclosing(self.walk(path, on_error=plan.failed)) as statuses:
             async for status in statuses:
                 relative = status.path.removeprefix(path).strip("/")
-                plan.add(status, os.path.join(target, relative) if relative else target, status.is_dir)
+                with plan.errors():
+                    plan.add(status, plan.target_below(target, relative) if relative else target, status.is_dir)
 
     async def _resolve_target(self, target: str, several: bool, merge: bool = False) -> Callable[[str, bool], str]:
         """Check the target of a copy, and return a function that computes where each source goes.

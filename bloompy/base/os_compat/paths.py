@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import os
 import re
-import shlex
 
 from bloompy.base.os_compat import IS_WINDOWS
 
-_PLAIN_WINDOWS_ARGUMENT = r"[\w+=:./\\~-]+"
+_PLAIN_ARGUMENT = r"[\w+=:./\\-]+" if IS_WINDOWS else r"[\w@%+=:,./-]+"
 _FORBIDDEN_WINDOWS_NAME = r'(?is).*[<>:"\\|?*\x00-\x1f].*|.*[. ]|(CON|CONIN\$|CONOUT\$|PRN|AUX|NUL|(COM|LPT)[1-9¹²³]) *(\..*)?'
 """The rules are from Microsoft's page "Naming Files, Paths, and Namespaces"."""
 
@@ -29,17 +28,28 @@ def real_path(path: str) -> str:
     return with_slashes(os.path.realpath(path))
 
 
+def relative_path(path: str | os.PathLike[str], start: str | os.PathLike[str] | None = None) -> str:
+    """Return `os.path.relpath` with slashes. A path on another drive of Windows stays absolute."""
+    try:
+        return with_slashes(os.path.relpath(path, start))
+    except ValueError:
+        return with_slashes(path)
+
+
 def is_forbidden_name(name: str) -> bool:
     """Return whether no local file can have this name. Windows would take it for a device, a drive, a path or another name."""
     return IS_WINDOWS and re.fullmatch(_FORBIDDEN_WINDOWS_NAME, name) is not None
 
 
 def shell_quoted(argument: str) -> str:
-    """Quote an argument of a command that the user can paste. On Windows, only double quotes work in both cmd and PowerShell."""
+    """Return an argument for a command that the user can paste. It gets quotes only if the shell needs them."""
+    return argument if re.fullmatch(_PLAIN_ARGUMENT, argument, re.ASCII) else in_shell_quotes(argument)
+
+
+def in_shell_quotes(argument: str) -> str:
+    """Put an argument in quotes. On Windows these are double quotes, because cmd knows no others."""
     if not IS_WINDOWS:
-        return shlex.quote(argument)
-    if re.fullmatch(_PLAIN_WINDOWS_ARGUMENT, argument):
-        return argument
+        return "'" + argument.replace("'", "'\"'\"'") + "'"
     # Backslashes before a quote, also before the closing one, would escape it.
     escaped = re.sub(r'(\\+)(?="|\Z)', r"\1\1", argument).replace('"', '""')
     return f'"{escaped}"'

@@ -25,7 +25,7 @@ from attrs import evolve, field, frozen
 from bloompy.analysis.dependencies import ranks_rows
 from bloompy.base.human_readable_text import did_you_mean
 from bloompy.base.notebook_cells import cell_name
-from bloompy.base.os_compat.paths import with_slashes
+from bloompy.base.os_compat.paths import relative_path
 from bloompy.engine.explain.explanation import Counts, DriverPlan, Explanation, IndexPlan, RelationPlan, RulePlan, StepPlan, StratumPlan
 from bloompy.engine.explain.profile import Profile, rule_identity
 from bloompy.engine.explain.rule_drivers import OTHER_COUNTS, RuleDriver, base_name, drivers_of, pop_counts, target_text
@@ -401,7 +401,7 @@ def place_of(rule: Rule) -> str:
     if cell_name(rule.span.file) is not None:
         return f"{rule.span}{stage}"
     is_below_cwd = path.startswith(os.path.join(os.getcwd(), ""))
-    file = with_slashes(os.path.relpath(path)) if is_below_cwd else os.path.basename(rule.span.file)
+    file = relative_path(path) if is_below_cwd else os.path.basename(rule.span.file)
     return f"{file}:{rule.span.line}{stage}"
 
 

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Self
 from bloompy.base.aliased_paths import WrittenPaths
 from bloompy.errors import NodeStopped, UsageError
 from bloompy.machine import REAL_MACHINE, Machine, running_on
+from bloompy.machine.unix_only import require_unix
 from bloompy.runtime.deferred_signals import held_interrupts
 from bloompy.runtime.not_running import set_at_start
 from bloompy.runtime.observing.server_info import LONGEST_NAME
@@ -79,6 +80,7 @@ class LocalServers(ABC):
         self.machine: Machine = REAL_MACHINE if self._simulated is None else self._simulated.world.machine
         if processes:
             self.machine.require_real("processes=True", "leave it out: each simulated server is a process of its own")
+            require_unix("a cluster with processes=True")
         if directory is not None:
             self.machine.require_real(f"a cluster in the directory {directory}", "leave it out: simulated servers have their own disks")
         self._kinds = kinds

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 import sys
 from importlib.resources import files
 from importlib.util import find_spec
@@ -10,6 +9,7 @@ from pathlib import Path
 
 import click
 
+from bloompy.base.os_compat.paths import shell_quoted
 from bloompy.base.plain_text import encoding_of, plain_text
 from bloompy.notebook.example_notebooks import copy_notebooks
 from bloompy.tools.command_base import ConfigurableCommand
@@ -79,7 +79,7 @@ def _copy_notebooks(folder: Path) -> None:
     write_table([(str(path), "written" if is_new else "kept, because it exists") for path, is_new in is_written.items()])
     if find_spec("jupyterlab") is None or find_spec("anywidget") is None:
         write_out("\nThey need packages that are not installed here: pip install jupyterlab anywidget")
-    write_out(f"\nOpen them with: jupyter lab {shlex.quote(str(folder))}")
+    write_out(f"\nOpen them with: jupyter lab {shell_quoted(str(folder))}")
 
 
 def _test_protocol(path: Path, browser: bool, picture: Path | None) -> None:
