@@ -26,12 +26,13 @@ except ModuleNotFoundError as error:
     raise ModuleNotFoundError(f"{error}; install it with the extra: pip install 'bloompy[fsspec]'", name=error.name) from None
 
 from bloompy.base.aliased_paths import WrittenPaths
+from bloompy.base.os_compat.paths import with_slashes
 from bloompy.errors import UsageError
 from bloompy.machine import machine_for
 from bloompy.tools.credential_options import read_secret
 from bloompy.transports.credentials import GivenTLS, Secret
 from bloompy_fs.blocking import Client
-from bloompy_fs.client.local_trees import check_is_no_alias
+from bloompy_fs.client.local_trees import check_is_no_alias, check_names_are_allowed
 from bloompy_fs.common.namenode_addresses import groups as groups_of
 from bloompy_fs.common.paths import normal, parent_of
 from bloompy_fs.errors import FsNotADirectory, FsNotFound, error_of
@@ -321,6 +322,8 @@ class BloompyFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has
         status = self.client.stat(self._strip_protocol(rpath))
         target = outfile or (lpath if isfilelike(lpath) else None)
         if target is None:
+            local = with_slashes(lpath)  # fsspec has built this path, perhaps from the names of the source.
+            check_names_are_allowed((name for name in status.path.split("/") if f"/{with_slashes(name)}/" in f"/{local}/"), local)
             directory = os.fspath(lpath) if status.is_dir else os.path.dirname(os.fspath(lpath))
             os.makedirs(directory or ".", exist_ok=True)
             if status.is_dir:

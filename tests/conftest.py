@@ -18,6 +18,7 @@ import pytest
 
 from bloompy_mr.data import class_registry
 from tests.random.compare import lowered
+from tests.windows.selection import is_left_out
 
 pytest_plugins = [
     "tests.busy_machine",
@@ -52,9 +53,13 @@ def pytest_unconfigure() -> None:
         shutil.rmtree(path, ignore_errors=True)
 
 
+def pytest_ignore_collect(collection_path: Path) -> bool | None:
+    return is_left_out(collection_path) or None
+
+
 def import_a_share(folders: list[str], worker: int, workers: int) -> None:
     """Import some of the files of tests. In a new clone each process would compile all of them; now it finds most of them compiled by others."""
-    files = sorted(path for folder in folders for path in Path(folder).resolve().rglob("test_*.py"))
+    files = sorted(path for folder in folders for path in Path(folder).resolve().rglob("test_*.py") if not is_left_out(path))
     for path in files[worker::workers]:
         with suppress(Exception, pytest.skip.Exception):  # pytest tells of it when it comes to this file
             importlib.import_module(".".join(path.relative_to(ROOT).with_suffix("").parts))

@@ -1,5 +1,5 @@
 # This workflow has never run, because the project has no public repository yet. Only actionlint has checked it.
-# Nobody has tried bloompy on macOS either, so expect failures there at first.
+# Nobody has tried bloompy on macOS or on a real Windows either, so expect failures there at first.
 # All logic is in the scripts of .ci, so that you can repeat each failure on your own machine.
 name: CI
 
@@ -33,10 +33,25 @@ jobs:
         with:
           # The last version becomes python3, and runs all tests. .ci/pythons finds the other one.
           python-version: |
-            3.14
+            3.15
             3.11
       - uses: actions/setup-node@v5
         with:
           node-version: 22
       # The runner's user is not root, so the end of the log lists the tests that were left out.
       - run: .ci/run
+
+  # .ci/wine runs the same tests under Wine. tests/windows/selection.py lists them.
+  windows:
+    runs-on: windows-latest
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.13"
+      - run: python -m venv .venv
+      - run: .venv\Scripts\python -m pip install -c requirements-dev.lock -e ".[test]" ipykernel
+      - run: .venv\Scripts\python -m pytest -n auto -m "not slow" --no-skips

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from bloompy.base import os_compat
+from bloompy.base.os_compat import IS_WINDOWS
 from bloompy.errors import UsageError
 
 REAL_JOBS = "MapReduce outside a simulation"
@@ -10,5 +10,5 @@ REAL_JOBS = "MapReduce outside a simulation"
 
 def require_unix(feature: str) -> None:
     """On Windows, raise a UsageError of one line. `feature` is the subject of its sentence, such as "the demo"."""
-    if os_compat.IS_WINDOWS:
+    if IS_WINDOWS:
         raise UsageError(f"{feature} does not run on Windows: use Linux, for example in WSL (wsl --install)")

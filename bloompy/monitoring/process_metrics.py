@@ -29,7 +29,7 @@ def process_metrics() -> Iterator[Metric]:
 def _start_time() -> float:
     """Return when this process started, in seconds since 1970."""
     # The name of the process is in parentheses and may contain spaces, so split only what follows it.
-    after_name = (_SELF / "stat").read_text().rpartition(")")[2].split()
+    after_name = (_SELF / "stat").read_bytes().rpartition(b")")[2].split()
     # Index 19 is the field `starttime`, in clock ticks since the machine booted.
     since_boot_s = int(after_name[19]) / os.sysconf("SC_CLK_TCK")
     # CLOCK_BOOTTIME exists only on Linux, like /proc/self/stat.

@@ -7,6 +7,7 @@ import glob
 import os
 import re
 import secrets
+import sys
 import time
 from collections.abc import AsyncIterator, Iterator
 from contextlib import ExitStack, asynccontextmanager, contextmanager, suppress
@@ -89,7 +90,7 @@ def _stem(path: str) -> str:
     directory, name = os.path.split(path)
     if len(os.fsencode(name)) <= _STEM_BYTES:
         return path
-    return os.path.join(directory, os.fsdecode(os.fsencode(name)[:_STEM_BYTES]))
+    return os.path.join(directory, os.fsencode(name)[:_STEM_BYTES].decode(sys.getfilesystemencoding(), "ignore"))
 
 
 def _remove_stale_temporaries(stem: str) -> None:

@@ -7,7 +7,7 @@ import os
 import posixpath
 import stat
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 
 from attrs import frozen
 
@@ -101,10 +101,15 @@ def local_path(directory: str, relative: str) -> str:
         OSError: Windows forbids one of the names. With "C:x", for example, the copy would leave the directory.
     """
     path = posixpath.join(with_slashes(directory), relative)
-    for name in relative.split("/"):
+    check_names_are_allowed(relative.split("/"), path)
+    return path
+
+
+def check_names_are_allowed(names: Iterable[str], path: str) -> None:
+    """Raise OSError if Windows forbids one of the names that a local `path` has taken from the file system."""
+    for name in names:
         if is_forbidden_name(name):
             raise OSError(errno.EINVAL, f"Windows does not allow the name {name!r}; copy it alone under a new name", path)
-    return path
 
 
 def check_can_be_local(path: str) -> None:

@@ -165,7 +165,7 @@ class ServedDirectory(LocalCluster):
         The lock lasts until this process, and every server that inherits the file, has closed it.
         """
         (self.directory / name).touch(0o600)  # private, because any user who can open the file can take the lock
-        file = self._stack.enter_context((self.directory / name).open("w"))
+        file = self._stack.enter_context((self.directory / name).open("w", encoding="utf-8"))
         deadline = time.monotonic() + timeout_s
         while True:
             try:

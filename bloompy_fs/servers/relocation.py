@@ -112,14 +112,14 @@ def stopped_datanode(directory: Path) -> DataNodeIdentity:
     identity = identity_in(directory) if directory.is_dir() else None
     if identity is None:
         raise UsageError(f"{directory} is not the directory of a DataNode", hint="name the directory from --data-dir")
-    with suppress(FileNotFoundError), (directory / "lock").open("r+") as lock:  # without the file, no DataNode runs here
+    with suppress(FileNotFoundError), (directory / "lock").open("r+", encoding="utf-8") as lock:  # without the file, no DataNode runs here
         _lock(lock, directory)
     return identity
 
 
 def set_cluster(directory: Path, cluster: str) -> None:
     """Write a new cluster id into a DataNode's directory, and keep the DataNode's name. Raise UsageError if the directory is in use."""
-    with (directory / "lock").open("a") as lock:
+    with (directory / "lock").open("a", encoding="utf-8") as lock:
         _lock(lock, directory)
         with closing(ChunkStore(directory)) as store:
             store.set_identity(DataNodeIdentity(store.identity(DataNodeIdentity("")).node, cluster))

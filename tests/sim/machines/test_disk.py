@@ -46,7 +46,7 @@ def write(files: Files, path: Path, data: bytes, syncs: bool = True) -> None:
 
 
 def contents(directory: Path) -> dict[str, bytes]:
-    return {str(path.relative_to(directory)): path.read_bytes() for path in sorted(directory.rglob("*")) if path.is_file()}
+    return {path.relative_to(directory).as_posix(): path.read_bytes() for path in sorted(directory.rglob("*")) if path.is_file()}
 
 
 # --- an independent model ----------------------------------------------------------------------------------------
