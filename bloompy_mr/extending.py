@@ -8,6 +8,8 @@ from typing import Any, get_origin
 import msgspec
 
 from bloompy.errors import UsageError
+from bloompy.schema.sendable_types import UNDEFINED_TYPE_HINT
+from bloompy.values.type_aliases import spelled_out
 from bloompy_mr.jobs.client_protocol import EXTENSION_REQUESTS, REQUESTS
 from bloompy_mr.rules.extensible.admission import Admission
 from bloompy_mr.rules.extensible.calls import Calls
@@ -69,9 +71,7 @@ def _with_inherited(cls: type, attribute: str, keyword: str, declared: Mapping[s
     """Check the types in a class keyword, and return them with those that the bases have in `attribute`."""
     if not isinstance(declared, Mapping) or not all(isinstance(name, str) for name in declared):
         raise UsageError(f"{cls.__name__} has {keyword}={declared!r:.200}", hint=f'give a type for each name: {keyword}={{"name": str}}')
-    for name, annotation in declared.items():
-        _check_type(f"{name!r} in {keyword}= of {cls.__name__}", annotation)
-    types = dict(declared)
+    types = {name: _checked_type(f"{name!r} in {keyword}= of {cls.__name__}", annotation) for name, annotation in declared.items()}
     for base in cls.__bases__:
         for name, annotation in getattr(base, attribute, {}).items():
             if types.setdefault(name, annotation) != annotation:
@@ -80,8 +80,12 @@ def _with_inherited(cls: type, attribute: str, keyword: str, declared: Mapping[s
     return types
 
 
-def _check_type(place: str, annotation: Any) -> None:
-    """Raise UsageError unless the JobTracker can build hashable values of this type from plain data."""
+def _checked_type(place: str, annotation: Any) -> Any:
+    """Return a type without aliases. Raise UsageError unless the JobTracker can build hashable values of it from plain data."""
+    try:
+        annotation = spelled_out(annotation)
+    except NameError as error:
+        raise UsageError(f"{place} has a type that cannot be used: {error}", hint=UNDEFINED_TYPE_HINT) from None
     hint = "give a type such as float, tuple[str, int] or a frozen data class"
     if not (annotation is None or callable(annotation) or get_origin(annotation)):
         raise UsageError(f"{place} is {annotation!r:.200}, which is not a type", hint=hint)
@@ -91,3 +95,4 @@ def _check_type(place: str, annotation: Any) -> None:
         msgspec.msgpack.Decoder(annotation)
     except (TypeError, NameError) as error:
         raise UsageError(f"{place} has a type that cannot be sent: {error}", hint=hint) from None
+    return annotation

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import inspect
 import sys
+import typing
 from collections.abc import Callable
 from typing import Any
 
@@ -25,10 +26,34 @@ def signature_of(function: Callable[..., Any]) -> inspect.Signature:
 def annotations_of(owner: Any) -> dict[str, Any]:
     """Return the annotations of a function, or those in the body of a class. Any other object has none.
 
-    Each is a type or the text of a type. A part that Python cannot evaluate yet is a `ForwardRef`.
+    Each is a type or the text of a type. One that Python cannot evaluate yet is a text, as if it had quotes.
     """
     if not callable(owner):
         return {}
     if sys.version_info >= (3, 14):
-        return inspect.get_annotations(owner, format=Format.FORWARDREF)
+        annotations = inspect.get_annotations(owner, format=Format.FORWARDREF)
+        undefined = [name for name, annotation in annotations.items() if _has_forward_reference(annotation)]
+        texts = inspect.get_annotations(owner, format=Format.STRING) if undefined else {}
+        return annotations | {name: texts[name] for name in undefined}
     return inspect.get_annotations(owner)
+
+
+def _has_forward_reference(annotation: Any) -> bool:
+    """Return whether Python has failed to evaluate a part of a lazy annotation. A reference that comes from quotes has no owner."""
+    if isinstance(annotation, typing.ForwardRef):
+        return getattr(annotation, "__owner__", None) is not None
+    return any(map(_has_forward_reference, typing.get_args(annotation)))
+
+
+def type_hints_of(owner: Any, scope: dict[str, Any] | None = None, *, with_notes: bool = False) -> dict[str, Any]:
+    """Return the annotations of a function, or of a class and its bases, with all texts evaluated.
+
+    Args:
+        owner: the function or class.
+        scope: the names that the texts may use. By default, these are the names of the owner's module.
+        with_notes: whether to keep `Annotated`.
+
+    Raises:
+        NameError: an annotation names something that is not defined. The caller must do without the types, or tell the user.
+    """
+    return typing.get_type_hints(owner, scope, None if scope is None else {}, include_extras=with_notes)

@@ -7,16 +7,22 @@ object, and that object's `__repr__` may hide a field on purpose. So this module
 from __future__ import annotations
 
 import re
+import sys
 from collections.abc import Iterator
 
 _UNORDERED = ("frozenset({", "frozendict({")
 _CLOSING = {"(": ")", "[": "]", "{": "}"}
-_TOKEN = r"""(?s)'(?:[^'\\]|\\.)*+'|"(?:[^"\\]|\\.)*+"|frozen(?:set|dict)\(|, |\w+|."""
+_QUOTED = r""""(?:[^"\\]|\\.)*+"|'(?:[^'\\]|\\.)*+'"""
+_TOKEN = rf"(?s){_QUOTED}|frozen(?:set|dict)\(|, |\w+|."
+_HAS_BUILTIN_FROZENDICT = sys.version_info >= (3, 15)
 
 
 def stable_repr(value: object) -> str:
     """Return the `repr` of a value, with the items of each frozenset and frozendict in it sorted."""
     text = repr(value)
+    if _HAS_BUILTIN_FROZENDICT and "frozendict()" in text:
+        # Python's empty frozendict equals ours, so it must sort as ours does. Quoted texts stay as they are.
+        text = re.sub(rf"({_QUOTED})|\bfrozendict\(\)", lambda match: match[1] or "frozendict({})", text)
     if "({" not in text or not any(opening in text for opening in _UNORDERED):
         return text
     try:

@@ -10,7 +10,8 @@ from bloompy.base.durability_types import Durability, Was
 from bloompy.base.source_span import Span
 from bloompy.collections.durability import durability, past
 from bloompy.errors import DeclarationError, RowError
-from bloompy.schema import Row, Schema, parse_schema, resolver
+from bloompy.schema import Schema, parse_schema, resolver
+from bloompy.schema.schema import schema_of_row_class
 
 
 def read_schema_argument(schema: Any, extra_arguments: tuple[Any, ...] = ()) -> tuple[Schema, Span]:
@@ -29,8 +30,8 @@ def read_schema_argument(schema: Any, extra_arguments: tuple[Any, ...] = ()) -> 
         raise DeclarationError("the columns must be in one string", span, hint=f'write "{columns}"')
     if isinstance(schema, str):
         return parse_schema(schema, resolver(frame), span), span
-    if isinstance(schema, type) and issubclass(schema, Row) and hasattr(schema, "schema"):
-        return schema.schema, span
+    if (row_schema := schema_of_row_class(schema)) is not None:
+        return row_schema, span
     raise DeclarationError(f"{schema!r} is not a schema", span, hint='give a string such as "src, dst -> cost: int" or a Row class')
 
 

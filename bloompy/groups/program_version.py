@@ -25,7 +25,7 @@ from bloompy.groups.shape import shape_of, single_node_class
 from bloompy.ir.printer import rule_text
 from bloompy.program import Bloom, machine_of
 from bloompy.program.start_params import unset_start_params
-from bloompy.values.frozen_mappings import frozendict
+from bloompy.values.frozen_mappings import FROZENDICTS
 from bloompy.values.hashing import digest
 
 
@@ -144,7 +144,7 @@ def _value_checksum(value: Any) -> int:
 
 def _stable_text(value: Any) -> str:
     """Describe a value without memory addresses, and without the order of sets. Of an unknown object, only the type counts."""
-    if isinstance(value, dict | frozendict):
+    if isinstance(value, (dict, *FROZENDICTS)):
         return _stable_text({(_stable_text(key), _stable_text(item)) for key, item in value.items()})
     if isinstance(value, set | frozenset):
         return repr(sorted(map(_stable_text, value)))

@@ -20,6 +20,7 @@ from bloompy.lang.mistakes.wrong_types import type_of
 from bloompy.lang.symbol_table import MISSING, MethodNames
 from bloompy.lattices import is_lattice, lbag, lbool, lmap, lset
 from bloompy.schema import Row
+from bloompy.values.type_aliases import spelled_out
 
 _METHODS_RETURNING_ITEMS = ("split", "rsplit", "splitlines", "partition", "rpartition", "keys", "values", "items")
 """The methods of Python's strings and dicts that return several items."""
@@ -163,4 +164,7 @@ def _of_call(names: MethodNames, function: nodes.Expression) -> NameKind:
         return of_type(called)
     if any(called is builtin for builtin in (len, abs, round, ord, any, all)):
         return NameKind.SCALAR
-    return of_type(annotations_of(called).get("return", Any))
+    try:
+        return of_type(spelled_out(annotations_of(called).get("return", Any)))
+    except NameError:  # An alias may use a name that only type checkers import.
+        return NameKind.UNKNOWN

@@ -22,6 +22,7 @@ from bloompy.errors import DeclarationError, UnorderableValues
 from bloompy.lattices.base import Lattice, LatticeType, is_lattice
 from bloompy.lattices.monotone_functions import Growth
 from bloompy.lattices.values import GREATEST, LEAST, Bag, Map
+from bloompy.values.type_aliases import spelled_out
 
 
 class lmax(Lattice):
@@ -298,6 +299,7 @@ class lmap(Lattice):
     of: ClassVar[type[Lattice]] = ByType
 
     def __init__(self, of: type[Lattice] | None = None, *, durable: Durability = False, was: Was = ()) -> None:
+        of = spelled_out(of)
         if of is not None and not is_lattice(of):
             raise DeclarationError(f"lmap({of!r})", Span.of_caller(), hint="give the lattice of the values: lmap(lattice.lmin)")
         self.lattice = _map_of(of) if of is not None else type(self)
@@ -306,6 +308,7 @@ class lmap(Lattice):
         self.span = Span.of_caller()
 
     def __class_getitem__(cls, of: Any) -> type[Lattice]:
+        of = spelled_out(of)
         if not is_lattice(of):
             raise TypeError(f"lmap needs a lattice, as in lmap[lmin], not {of!r}")
         return _map_of(of)

@@ -13,6 +13,7 @@ from attrs import frozen
 from bloompy.base.source_span import Span
 from bloompy.errors import DeclarationError
 from bloompy.lattices.base import Lattice, is_lattice
+from bloompy.values.type_aliases import spelled_out
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -77,6 +78,8 @@ def _marked(arguments: tuple[Any, ...], to: type[Lattice] | None, morphism: bool
     Without parentheses, `arguments` holds just the function, which is marked and returned. Otherwise `arguments` holds the lattices of
     the function's parameters, and the result is a decorator.
     """
+    arguments = tuple(map(spelled_out, arguments))
+    to = spelled_out(to)
     if len(arguments) == 1 and to is None and callable(arguments[0]) and not is_lattice(arguments[0]):
         arguments[0].__bloompy_growth__ = Growth(morphism=morphism)
         return arguments[0]

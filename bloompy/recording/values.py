@@ -26,7 +26,7 @@ from bloompy.errors import WireError
 from bloompy.ir.program import Program
 from bloompy.lattices import GREATEST, LEAST, Bag, Map, is_lattice
 from bloompy.schema.sendable_types import classes_in_columns
-from bloompy.values.frozen_mappings import frozendict, is_frozen_mapping
+from bloompy.values.frozen_mappings import FROZENDICTS, frozendict, is_frozen_mapping
 from bloompy.values.records import record_class
 from bloompy.values.zoned_times import zone_name_if_ambiguous, zone_named
 
@@ -195,7 +195,7 @@ def _decompose(value: Any) -> tuple[str, type, Any]:
     if (names := _field_names(cls)) is not None and cls is not Program:
         return "fields", cls, tuple((name, getattr(value, name)) for name in names)
     if is_frozen_mapping(cls):
-        return "mapping", cls, tuple(value.items())
+        return "mapping", frozendict if cls in FROZENDICTS else cls, tuple(value.items())
     return "other", cls, repr(value)[:200]
 
 

@@ -17,7 +17,6 @@ from bloompy.schema.column_parser import Resolve as Resolve
 from bloompy.schema.column_parser import resolver as resolver
 from bloompy.schema.columns import Column as Column
 from bloompy.schema.keyless_row import KeylessRow as KeylessRow
-from bloompy.schema.row_class_columns import annotations_of as annotations_of
 from bloompy.schema.row_class_columns import key as key
 from bloompy.schema.row_class_columns import private as private
 from bloompy.schema.schema import FITS as FITS

@@ -12,9 +12,11 @@ from typing import Any
 
 import attrs
 
+from bloompy.base.signatures import annotations_of, type_hints_of
 from bloompy.lattices import is_lattice
-from bloompy.schema.row_class_columns import annotations_of
+from bloompy.schema.row_class_columns import columns_with_arguments
 from bloompy.values.records import record_class
+from bloompy.values.type_aliases import concrete_type, spelled_out
 
 _UNIONS = (typing.Union, types.UnionType)
 
@@ -34,7 +36,7 @@ def class_of(annotation: Any) -> Any:
 def type_of_values(column_type: Any) -> Any:
     """Return the type that the values of a column have. A lattice names it in its attribute `values`."""
     if is_lattice(column_type):
-        return Any if column_type.values is None else column_type.values
+        return Any if column_type.values is None else spelled_out(column_type.values)
     return column_type
 
 
@@ -65,19 +67,19 @@ def field_types(annotation: Any) -> Mapping[str, Any]:
     Raises:
         NameError: an annotation names something that the module of its class does not have.
     """
+    variables = dict(zip(getattr(class_of(annotation), "__parameters__", ()), typing.get_args(annotation), strict=False))
+    return {name: _simplified(written, variables) for name, written in field_annotations(annotation).items()}
+
+
+def field_annotations(annotation: Any) -> dict[str, Any]:
+    """Return the annotation of each field of a record or named tuple, spelled out but with its notes. Raise as `field_types` does."""
     cls = class_of(annotation)
-    variables = dict(zip(getattr(cls, "__parameters__", ()), typing.get_args(annotation), strict=False))
-    return {name: _simplified(written, variables) for name, written in field_annotations(cls).items()}
-
-
-def field_annotations(cls: Any) -> dict[str, Any]:
-    """Return the annotation of each field of a record or named tuple, evaluated but otherwise as written. Raise as `field_types` does."""
     record = record_class(cls)
     names = tuple_field_names(cls) if record is None else record.names
     if not names:
         return {}
     if record is None and hasattr(getattr(cls, "schema", None), "columns"):  # a `Row` class
-        return {column.name: type_of_values(column.type) for column in cls.schema.columns}
+        return {column.name: type_of_values(column.type) for column in columns_with_arguments(annotation)}
     annotations = dict.fromkeys(names, Any)
     if attrs.has(cls):  # A field can have its type without an annotation: `attr.ib(type=int)`.
         annotations |= {field.name: field.type for field in attrs.fields(cls) if field.type is not None}
@@ -91,8 +93,8 @@ def field_annotations(cls: Any) -> dict[str, Any]:
             # `make_dataclass` gives a field without a type the text "typing.Any".
             scope = {"typing": typing, **inner_names, **own_names, **module_names}
             holder = type(base.__name__, (), {"__annotations__": written})
-            annotations |= typing.get_type_hints(holder, scope, {}, include_extras=True)
-    return annotations
+            annotations |= type_hints_of(holder, scope, with_notes=True)
+    return {name: spelled_out(written) for name, written in annotations.items()}
 
 
 def has_init_variables(cls: type) -> bool:
@@ -102,20 +104,15 @@ def has_init_variables(cls: type) -> bool:
 
 
 def _simplified(annotation: Any, variables: Mapping[Any, Any]) -> Any:
-    """Remove what only type checkers need: `Annotated`, `Final`, `NewType`, aliases and type variables."""
+    """Remove what only type checkers need: `Annotated`, `Final`, `NewType` and type variables."""
     origin = typing.get_origin(annotation)
     arguments = typing.get_args(annotation)
     if origin in (typing.Annotated, typing.Final):
         return _simplified(arguments[0], variables)
     if isinstance(annotation, typing.NewType):
-        return _simplified(annotation.__supertype__, variables)
+        return _simplified(spelled_out(annotation.__supertype__), variables)
     if isinstance(annotation, typing.TypeVar):
-        return variables[annotation] if annotation in variables else _simplified(annotation.__bound__ or Any, {})
-    if type(alias := class_of(annotation)).__name__ == "TypeAliasType":
-        if alias in variables:  # The alias refers to itself.
-            return Any
-        given = {variable: _simplified(argument, variables) for variable, argument in zip(alias.__type_params__, arguments, strict=False)}
-        return _simplified(alias.__value__, {**variables, **given, alias: Any})
+        return variables[annotation] if annotation in variables else _simplified(concrete_type(annotation), {})
     if origin is typing.Literal or annotation is ... or annotation is None:
         return annotation
     simple_arguments = tuple(_simplified(argument, variables) for argument in arguments)

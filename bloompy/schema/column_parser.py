@@ -9,12 +9,15 @@ from collections.abc import Callable
 from typing import Any, TypeAlias
 
 from bloompy.base.comma_splitting import between_commas
+from bloompy.base.lazy_imports import resolve_lazy_import
 from bloompy.base.source_span import Span
 from bloompy.errors import SchemaError
 from bloompy.lattices import NAMES
 from bloompy.schema.columns import Column
 from bloompy.schema.type_checks import check_of
+from bloompy.schema.type_texts import plain_type_text
 from bloompy.values.frozen_mappings import frozendict
+from bloompy.values.type_aliases import concrete_type
 
 Resolve: TypeAlias = Callable[[str], Any]
 """A function that evaluates the text of a type in the scope of the declaration. It raises whatever `eval` raises, such as NameError."""
@@ -59,28 +62,42 @@ def _parse_column(text: str, is_key: bool, resolve: Resolve, span: Span | None) 
         raise SchemaError(f"{text!r} is not a column", span, hint='write "name" or "name: type", with commas between columns')
     if colon and not type_text:
         raise SchemaError(f"column {name!r} has a colon but no type", span, hint=f'write "{name}: int" or just "{name}"')
-    column_type = resolve_type(name, type_text, resolve, span)
+    column_type, type_text = resolve_type(name, type_text, resolve, span)
     return Column(name, column_type, type_text, is_key, is_address, private=bool(private_marks))
 
 
-def resolve_type(name: str, text: str, resolve: Resolve, span: Span | None) -> Any:
-    """Evaluate the text of the type of the column `name`. An empty text gives `Any`.
+def resolve_type(name: str, written: Any, resolve: Resolve, span: Span | None) -> tuple[Any, str]:
+    """Return the type of the column `name`, and the text of that type. Neither has aliases or type variables.
+
+    Args:
+        written: a type, or its text. An empty text gives `Any`.
 
     Raises:
         SchemaError: the text cannot be evaluated, or its value is not a type.
     """
-    if not text:
-        return Any
+    if written == "":
+        return Any, ""
+    is_text = isinstance(written, str)
+    text = written if is_text else _printed(written)
     try:
-        annotation = resolve(text)
+        annotation = resolve(text) if is_text else written
+        column_type = concrete_type(annotation)
         # The result is not needed here. The call raises TypeError if the annotation is not a type.
-        check_of(annotation)
+        check_of(column_type)
     except Exception as error:
         hint = "use a Python type, such as str, int or `float | None`, or a class that is imported or defined above"
         if isinstance(error, NameError) and error.name in _MODULE_OF_TYPE:
             hint = f"write `from {_MODULE_OF_TYPE[error.name]} import {error.name}` at the top of the module"
+        elif isinstance(error, NameError):
+            hint += "; an import under `if TYPE_CHECKING:` is not enough"
         raise SchemaError(f"type {text!r} of column {name!r} cannot be used: {error}", span, hint=hint) from None
-    return annotation
+    if column_type is not annotation:
+        text = plain_type_text(column_type) if is_text else _printed(column_type)
+    return column_type, text
+
+
+def _printed(annotation: Any) -> str:
+    return annotation.__name__ if isinstance(annotation, type) else str(annotation)
 
 
 def resolver(frame: types.FrameType) -> Resolve:
@@ -101,7 +118,7 @@ def resolver(frame: types.FrameType) -> Resolve:
         # Most types are one name. To look it up is many times faster than to merge the namespaces, and to compile the text.
         for namespace in (*namespaces, frame.f_globals, _KNOWN_TYPES, frame.f_builtins):
             if text in namespace:
-                return namespace[text]
+                return resolve_lazy_import(namespace[text])
         return eval(text, _KNOWN_TYPES | frame.f_globals, ChainMap(*namespaces))
 
     return resolve

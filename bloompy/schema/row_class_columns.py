@@ -6,9 +6,10 @@ import inspect
 import keyword
 from collections.abc import Mapping
 from functools import lru_cache
-from importlib import import_module
 from operator import itemgetter
-from typing import Any, TypeVar, overload
+from typing import Any, TypeVar, get_origin, overload
+
+from attrs import evolve
 
 from bloompy.base.source_span import Span
 from bloompy.errors import SchemaError
@@ -16,6 +17,8 @@ from bloompy.lattices import Lattice
 from bloompy.schema.column_parser import Resolve, resolve_type
 from bloompy.schema.columns import TUPLE_ATTRIBUTES, Column
 from bloompy.schema.type_checks import check_of, hashable
+from bloompy.schema.type_texts import plain_type_text
+from bloompy.values.type_aliases import concrete_type, spelled_out
 
 _CLASS_DUNDERS = frozenset(name for name in dir(type) if name.startswith("__"))
 
@@ -93,18 +96,6 @@ def private(*, default: Any = _NO_DEFAULT) -> Any:
     return _FieldFlags(private=True, default=default)
 
 
-def annotations_of(cls: type) -> Mapping[str, Any]:
-    """Return the annotations in the body of a class, without the inherited ones. Each is a type, or the text of a type."""
-    try:
-        return inspect.get_annotations(cls)
-    except NameError:
-        # In Python 3.14 and later, the call above evaluates the annotations, and fails if one has an unknown name. Return them as text, so
-        # that `resolve_type` raises an error that names the column.
-        annotationlib = import_module("annotationlib")
-        texts: Mapping[str, Any] = annotationlib.get_annotations(cls, format=annotationlib.Format.STRING)
-        return texts
-
-
 def columns_of_fields(
     cls: type, annotations: Mapping[str, Any], resolve: Resolve, span: Span, is_keyless: bool
 ) -> tuple[list[Column], bool]:
@@ -123,18 +114,29 @@ def columns_of_fields(
         if is_keyless and flags.key:
             hint = f"leave out key(), or write `class {cls.__name__}(Row)`"
             raise SchemaError(f"{cls.__name__} is a KeylessRow, but its column {name!r} is marked as a key", span, hint=hint)
-        annotation = annotations[name]
-        if isinstance(annotation, str):
-            column_type = resolve_type(name, annotation, resolve, span)
-            type_text = annotation
-        else:
-            column_type = annotation
-            type_text = annotation.__name__ if isinstance(annotation, type) else str(annotation)
+        column_type, type_text = resolve_type(name, annotations[name], resolve, span)
         if column_type is Any:
             type_text = ""
         is_key = not says_key or flags.key
         columns.append(Column(name, column_type, type_text, is_key, flags.at, private=flags.private))
     return columns, says_key
+
+
+def generic_types(columns: list[Column], annotations: Mapping[str, Any], resolve: Resolve) -> dict[str, Any]:
+    """Return the type of each column of a generic `Row` class, with its type variables still in it."""
+    written = {column.name: annotations[column.name] for column in columns}
+    return {name: spelled_out(resolve(annotation) if isinstance(annotation, str) else annotation) for name, annotation in written.items()}
+
+
+def columns_with_arguments(row_type: Any) -> list[Column]:
+    """Return the columns of a `Row` class. For a generic class such as `Entry[int]`, the arguments replace the type variables."""
+    cls = get_origin(row_type) or row_type
+    generic = vars(cls).get("_generic_types", {})
+    columns = []
+    for column in cls.schema.columns:
+        column_type = concrete_type(generic.get(column.name, column.type), within=row_type)
+        columns.append(column if column_type == column.type else evolve(column, type=column_type, text=plain_type_text(column_type)))
+    return columns
 
 
 def _flags_of(cls: type, name: str) -> _FieldFlags:

@@ -15,6 +15,7 @@ from attrs import evolve, field, fields, frozen
 
 from bloompy.base.gc_pause import PAUSE_THRESHOLD, gc_paused
 from bloompy.base.human_readable_text import counted
+from bloompy.base.signatures import annotations_of
 from bloompy.base.source_span import Span
 from bloompy.base.stable_repr import stable_repr
 from bloompy.errors import RowError, UnorderableValues
@@ -24,14 +25,16 @@ from bloompy.schema.columns import Column, check_columns
 from bloompy.schema.row_class_columns import (
     ColumnOrClassAttribute,
     add_properties,
-    annotations_of,
     columns_of_fields,
+    columns_with_arguments,
     defaults_of_fields,
+    generic_types,
     key,
     private,
 )
 from bloompy.schema.sendable_types import has_classes, note_column_type
 from bloompy.schema.type_checks import Check, check_of, hashable, is_sound, is_union_with, may_be_tuple
+from bloompy.values.type_aliases import spelled_out
 
 if typing.TYPE_CHECKING:
     from bloompy.schema.operand_types import DeletedRow, NewRow
@@ -488,6 +491,7 @@ class Row(tuple[Any, ...]):
     __slots__ = ()
     schema: ClassVar[Schema]
     _field_defaults: ClassVar[Mapping[str, Any]] = {}  # Named tuples have this attribute too, and the codecs read it from both.
+    _generic_types: ClassVar[Mapping[str, Any]]  # Only a generic class has it.
     _is_keyless: ClassVar[bool] = False
     _fields = _ColumnNames()
 
@@ -524,6 +528,8 @@ class Row(tuple[Any, ...]):
             span = Span.of_frame(frame)
             columns, says_key = columns_of_fields(cls, annotations, resolver(frame), span, cls._is_keyless)
             cls._field_defaults = defaults_of_fields(cls, columns, span)
+            if getattr(cls, "__parameters__", ()):
+                cls._generic_types = generic_types(columns, annotations, resolver(frame))
             add_properties(cls, tuple(column.name for column in columns))
             # This call assigns `cls.schema`.
             schema_of(columns, span, cls, says_key)
@@ -595,6 +601,19 @@ def schema_of(columns: list[Column], span: Span | None = None, row: type[Row] | 
     else:
         schema.row.schema = schema
     return schema
+
+
+def schema_of_row_class(annotation: Any) -> Schema | None:
+    """Return the schema of a `Row` class, which may have type arguments or an alias. Return None for anything else."""
+    annotation = spelled_out(annotation)
+    cls = typing.get_origin(annotation) or annotation
+    if not (isinstance(cls, type) and issubclass(cls, Row) and hasattr(cls, "schema")):
+        return None
+    if cls is annotation:
+        return cls.schema
+    columns = columns_with_arguments(annotation)
+    check_columns(columns, None)
+    return Schema(tuple(columns), cls, cls.schema.says_key)
 
 
 def _generate_row_class(names: tuple[str, ...]) -> type[Row]:

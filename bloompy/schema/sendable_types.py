@@ -24,6 +24,8 @@ SCALARS = frozenset({type(None), bool, int, float, str, bytes})
 
 SENDABLE_TYPES_HINT = "use builtins, tuples, frozensets, frozendicts, enums, frozen attrs or data classes, datetime, Decimal or UUID"
 
+UNDEFINED_TYPE_HINT = "define or import that name at the top level of its module, and not under `if TYPE_CHECKING:`"
+
 _STANDARD_CLASSES = frozenset({"datetime.date", "datetime.datetime", "datetime.time", "datetime.timedelta", "decimal.Decimal", "uuid.UUID"})
 """These classes are listed by name, so that this module need not import them."""
 
@@ -103,6 +105,8 @@ def _named_classes(annotation: Any) -> Iterator[type]:
     for member in members(annotation):
         if class_of(member) is typing.Literal:
             yield from map(type, typing.get_args(member))
+        elif class_of(member) is typing.Annotated:
+            yield from _named_classes(typing.get_args(member)[0])
         elif isinstance(class_of(member), type):
             yield class_of(member)
             for argument in typing.get_args(member):

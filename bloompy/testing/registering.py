@@ -11,7 +11,8 @@ from typing import Any
 
 from hypothesis import strategies as st
 
-from bloompy.schema import Row, annotations_of, on_row_class
+from bloompy.base.signatures import annotations_of
+from bloompy.schema import Row, on_row_class
 
 
 def register() -> None:

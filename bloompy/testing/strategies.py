@@ -15,21 +15,28 @@ from __future__ import annotations
 import types
 import typing
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from inspect import Parameter
 from typing import Any, TypeAlias
 
 from attrs import field, frozen
 from hypothesis import strategies as st
+from hypothesis.errors import InvalidArgument
 from hypothesis.strategies import SearchStrategy
 
 from bloompy import Bloom, Tick
+from bloompy.base.signatures import signature_of
 from bloompy.declarations import Collection
 from bloompy.engine.one_input_machine import OneInputMachine
 from bloompy.errors import UsageError
 from bloompy.ir.nodes import Collection as Declared
 from bloompy.lattices import Lattice, is_lattice
 from bloompy.schema import Row, Schema
+from bloompy.schema.annotations import class_of, field_types
+from bloompy.schema.schema import schema_of_row_class
 from bloompy.sim.schedule import Decision, Schedule
 from bloompy.testing.laws import values_of
+from bloompy.values.frozen_mappings import frozendict
+from bloompy.values.type_aliases import concrete_type
 
 NODES = ("a", "b", "c")
 """The default addresses."""
@@ -62,7 +69,7 @@ def rows(
     Raises:
         UsageError: there is no such column, or hypothesis has no strategy for a type.
     """
-    schema = of if isinstance(of, Schema) else of.schema
+    schema = of if isinstance(of, Schema) else schema_of_row_class(of) or of.schema
     unknown = [name for name in columns if name not in schema.index]
     if unknown:
         raise UsageError(f"there is no column {', '.join(unknown)}", hint=f"the columns are {schema}")
@@ -72,6 +79,7 @@ def rows(
 
 def values(type_: Any) -> SearchStrategy[Any]:
     """Generate values for a column of this type. They are hashable, and never NaN."""
+    type_ = concrete_type(type_)
     if type_ is Any or type_ is object:
         return _SMALL_INTEGERS | st.sampled_from("abc") | st.none()
     if isinstance(type_, type) and type_ in _BASIC_TYPES:
@@ -91,7 +99,33 @@ def values(type_: Any) -> SearchStrategy[Any]:
         return st.tuples(*map(values, arguments))
     if origin is frozenset and arguments:
         return st.frozensets(values(arguments[0]), max_size=3)
-    return st.from_type(type_).filter(_is_valid_value)
+    if (origin or type_) is frozendict:
+        key_type, item_type = arguments or (Any, Any)
+        return st.dictionaries(values(key_type), values(item_type), max_size=3).map(frozendict)
+    if arguments and (schema := schema_of_row_class(type_)) is not None:
+        return rows(schema)
+    return st.deferred(lambda: _instances(type_)).filter(_is_valid_value)
+
+
+def _instances(type_: Any) -> SearchStrategy[Any]:
+    """Return the strategy that hypothesis has for a type. It has none for a generic class with arguments, so build that from its fields."""
+    strategy = st.from_type(type_)
+    try:
+        strategy.validate()
+    except InvalidArgument:
+        fields = field_types(type_)
+        if not fields:
+            raise
+        parameters = signature_of(class_of(type_)).parameters
+        required = [name for name in fields if name in parameters and parameters[name].default is Parameter.empty]
+        return st.builds(class_of(type_), **{name: _drawn_later(fields[name]) for name in required})
+    return strategy
+
+
+@st.composite
+def _drawn_later(draw: st.DrawFn, type_: Any) -> Any:
+    """Look at a type only when a value is needed, because a class may have a field of its own type."""
+    return draw(values(type_))
 
 
 def _column_values(schema: Schema, i: int, nodes: Sequence[str], overrides: Mapping[str, SearchStrategy[Any]]) -> SearchStrategy[Any]:

@@ -10,4 +10,5 @@ Where to begin:
 - `partial_aggregates` computes the same results from pieces of a group.
 - `exact_sums`, `hashing` and `sketches` have the arithmetic that these modules need.
 - `records`, `frozen_mappings` and `zoned_times` describe the values that are more than numbers, texts and tuples.
+- `type_aliases` spells out the types that users declare for values.
 """

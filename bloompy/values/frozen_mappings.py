@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import builtins
+import sys
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, TypeVar
 
@@ -21,6 +23,7 @@ class frozendict(Mapping[K, V]):
         assert owners == {1: "a", 2: "b"}
 
     A column of this type freezes a plain dict. To send or store a frozendict, declare the type of its column.
+    The built-in `frozendict` of Python 3.15 equals this one, and comes back from a column as this one.
 
     Args:
         items: a mapping, or pairs of a key and a value. The values must be hashable, as everything in a row.
@@ -48,7 +51,7 @@ class frozendict(Mapping[K, V]):
     def __eq__(self, other: object) -> bool:
         if isinstance(other, frozendict):
             return self._items == other._items
-        return self._items == other if isinstance(other, dict) else NotImplemented
+        return self._items == other if isinstance(other, _EQUAL_MAPPINGS) else NotImplemented
 
     def __hash__(self) -> int:
         if self._hash is None:
@@ -67,6 +70,14 @@ class frozendict(Mapping[K, V]):
 
     def __repr__(self) -> str:
         return f"{type(self).__name__}({self._items!r})"
+
+
+FROZENDICTS: tuple[type[Mapping[Any, Any]], ...] = (frozendict,)
+"""Our class, and Python's own (PEP 814). Their instances are equal and hash alike. We write both as ours, which every Python can read."""
+if sys.version_info >= (3, 15):
+    FROZENDICTS += (builtins.frozendict,)
+
+_EQUAL_MAPPINGS = (dict, *FROZENDICTS)
 
 
 def is_frozen_mapping(cls: Any) -> bool:

@@ -12,8 +12,9 @@ from bloompy.declarations import Scratch, Table
 from bloompy.declarations.argument_checks import added_values, read_schema_argument, storage_options
 from bloompy.errors import DeclarationError
 from bloompy.schema import parse_schema
-from bloompy.schema.sendable_types import type_problem
+from bloompy.schema.sendable_types import UNDEFINED_TYPE_HINT, type_problem
 from bloompy.schema.type_checks import check_of
+from bloompy.values.type_aliases import concrete_type
 from bloompy_fs.common.operation_description import Operation
 from bloompy_fs.common.operations import ANYTHING, DIRECTORY, EVERYWHERE, FILE, NOTHING, SOMETHING, Route
 from bloompy_fs.common.permissions import ALL, ANYONE, LEASE, OWNER, READ, READ_EXECUTE, SUPERUSER, WRITE, WRITE_PARENT
@@ -83,6 +84,7 @@ def write(
     span = Span.of_caller()
     route = route or (Route.PARENT if at == FILE else Route.TRANSACTION)
     required, defaults, optional_types = _split_arguments(arguments, optional, span)
+    returns = _declared_type("returns", returns, span)
     return _scratch_of(Operation(at, True, needs, below, route, required, defaults, optional_types, adds, returns, None), columns, span)
 
 
@@ -136,6 +138,7 @@ def read(
         hint = "give a function of a list of results, and only for a read with below= or at EVERYWHERE"
         raise DeclarationError(f"this read cannot have merge={merge!r:.80}", span, hint=hint)
     required, defaults, optional_types = _split_arguments(arguments, optional, span)
+    returns = _declared_type("returns", returns, span)
     return _scratch_of(Operation(at, False, needs, below, route, required, defaults, optional_types, None, returns, merge), columns, span)
 
 
@@ -186,9 +189,17 @@ def _split_arguments(keywords: Mapping[str, Any], optional: Any, span: Span) -> 
     if not isinstance(optional, Mapping | None):
         raise DeclarationError(f"optional={optional!r:.80} is not a dict", span, hint='give the defaults by name: optional={"limit": 10}')
     defaults = dict(optional or {})
-    types = {keyword.removesuffix("_"): annotation for keyword, annotation in keywords.items()}
-    optional_types = {name: types.pop(name, Any if default is None else type(default)) for name, default in defaults.items()}
+    types = {keyword.removesuffix("_"): _declared_type(keyword, annotation, span) for keyword, annotation in keywords.items()}
+    optional_types = {name: types.pop(name, Any if default is None else concrete_type(type(default))) for name, default in defaults.items()}
     return types, defaults, optional_types
+
+
+def _declared_type(name: str, annotation: Any, span: Span) -> Any:
+    """Return the type of an argument or result without aliases. Raise DeclarationError if an alias names something undefined."""
+    try:
+        return concrete_type(annotation)
+    except NameError as error:
+        raise DeclarationError(f"{name}={annotation!r:.80} cannot be used: {error}", span, hint=UNDEFINED_TYPE_HINT) from None
 
 
 def _scratch_of(operation: Operation, columns: str | None, span: Span) -> WrittenScratch:
@@ -240,6 +251,8 @@ def _check_type(name: str, annotation: Any, span: Span) -> None:
         problem = type_problem(annotation)
     except TypeError:
         problem = "it is not a type"
+    except NameError as error:
+        raise DeclarationError(f"{name}={annotation!r:.80} has a field without a type: {error}", span, hint=UNDEFINED_TYPE_HINT) from None
     if problem:
         hint = "give a type such as str, tuple[int, ...] or a frozen data class; defaults belong into optional="
         raise DeclarationError(f"{name}={annotation!r:.80} cannot be sent: {problem}", span, hint=hint)

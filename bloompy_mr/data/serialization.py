@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias, cast
 import msgspec
 from msgspec.msgpack import Ext
 
-from bloompy.values.frozen_mappings import is_frozen_mapping
+from bloompy.values.frozen_mappings import FROZENDICTS, frozendict, is_frozen_mapping
 from bloompy.values.records import RecordClass, record_class
 from bloompy_mr.data import class_registry
 from bloompy_mr.data.object_state import attributes_of, is_named_tuple, is_plain_record, merged_state, needs_constructor, record_with
@@ -198,6 +198,8 @@ def _unpack_record(data: bytes) -> Any:
 
 
 def _pack_frozen_mapping(value: Any) -> Ext:
+    if type(value) in FROZENDICTS and type(value) is not frozendict:
+        value = frozendict(value)
     if not needs_constructor(value):
         return _pack_object(value)
     return _packed_parts(value, (dict(value),), skip_init=False)

@@ -5,14 +5,16 @@ Stored jobs refer to `_new_struct`, `_new_enum` and `_fill_enum` by name.
 
 from __future__ import annotations
 
-import inspect
+import sys
 from collections.abc import Callable
 from contextlib import suppress
 from enum import Enum, Flag
 from types import new_class
-from typing import Any, get_type_hints
+from typing import Any
 
 import msgspec
+
+from bloompy.base.signatures import annotations_of, type_hints_of
 
 _SET_BY_PYTHON = frozenset({"_name_", "_value_", "_sort_order_", "_inverted_", "__objclass__"})
 
@@ -31,10 +33,15 @@ def as_whole_class(cls: type, reduced: tuple[Any, ...], *, resolves_annotations:
     class_attributes["__module__"] = cls.__module__
     class_attributes["__qualname__"] = cls.__qualname__
     class_attributes.pop("__msgspec_cache__", None)  # msgspec leaves this in each class that it has decoded, and it cannot be pickled.
+    if sys.version_info >= (3, 14):
+        # cloudpickle drops lazy annotations, unless somebody has read them before.
+        for name in ("__annotate_func__", "__annotations_cache__"):
+            class_attributes.pop(name, None)
+        class_attributes["__annotations__"] = annotations_of(cls)
     if resolves_annotations:
         with suppress(Exception):  # An annotation can be any text, such as a name that only type checkers import.
-            hints = get_type_hints(cls, include_extras=True)
-            class_attributes["__annotations__"] = {name: hints[name] for name in inspect.get_annotations(cls)}
+            hints = type_hints_of(cls, with_notes=True)
+            class_attributes["__annotations__"] = {name: hints[name] for name in annotations_of(cls)}
     if issubclass(cls, msgspec.Struct):
         return _with_fields(cls, reduced)
     return _with_whole_members(cls, reduced) if issubclass(cls, Enum) else reduced
@@ -53,17 +60,26 @@ def as_separate_class(reduced: tuple[Any, ...]) -> tuple[Any, ...]:
 
 def _with_fields(struct: Any, reduced: tuple[Any, ...]) -> tuple[Any, ...]:
     """Return how to pickle a Struct. cloudpickle begins with an empty class, but a Struct must have its fields from the start."""
-    own_names = inspect.get_annotations(struct)
+    own_names = annotations_of(struct)
+    # `msgspec.structs.fields` would evaluate the annotations, which can fail.
+    defaults = dict(zip(reversed(struct.__struct_fields__), reversed(struct.__struct_defaults__), strict=False))
     fields = {
-        field.name: {"default": field.default, "default_factory": field.default_factory, "name": field.encode_name}
-        for field in msgspec.structs.fields(struct)
-        if field.name in own_names
+        name: {**_default_arguments(defaults.get(name, msgspec.NODEFAULT)), "name": encoded_name}
+        for name, encoded_name in zip(struct.__struct_fields__, struct.__struct_encode_fields__, strict=True)
+        if name in own_names
     }
     config = struct.__struct_config__
     options = {name: getattr(config, name) for name in dir(config) if not name.startswith("_")}
     options["kw_only"] = not fields.keys() <= set(struct.__match_args__)  # That attribute lists the positional fields.
     bases = vars(struct).get("__orig_bases__", struct.__bases__)
     return _new_struct, (struct.__name__, bases, options, fields, "__post_init__" in vars(struct)), *reduced[2:]
+
+
+def _default_arguments(default: Any) -> dict[str, Any]:
+    """Return the arguments of `msgspec.field` for an item of `__struct_defaults__`."""
+    if (type(default).__module__, type(default).__name__) == ("msgspec._core", "Factory"):
+        return {"default": msgspec.NODEFAULT, "default_factory": default.factory}
+    return {"default": default, "default_factory": msgspec.NODEFAULT}
 
 
 def _new_struct(name: str, bases: tuple[Any, ...], options: dict[str, Any], fields: dict[str, Any], has_post_init: bool) -> type:

@@ -15,6 +15,7 @@ import msgspec
 
 from bloompy.base.human_readable_text import did_you_mean
 from bloompy.values.frozen_mappings import frozendict
+from bloompy.values.type_aliases import spelled_out
 from bloompy_mr.errors import JobError
 
 _UNENCODABLE = (TypeError, ValueError, OverflowError, RecursionError)
@@ -112,7 +113,7 @@ def call_result(name: str, data: bytes, wanted: Any) -> Any:
     """Decode the result of the call `name` as the type `wanted`. Raise JobError if it does not fit."""
     plain = _frozen(msgspec.msgpack.decode(data))
     try:
-        return _converted(plain, wanted)
+        return _converted(plain, spelled_out(wanted))
     except (msgspec.ValidationError, TypeError) as error:
         message = f"the call {name!r} has returned {plain!r:.200}, which is not {_type_name(wanted)}: {error}"
         raise JobError(message, hint="give the type of its result as returns=, or leave that out") from None

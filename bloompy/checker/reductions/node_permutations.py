@@ -9,7 +9,7 @@ from typing import Any
 from bloompy.checker.description.model import ModelDescription, ModelNode
 from bloompy.checker.description.stimuli import ClientOperation, ExternalInput, TimerFiring
 from bloompy.errors import UsageError
-from bloompy.values.frozen_mappings import is_frozen_mapping
+from bloompy.values.frozen_mappings import FROZENDICTS, frozendict, is_frozen_mapping
 from bloompy.values.records import record_class
 
 
@@ -31,7 +31,7 @@ def _as_tuples(value: Any) -> Any:
     if isinstance(value, frozenset):
         return frozenset(map(_as_tuples, value))
     if is_frozen_mapping(type(value)):
-        return type(value), frozenset(map(_as_tuples, value.items()))
+        return frozendict if type(value) in FROZENDICTS else type(value), frozenset(map(_as_tuples, value.items()))
     record = record_class(type(value))
     if record is not None and record.is_compared_by_fields:
         return type(value), *map(_as_tuples, record.compared_values(value))

@@ -28,7 +28,7 @@ from bloompy.lang.desugaring.shapes import (
 from bloompy.lang.desugaring.templates import Query, built, negated, opened, placed, query_of, tuple_of
 from bloompy.lang.support_functions import dict_of
 from bloompy.lang.symbol_table import MethodNames
-from bloompy.values.frozen_mappings import frozendict
+from bloompy.values.frozen_mappings import FROZENDICTS
 
 FOLDS = (sum, min, max, sorted, any, all, set, frozenset)
 """The builtins that read all items of their argument, and whose result does not depend on the order of the items."""
@@ -80,7 +80,7 @@ class BuiltinCalls:
             return node if test is source else changed(node, args=[test])
         if function is list and is_only_argument and is_query(names, source):
             return query_of(*opened(names, source), node, ast.ListComp)
-        if (function is dict or function is frozendict) and is_only_argument and is_query(names, source):
+        if any(function is mapping for mapping in (dict, *FROZENDICTS)) and is_only_argument and is_query(names, source):
             head, loops = opened(names, source)
             match known_items(names, head):
                 case [key, value]:

@@ -26,6 +26,7 @@ from bloompy.base.thread_safe_parse import syntax_tree
 from bloompy.lattices import NAMES
 from bloompy.schema import Schema, parse_schema
 from bloompy.schema.sendable_types import declared_classes
+from bloompy.schema.type_texts import plain_type_text
 from bloompy.values.frozen_mappings import frozendict
 
 _BUILTINS = (int, str, float, bool, bytes, tuple, frozenset, object)
@@ -56,7 +57,8 @@ def stored_schema(text: str, declared: Schema) -> Schema:
         for cls in declared_classes(column.type):
             if names.get(cls.__name__, frozendict) is frozendict:  # The frozendict of a library hides ours.
                 names[cls.__name__] = cls
-    by_text = {column.text: column.type for column in declared.columns if column.text}
+    by_text = {plain_type_text(column.type).strip(): column.type for column in declared.columns}
+    by_text |= {column.text: column.type for column in declared.columns if column.text}
 
     def resolve(written: str) -> Any:
         # A type that is spelled as in the current declaration is taken to be that type. This also covers type aliases.
@@ -67,27 +69,8 @@ def stored_schema(text: str, declared: Schema) -> Schema:
 
 def plain_text(schema: Schema) -> str:
     """Return the text of a schema with type aliases resolved, so that it can be parsed without the program's own names."""
-    columns = tuple(attrs.evolve(column, text=_plain_type_text(column.type)) for column in schema.columns)
+    columns = tuple(attrs.evolve(column, text=plain_type_text(column.type)) for column in schema.columns)
     return str(attrs.evolve(schema, columns=columns))
-
-
-def _plain_type_text(annotation: Any) -> str:
-    """Return the text of a type, without aliases or module names. `Any` gives "", like a column without a type."""
-    origin = typing.get_origin(annotation)
-    arguments = typing.get_args(annotation)
-    if annotation is Any:
-        return ""
-    if annotation is ...:
-        return "..."
-    if annotation is None or annotation is types.NoneType:
-        return "None"
-    if origin is typing.Literal:
-        return f"Literal[{', '.join(map(repr, arguments))}]"
-    if origin in (typing.Union, types.UnionType):
-        return " | ".join(map(_plain_type_text, arguments))
-    if origin is not None:
-        return f"{origin.__name__}[{', '.join(_plain_type_text(argument) or 'Any' for argument in arguments)}]"
-    return str(getattr(annotation, "__name__", annotation))
 
 
 class _TypeNamespace(dict[str, Any]):

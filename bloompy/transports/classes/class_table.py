@@ -13,6 +13,7 @@ from bloompy.errors import WireError
 from bloompy.schema.annotations import class_of, field_annotations, field_types, members
 from bloompy.schema.sendable_types import SCALARS, SENDABLE_TYPES_HINT, class_problem, declared_classes, stored_name
 from bloompy.schema.type_checks import Check, check_of
+from bloompy.values.frozen_mappings import frozendict
 from bloompy.values.records import record_class
 
 _OWN_CLASS = "="
@@ -69,6 +70,8 @@ class ClassTable:
         if classes:
             places = " and ".join(f"{cls.__module__}.{cls.__qualname__}" for cls in classes)
             raise WireError(f"{places} have the same name, so a reader cannot tell them apart", hint="rename one of these classes")
+        if name == "frozendict":  # Earlier releases wrote the built-in class of Python 3.15 by its name.
+            return frozendict
         hint = "define or import that class, under this name, before the node starts; the column's type must name it or a base class"
         raise WireError(f"the column's type declares no class {name!r:.100}", hint=hint)
 

@@ -13,7 +13,7 @@ from msgspec.msgpack import Decoder, Ext
 from bloompy.errors import UsageError, WireError
 from bloompy.schema import Column, PlainRow
 from bloompy.schema.annotations import type_of_values
-from bloompy.schema.sendable_types import SCALARS, SENDABLE_TYPES_HINT, declared_classes, type_problem
+from bloompy.schema.sendable_types import SCALARS, SENDABLE_TYPES_HINT, UNDEFINED_TYPE_HINT, declared_classes, type_problem
 from bloompy.schema.type_checks import check_of
 from bloompy.transports.classes.class_table import ClassTable
 from bloompy.transports.classes.tagged_form import TaggedReader, TaggedWriter
@@ -46,14 +46,16 @@ class ClassColumnCodec:
 
     def __init__(self, collection: str, column: Column, position: int, guarded: bool, is_committed: bool) -> None:
         self._type = annotation = type_of_values(column.type)
+        hint = SENDABLE_TYPES_HINT
         try:
             problem = type_problem(annotation)
             self._check_type = check_of(annotation, in_all_mappings=True)
         except (NameError, TypeError) as error:
             problem = f"an annotation in it cannot be evaluated in its module: {error}"
+            hint = UNDEFINED_TYPE_HINT if isinstance(error, NameError) else hint
         if problem:
             message = f"column {column.name!r} of {collection!r} has type {column.text}, whose values cannot be sent or stored: {problem}"
-            raise UsageError(message, hint=SENDABLE_TYPES_HINT)
+            raise UsageError(message, hint=hint)
         self._place = f"{collection}.{column.name}"
         self._position = position
         self._is_committed = is_committed

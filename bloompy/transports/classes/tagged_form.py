@@ -31,7 +31,7 @@ from bloompy.schema.sendable_types import SCALARS, SENDABLE_TYPES_HINT
 from bloompy.transports.classes.class_table import ClassTable, FieldChecks
 from bloompy.transports.decode_limits import check_hashes
 from bloompy.transports.value_codec import ENCODER, NESTING_LIMIT, TAGGED, check_equals_plain_tuple, pack, unpack
-from bloompy.values.frozen_mappings import frozendict, is_frozen_mapping
+from bloompy.values.frozen_mappings import FROZENDICTS, frozendict, is_frozen_mapping
 from bloompy.values.records import record_class
 from bloompy.values.zoned_times import zone_name_if_ambiguous, zone_named
 
@@ -145,7 +145,7 @@ class TaggedWriter:
 
     def _mapping_tag(self, mapping: Any) -> int | str:
         kind = type(mapping)
-        if kind is frozendict:
+        if kind in FROZENDICTS:
             return _FROZENDICT
         name = self._name(kind)
         if not self._is_committed and kind(dict(mapping)) != mapping:

@@ -13,6 +13,9 @@ from functools import cache
 from types import FunctionType
 from typing import Any
 
+from bloompy.base.signatures import type_hints_of
+from bloompy.values.type_aliases import spelled_out
+
 _Cached = type(cache(len))
 """The type of a function that is decorated with `functools.cache` or `lru_cache`."""
 
@@ -25,7 +28,7 @@ def is_python_function(function: Any) -> bool:
 def rules_out_times(function: Any) -> bool:
     """Return whether a function is declared to return a type that cannot hold a `datetime`, such as `str` or `list[tuple[str, int]]`."""
     with suppress(Exception):  # An annotation may use a name that is imported only for type checkers.
-        return is_python_function(function) and _is_timeless(typing.get_type_hints(function).get("return", Any))
+        return is_python_function(function) and _is_timeless(spelled_out(type_hints_of(function).get("return", Any)))
     return False
 
 

@@ -10,7 +10,6 @@ Beside the program's tables, the catalog has two kinds of its own: the lifetimes
 from __future__ import annotations
 
 import enum
-import typing
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from hashlib import blake2b
@@ -19,6 +18,7 @@ from weakref import WeakKeyDictionary
 
 import msgspec
 
+from bloompy.base.signatures import type_hints_of
 from bloompy.errors import GroupMismatch, StoreError
 from bloompy.groups.membership import RowOwners
 from bloompy.ir.migration_rules import migration_names
@@ -31,6 +31,7 @@ from bloompy.stores.migration.schema_changes import SchemaMigration, plan_migrat
 from bloompy.stores.migration.table_renames import Notes, StoredTable, TableRenamePlan, plan, renamed
 from bloompy.stores.migration.type_parser import classes_of, plain_text
 from bloompy.values.records import record_class
+from bloompy.values.type_aliases import spelled_out
 
 CALLS = "bloompy:calls"
 """The table with the last call of each caller. `leading/call_records.py` explains it."""
@@ -243,7 +244,7 @@ def _class_texts(annotation: Any, seen: set[type], with_equality: bool) -> Itera
         record = record_class(kind)
         fields = dict.fromkeys(record.names if record is not None else (), Any)
         with suppress(NameError):  # The codec reports a type that cannot be resolved.
-            fields = typing.get_type_hints(kind) or fields
+            fields = {name: spelled_out(hint) for name, hint in type_hints_of(kind).items()} or fields
         ignored = []
         if with_equality and record is not None:
             compared = {field.name for field in record.compared_fields if field.compared_by is None}
