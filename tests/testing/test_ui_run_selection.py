@@ -52,7 +52,14 @@ def test_one_that_passes_is_had_too_and_what_needs_more_is_refused() -> None:
 
 
 def test_tests_of_like_names_have_pages_of_their_own() -> None:
-    names = ["test_a.py::test_it[a/b]", "test_a.py::test_it[a b]", "test_a.py::test_it", f"a/{'x' * 200}.py::test_it", f"b/{'x' * 200}.py::test_it"]
+    names = [
+        "test_a.py::test_it[a/b]",
+        "test_a.py::test_it[a b]",
+        "test_a.py::test_it",
+        f"a/{'x' * 200}.py::test_it",
+        f"b/{'x' * 200}.py::test_it",
+    ]
     found = [file_name(name) for name in names]
+    assert file_name("test_a.py::test_IT").lower() not in found
     assert len({*found}) == len(names)
     assert found[2] == "test_a.py-test_it"
