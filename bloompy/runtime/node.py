@@ -54,6 +54,7 @@ from bloompy.stores.members.member_store import open_member_store
 from bloompy.stores.rehearsal import open_checked, rehearse_if_changed
 from bloompy.transports.client_transport import ClientTransport, SenderTransport, new_return_key
 from bloompy.transports.credentials import GivenTLS, Secret
+from bloompy.transports.descriptor_budget import BUDGET, LOOP_DESCRIPTORS, NODE_DESCRIPTORS
 from bloompy.transports.frame_codec import FrameCodec
 from bloompy.transports.message_checks import check_messages_in_ticks
 from bloompy.transports.tcp import TcpTransport
@@ -362,6 +363,9 @@ class Node(NodeLifecycle, Generic[P]):
         self._install_user_check()
         self.about.checks[:] = [check for check in self.about.checks if check not in self._checks_of_start]
         self._wake_scheduled = False  # The last event loop may have ended before it ran `_wake`.
+
+    def _require_open_files(self, with_loop: bool) -> None:
+        BUDGET.require(NODE_DESCRIPTORS + (LOOP_DESCRIPTORS if with_loop else 0), "a node")
 
     def _begin_explainer(self, serves: bool = False) -> None:
         """Create the explainer, which answers `why` questions, if the node needs one.

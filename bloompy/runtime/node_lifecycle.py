@@ -27,7 +27,6 @@ from bloompy.runtime.counters import Counters
 from bloompy.runtime.driver import Driver
 from bloompy.runtime.foreground_server import run_until_signal
 from bloompy.runtime.not_running import ended_by, warn_caller
-from bloompy.transports.descriptor_budget import BUDGET, LOOP_DESCRIPTORS, NODE_DESCRIPTORS
 
 T = TypeVar("T")
 
@@ -89,7 +88,7 @@ class NodeLifecycle:
 
     async def __aenter__(self) -> Self:
         """Open the transport and the store, restore the durable tables, and start ticking."""
-        BUDGET.require(NODE_DESCRIPTORS, "a node")
+        self._require_open_files(with_loop=False)
         self._bind_to_loop()
         try:
             try:
@@ -136,7 +135,7 @@ class NodeLifecycle:
     def __enter__(self) -> Self:
         """Start the node as `async with` does, but in a thread of its own."""
         self._check_unused()
-        BUDGET.require(NODE_DESCRIPTORS + LOOP_DESCRIPTORS, "a node")
+        self._require_open_files(with_loop=True)
         self._begin_explainer()  # the explainer may fork, which is only safe before there is a second thread
         self._has_own_thread = True
         try:
@@ -200,7 +199,7 @@ class NodeLifecycle:
         To keep the loop free, write `await asyncio.to_thread(node.start)`. Callbacks then run in the node's thread.
 
         Raises:
-            TransportError, AuthenticationError, StoreError: the node cannot start.
+            TransportError, AuthenticationError, StoreError, TooFewOpenFiles: the node cannot start.
             UsageError: the node cannot continue, because an error has ended it, it is the member of a group, you gave it a transport,
                 or its store and its program no longer have the same rows.
         """
@@ -495,6 +494,10 @@ class NodeLifecycle:
     @abstractmethod
     def _renew(self) -> None:
         """Replace the parts that can be opened only once."""
+
+    @abstractmethod
+    def _require_open_files(self, with_loop: bool) -> None:
+        """Raise the limit of open files. Raise TooFewOpenFiles if it is still too low. `with_loop` also counts a new event loop."""
 
     @abstractmethod
     def _begin_explainer(self, serves: bool = False) -> None:

@@ -64,7 +64,7 @@ class AdmissionControl:
         if not is_server and admitted_count >= self.most - self._for_servers:
             return f"{admitted_count:,} peers are connected"
         if not BUDGET.has_room(descriptors, is_server):
-            return f"it may open only {BUDGET.limit:,} files and connections"
+            return f"it may open only {BUDGET.limit:,} files and connections (ulimit -n)"
         return ""
 
     def _forget(self, slot: ConnectionSlot) -> None:

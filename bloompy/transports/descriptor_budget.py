@@ -114,6 +114,7 @@ class DescriptorBudget:
         with self._lock:
             self._count()
             free = self._free(for_server=False) if with_reserves else self.limit - self._used
+            self._counted_at = -math.inf  # The caller will now open files without reporting them, so `has_room` must count again.
             wanted_limit = max(1_024, 2 * (self._used + descriptors))  # The reserves take less than half of a limit.
         if free < descriptors:
             error = TooFewOpenFiles(

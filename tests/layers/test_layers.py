@@ -236,7 +236,10 @@ def test_the_modules_of_the_model_checker_form_no_circle() -> None:
     assert [module for module in graph if module in reached(module, graph)] == []
 
 
-WORKBENCH = [f"bloompy.{name}" for name in ("sim", "search", "checker", "histories", "failures", "pictures", "testing", "incidents", "ui", "notebook")]
+WORKBENCH = [
+    f"bloompy.{name}"
+    for name in ("sim", "search", "checker", "histories", "failures", "pictures", "testing", "incidents", "ui", "notebook")
+]
 
 
 def test_no_circle_of_imports_leaves_a_folder_of_the_workbench() -> None:
@@ -287,7 +290,15 @@ def loaded_after(*lines: str) -> list[set[str]]:
 OPTIONAL = {"IPython", "ipykernel", "nbclient", "hypothesis", "pytest", "duckdb", "psutil", "mypy", "numpy", "click"}
 CLIENTS = ["bloompy_fs.client", "bloompy_fs.blocking", "bloompy_fs.commands", "bloompy_paxos.client", "bloompy_paxos.commands"]
 CLIENTS += ["bloompy_mr.client", "bloompy_mr.commands", "bloompy_mr.worker.__main__"]
-HEAVY = ["bloompy.program", "bloompy.lang", "bloompy.engine", "bloompy.analysis", "bloompy.ir.nodes", "bloompy.stores", "bloompy.runtime.node"]
+HEAVY = [
+    "bloompy.program",
+    "bloompy.lang",
+    "bloompy.engine",
+    "bloompy.analysis",
+    "bloompy.ir.nodes",
+    "bloompy.stores",
+    "bloompy.runtime.node",
+]
 """The language, and what runs it: clients only know messages."""
 SLOW = {"anyio.from_thread", "html.entities", "sqlite3"}
 """What takes long to load, and what a client that asks one question can do without."""
@@ -296,17 +307,21 @@ SLOW = {"anyio.from_thread", "html.entities", "sqlite3"}
 def test_the_plugin_of_pytest_and_clients_load_nothing_of_the_language() -> None:
     entry, *clients = loaded_after("import bloompy.testing.entry", *(f"import {client}" for client in CLIENTS))
     ours = {name for name in entry if name.startswith("bloompy")}
-    of_base = {"bloompy.base", "bloompy.base.lazy_imports", "bloompy.base.plain_imports"}
+    of_base = {"bloompy.base", "bloompy.base.lazy_imports", "bloompy.base.plain_imports", "bloompy.base.plain_text"}
     assert ours == {"bloompy", *of_base, "bloompy.testing", "bloompy.testing.entry"}
     for client, loaded in zip(CLIENTS, (all_loaded - entry for all_loaded in clients), strict=True):
         assert client in loaded
         assert [name for name in loaded if any(within(name, prefix) for prefix in HEAVY) or name in SLOW] == [], client
-        assert [name for name in loaded if ".rules." in name or name.startswith("bloompy.std.") and name != "bloompy.std.hashing"] == [], client
+        assert [name for name in loaded if ".rules." in name or name.startswith("bloompy.std.") and name != "bloompy.std.hashing"] == [], (
+            client
+        )
 
 
 def test_bloompy_loads_nothing_optional_and_no_system_before_it_is_named() -> None:
     helped = 'from click.testing import CliRunner; from bloompy.tools.commands import main; assert not CliRunner().invoke(main, ["--help"]).exit_code'
-    program, names, commands, server = loaded_after("from bloompy import Bloom", "from bloompy import *", helped, "import bloompy_paxos.server, bloompy_paxos.metrics")
+    program, names, commands, server = loaded_after(
+        "from bloompy import Bloom", "from bloompy import *", helped, "import bloompy_paxos.server, bloompy_paxos.metrics"
+    )
     assert "bloompy.program" in program
     assert "bloompy.lang.compile" not in names
     assert not names & OPTIONAL
