@@ -212,7 +212,7 @@ class Unstratifiable(RuleError):
 class SourceNotAvailable(RuleError):
     """bloompy cannot find the source of a rule method, so it cannot read the rules.
 
-    Keep the class in a file or a notebook cell, or run its text with `bloompy.exec_source`.
+    Keep the class in a file or a notebook cell, or run its text with `bloompy.exec_source`. From Python 3.13 on, the prompt works too.
 
     Example:
         text = '''

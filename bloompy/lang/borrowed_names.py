@@ -13,8 +13,9 @@ from typing import Any, TypeAlias
 
 from attrs import frozen
 
-MISSING: Any = object()
-"""The result of looking up a name that is undefined, at least for now."""
+from bloompy.user_code.objects import LAZY_IMPORT, value_in
+from bloompy.user_code.objects import MISSING as MISSING
+
 Function: TypeAlias = Any
 """A `FunctionType` in a field of a class. With its real type, mypy would take the field for a method."""
 
@@ -27,7 +28,13 @@ def object_in(function: FunctionType, name: str) -> Any:
         except ValueError:
             # The closure's cell is empty: the enclosing function has not assigned the variable yet.
             return MISSING
-    return function.__globals__.get(name, getattr(builtins, name, MISSING))
+    return global_in(function.__globals__, name) if name in function.__globals__ else getattr(builtins, name, MISSING)
+
+
+def global_in(namespace: dict[str, Any], name: str) -> Any:
+    """Return the current value of a module's variable. Return MISSING if it is not defined yet, or if its `lazy` import fails for now."""
+    value = value_in(namespace, name)
+    return MISSING if type(value) is LAZY_IMPORT else value
 
 
 @frozen(eq=False)

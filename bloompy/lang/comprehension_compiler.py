@@ -42,7 +42,7 @@ from bloompy.lang.mistakes import unhashable_values
 from bloompy.lang.mistakes.rows_as_scalars import check_column, check_exists, check_truth, check_value
 from bloompy.lang.mistakes.suspicious_code import warn_at
 from bloompy.lang.query_compiler_base import Head
-from bloompy.lang.symbol_table import MethodNames, NoLoop, shown
+from bloompy.lang.symbol_table import MethodNames, NoLoop, UnpackedItem, shown
 from bloompy.schema import Column
 
 # Builtins whose result looks like several rows. A call of one of them is not accepted as a literal row.
@@ -155,9 +155,10 @@ class QueryCompiler(ExpressionCompiler):
             self._check_is_iterable(node)
         value = self.without_aggregates(node)
         if isinstance(value, nodes.RowVariable | nodes.Lookup | nodes.Get):
-            raise UnsupportedStatement(
-                "`for` cannot run over the columns of one row", self.span(node), hint="name the column that holds the values"
-            )
+            if not isinstance(getattr(generator.target, "ctx", None), UnpackedItem):
+                hint = "name the column that holds the values"
+                raise UnsupportedStatement("`for` cannot run over the columns of one row", self.span(node), hint=hint)
+            value = nodes.Python("(*_0,)", (value,), value.span)
         target = _loop_target(generator.target, self)
         self._bind(target, None)
         return nodes.Iterate(target, value, span)

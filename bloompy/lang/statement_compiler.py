@@ -39,7 +39,7 @@ from bloompy.lang.rule_decorators import RuleMethod
 from bloompy.lang.source_lookup import function_syntax
 from bloompy.lang.super_calls import without_super_calls
 from bloompy.lang.symbol_table import MethodNames
-from bloompy.lang.unpacking_comprehensions import without_unpacking
+from bloompy.lang.unpacking_comprehensions import names_of_unpacking_queries, without_unpacking
 from bloompy.lang.value_or_rows_disambiguation import resolved
 from bloompy.lang.variable_name_resolution import MarkedExpression
 from bloompy.schema import Column, schema_of
@@ -59,6 +59,7 @@ class StatementCompiler:
     Attributes:
         method: the decorated method.
         body: the statements of the method, without its docstring and `super().name()`.
+        unpacking_queries: the names to which the method assigns a `[*e for …]` or `(*e for …)` outside blocks.
         names: the names that the method can use. Each assignment adds one.
         label: "Class.method", the name that users see for these rules.
         scope: "python.module:Class", which tells the engine where to look up the global names in these rules.
@@ -75,6 +76,7 @@ class StatementCompiler:
         self.names = MethodNames(method, scope, body)
         check_syntax_is_known(self.names, body)
         self.body = without_unpacking(self.names, body)
+        self.unpacking_queries = names_of_unpacking_queries(body)
         if isinstance(syntax, ast.AsyncFunctionDef):
             hint = "leave out the async: rules cannot wait"
             raise UnsupportedStatement("a rule method cannot be async", self.names.span(syntax), hint=hint)

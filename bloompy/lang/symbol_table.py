@@ -26,7 +26,7 @@ from bloompy.errors import InterfaceError, UnknownCollection, UnsupportedStateme
 from bloompy.ir.nodes import Collection
 from bloompy.ir.program import plain_name
 from bloompy.lang.borrowed_names import MISSING as MISSING
-from bloompy.lang.borrowed_names import Borrowed, FixedValue, ModuleOf, NameOf, current_value, object_in
+from bloompy.lang.borrowed_names import Borrowed, FixedValue, ModuleOf, NameOf, current_value, global_in, object_in
 from bloompy.lang.class_scope import TICK_VALUES, ClassScope
 from bloompy.lang.rule_decorators import RuleMethod
 
@@ -73,6 +73,10 @@ class AsFunction(ast.Load):
 
 class NoLoop(ast.Store):
     """The mark of the `_` in a generated `for _ in (None,)`. That `for` only carries the conditions before a query's first loop."""
+
+
+class UnpackedItem(ast.Store):
+    """The mark of the variable in the `for` that stands for the star of `[*e for …]`. That `for` may run over the columns of a row."""
 
 
 class MethodNames:
@@ -400,7 +404,7 @@ class MethodNames:
                 return member
             owner = self.object_of(node.value, bound)
             if isinstance(owner, ModuleType):
-                return vars(owner).get(node.attr, MISSING)
+                return global_in(vars(owner), node.attr)
             if isinstance(owner, type):
                 return getattr(owner, node.attr, MISSING)
         return MISSING

@@ -14,7 +14,7 @@ import ast
 
 from bloompy.base.syntax_trees import all_nodes, copied
 from bloompy.lang.subquery_variable_renaming import Comprehension
-from bloompy.lang.symbol_table import MethodNames
+from bloompy.lang.symbol_table import MethodNames, UnpackedItem
 
 
 def without_unpacking(names: MethodNames, statements: list[ast.stmt]) -> list[ast.stmt]:
@@ -25,9 +25,21 @@ def without_unpacking(names: MethodNames, statements: list[ast.stmt]) -> list[as
     for node in _unpacking_comprehensions(statements):
         if isinstance(node, ast.DictComp):
             _loop_over_mapping(names, node)
+        elif rows := _listed_rows(node.elt):
+            _loop_over_positions(names, node, rows)
         else:
             _loop_over_items(names, node)
     return statements
+
+
+def names_of_unpacking_queries(statements: list[ast.stmt]) -> set[str]:
+    """Return each name in `name = [*e for …]` or `(*e for …)`. It means that query, and never a temporary, which would lose equal items."""
+    names: set[str] = set()
+    for statement in statements:
+        match statement:
+            case ast.Assign([ast.Name(name)], ast.ListComp(ast.Starred()) | ast.GeneratorExp(ast.Starred())):
+                names.add(name)
+    return names
 
 
 def _unpacking_comprehensions(statements: list[ast.stmt]) -> list[Comprehension]:
@@ -39,11 +51,33 @@ def _unpacks(node: Comprehension) -> bool:
     return node.value is None if isinstance(node, ast.DictComp) else isinstance(node.elt, ast.Starred)
 
 
+def _listed_rows(head: ast.expr) -> list[ast.expr]:
+    """Return the items of a head such as `*[row(…), row(…)]`. Return [] for any other head."""
+    match head:
+        case ast.Starred(ast.List(items) | ast.Tuple(items)) if not any(isinstance(item, ast.Starred) for item in items):
+            # The names are enough, because both kinds of loop give the same items for any other function.
+            called = {ast.unparse(item.func).rpartition(".")[2] for item in items if isinstance(item, ast.Call)}
+            return items if called & {"row", "_replace"} else []
+    return []
+
+
+def _loop_over_positions(names: MethodNames, node: ast.GeneratorExp | ast.ListComp | ast.SetComp, rows: list[ast.expr]) -> None:
+    """Turn `*[a, b]` into `a if position == 0 else b`. `row(…)` must stay in the head, where the target gives it its columns."""
+    position = names.fresh("position")
+    positions = ast.Tuple([ast.Constant(number) for number in range(len(rows))], ast.Load())
+    node.generators.append(ast.comprehension(ast.Name(position, ast.Store()), positions, [], 0))
+    node.elt = rows[-1]
+    for number in reversed(range(len(rows) - 1)):
+        is_chosen = ast.Compare(ast.Name(position, ast.Load()), [ast.Eq()], [ast.Constant(number)])
+        node.elt = ast.IfExp(is_chosen, rows[number], node.elt)
+    ast.fix_missing_locations(node)
+
+
 def _loop_over_items(names: MethodNames, node: ast.GeneratorExp | ast.ListComp | ast.SetComp) -> None:
     starred = node.elt
     assert isinstance(starred, ast.Starred)
     item = names.fresh("item")
-    target = ast.copy_location(ast.Name(item, ast.Store()), starred)
+    target = ast.copy_location(ast.Name(item, UnpackedItem()), starred)
     node.generators.append(ast.comprehension(target, starred.value, [], 0))
     node.elt = ast.copy_location(ast.Name(item, ast.Load()), starred)
 

@@ -6,9 +6,12 @@ This package tests `type(value)`, because `isinstance` asks the value for its `_
 from __future__ import annotations
 
 import gc
+import sys
+import types
 import weakref
 from collections import deque
 from collections.abc import Mapping
+from contextlib import suppress
 from contextvars import ContextVar
 from types import CellType, MemberDescriptorType
 from typing import Any
@@ -21,6 +24,9 @@ SCALARS = frozenset({int, str, bytes, float, bool, complex, type(None)})
 
 MUTABLE_CONTAINERS = (dict, list, set, deque)
 CONTAINERS = (*MUTABLE_CONTAINERS, tuple, frozenset)
+
+LAZY_IMPORT: Any = getattr(types, "LazyImportType", None)
+"""The type of the placeholder that a `lazy` import binds until the first use of its name. It is None before Python 3.15."""
 
 _LARGEST_ARRAY = 10_000
 """An array with more objects is taken for data, such as a column of texts."""
@@ -72,8 +78,28 @@ def members_of(cls: Any) -> Mapping[str, Any]:
 
 
 def value_in(namespace: Any, name: str) -> Any:
-    """Return `namespace[name]`, or `MISSING` if the name is not bound."""
-    return namespace.get(name, MISSING)
+    """Return `namespace[name]`, or `MISSING` if the name is not bound.
+
+    This completes a `lazy` import of the name, as its first use would. If that import fails, the result is its placeholder.
+    """
+    value = namespace.get(name, MISSING)
+    if LAZY_IMPORT is None or type(namespace) is not dict:
+        return value
+    # An import can raise anything, for example in a cycle. Python tries again when code uses the name, and reports the error there.
+    if type(value) is LAZY_IMPORT:
+        with suppress(Exception):
+            value = namespace[name] = value.resolve()
+    elif value is MISSING and "__path__" in namespace and f"{namespace.get('__name__')}.{name}" in getattr(sys, "lazy_modules", ()):
+        with suppress(Exception):  # After `lazy import package.module`, the package has no placeholder for its module.
+            getattr(sys.modules[namespace["__name__"]], name)
+        value = namespace.get(name, MISSING)
+    return value
+
+
+def variables_of(module: Any) -> dict[str, Any]:
+    """Return the variables that the user's code has bound in a module."""
+    namespace = vars(module)
+    return {name: value_in(namespace, name) for name in list(namespace) if is_users_variable(name)}
 
 
 class Slot:

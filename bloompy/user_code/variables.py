@@ -11,6 +11,7 @@ from contextlib import suppress
 from types import CellType, FunctionType, ModuleType
 from typing import Any, NamedTuple
 
+from bloompy.user_code.bytecode import names_in
 from bloompy.user_code.names import Import, Path, Use
 from bloompy.user_code.objects import MISSING, Slot, dictionary_of, value_in
 from bloompy.user_code.ownership import Owner, module_of, owner_of, owner_of_file, owner_of_module
@@ -63,7 +64,7 @@ def closure_of(function: FunctionType) -> dict[str, Any]:
 
 
 def variable_of(use: Use, module_globals: dict[str, Any], closure: Mapping[str, Any]) -> Variable:
-    """Look up a name whose origin is not `self`. This imports nothing.
+    """Look up a name whose origin is not `self`. This runs no import in the body of a function.
 
     Args:
         use: the name and its attributes.
@@ -83,6 +84,13 @@ def variable_of(use: Use, module_globals: dict[str, Any], closure: Mapping[str, 
         if value is MISSING:
             value = value_in(vars(builtins), name)
     return through_modules(value, use.path[1:], lookups)
+
+
+def complete_lazy_imports(function: FunctionType) -> None:
+    """Run the `lazy` imports of the globals and modules that a function names."""
+    for use in names_in(function.__code__).uses:
+        if use.origin == "global":
+            variable_of(use, function.__globals__, {})
 
 
 def through_modules(value: Any, attributes: Path, lookups: list[Lookup]) -> Variable:

@@ -28,6 +28,7 @@ from bloompy.user_code.escapes import CONSTRUCTORS, REFLECTION, EscapedObjects
 from bloompy.user_code.names import WRITING_METHODS, Names, Use
 from bloompy.user_code.objects import (
     CONTAINERS,
+    LAZY_IMPORT,
     MISSING,
     MUTABLE_CONTAINERS,
     SCALARS,
@@ -39,6 +40,7 @@ from bloompy.user_code.objects import (
     members_of,
     referents,
     value_in,
+    variables_of,
 )
 from bloompy.user_code.ownership import Owner, home_of, is_users, module_of, owner_of
 from bloompy.user_code.paths import PathFollower
@@ -155,6 +157,10 @@ class Walk:
             self._escapes.note_text(value)
         if kind in SCALARS or value is MISSING or (self._stop is not None and self._stop(reached)):
             return
+        if kind is LAZY_IMPORT:
+            if not reached.is_internal:
+                self.blind_spots.append(BlindSpot(reached, "comes from a lazy import that has failed"))
+            return
         if reached.is_internal and reached.use is not None and kind not in (FunctionType, MethodType, _CACHED_FUNCTION):
             return  # In the code of an installed package, only calls of plain functions count.
         if looks_up_computed_names(value):
@@ -247,7 +253,7 @@ class Walk:
         elif isinstance(value, type):
             parts = [type(value), *value.__bases__, *members_of(value).values()]
         else:
-            parts = [part for name, part in vars(value).items() if is_users_variable(name)]
+            parts = list(variables_of(value).values())
         if self._can_afford(reached, len(parts)):
             self.paths.add_parts(reached, parts)
 

@@ -31,7 +31,7 @@ from bloompy.schema import Schema
 from bloompy.user_code.bytecode import behaviour_of, names_in
 from bloompy.user_code.impure_functions import ENVIRONMENT, look_up
 from bloompy.user_code.names import Names, Use
-from bloompy.user_code.objects import MISSING, SCALARS, dictionary_of, is_users_variable, members_of
+from bloompy.user_code.objects import MISSING, SCALARS, dictionary_of, members_of, variables_of
 from bloompy.user_code.ownership import Owner, home_of, is_users, module_of, owner_of
 from bloompy.user_code.variables import Variable, cells_of, closure_of, looks_up_computed_names, variable_of
 from bloompy.user_code.walk import Walk
@@ -204,7 +204,7 @@ class _DigestPickler(pickle.Pickler):
             return "again", self._seen[id(obj)][0]
         self._seen[id(obj)] = len(self._seen), obj
         if isinstance(obj, ModuleType):
-            return "module", {name: value for name, value in vars(obj).items() if is_users_variable(name)}
+            return "module", variables_of(obj)
         if not is_function:
             return "class", name, type(obj), obj.__bases__, _written_members(obj)
         if _is_dispatcher(obj):

@@ -20,6 +20,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 from functools import cache, lru_cache
 from io import BytesIO
+from operator import itemgetter
 from types import CodeType, FunctionType, ModuleType
 from typing import Any
 
@@ -28,7 +29,9 @@ import msgspec
 
 from bloompy.base.version import version
 from bloompy.machine import current_machine
+from bloompy.user_code.objects import LAZY_IMPORT
 from bloompy.user_code.ownership import Owner, is_users_file, owner_of_module
+from bloompy.user_code.variables import complete_lazy_imports
 from bloompy.values.frozen_mappings import is_frozen_mapping
 from bloompy_mr.credentials import AsUser, ClusterSecret, FsSecret, tls_in
 from bloompy_mr.data import class_registry
@@ -45,7 +48,7 @@ from bloompy_mr.jobs.job_signing import PYTHON, is_signed, python_mismatch, sign
 from bloompy_mr.jobs.loaded_modules import file_of, modules_in, with_packages
 from bloompy_mr.jobs.work_interface import Work
 
-SAME_WORK = frozenset({"0.2.0"})
+SAME_WORK = frozenset({"0.2.0", "0.3.0"})
 """The earlier versions of bloompy whose jobs of all kinds this version can run. `earlier_pickles` makes up for the differences."""
 SAME_JOBS = frozenset({"0.1.0"})
 """The earlier versions of bloompy whose `Job` objects this version can run.
@@ -261,13 +264,17 @@ def pickled(job: Job | Work) -> bytes:
     """
     of_input = class_registry.current().classes_to_send()
     written = job.functions if isinstance(job, Job) else job.written
-    with by_value(_own_modules([*written, *of_input])):
+    modules = _own_modules([*written, *of_input])
+    with by_value(modules):
         file = BytesIO()
         pickler = JobPickler(file)
         pickler.column_classes = {base for cls in class_registry.current().classes_of_data() for base in cls.__mro__}
         # The pickler's list must come last, because pickling the other parts fills it.
         pickler.dump((job, of_input, pickler.classes))
-        return file.getvalue()
+    # Pickling completes `lazy` imports. If they have loaded more of the user's modules, those must be included too.
+    if LAZY_IMPORT is not None and len(_own_modules([*written, *of_input])) > len(modules):
+        return pickled(job)
+    return file.getvalue()
 
 
 def classes_sent_with(written: list[Any]) -> list[type]:
@@ -368,6 +375,10 @@ class JobPickler(cloudpickle.Pickler):  # type: ignore[misc]
             return type(obj), (dict(obj),)
         if is_named_tuple(type(obj)):
             return tuple.__new__, (type(obj), tuple(obj)), obj.__getstate__()
+        if type(obj) is LAZY_IMPORT:
+            return itemgetter(0), ((obj.resolve(),),)
+        if LAZY_IMPORT is not None and isinstance(obj, FunctionType) and _is_sent(obj):
+            complete_lazy_imports(obj)  # cloudpickle must see the loaded submodules of each package that the function names.
         reduced = super().reducer_override(obj)
         if reduced is not NotImplemented and isinstance(obj, type) and obj.__module__ != "builtins":
             self.classes.append(obj)

@@ -101,11 +101,7 @@ def test_a_doctest() -> None:
 
 
 def run(*arguments: str, given: str | None = None) -> subprocess.CompletedProcess[str]:
-    import attrs
-    import typing_extensions
-
-    packages = {str(Path(each.__file__ or "").parent) for each in (typing_extensions,)} | {str(Path(attrs.__file__).parents[1])}
-    environment = {**os.environ, "PYTHONPATH": os.pathsep.join([str(ROOT), *sorted(packages)])}
+    environment = {**os.environ, "PYTHONPATH": str(ROOT)}
     return subprocess.run([sys.executable, *arguments], input=given, env=environment, capture_output=True, text=True, timeout=60, check=False)
 
 

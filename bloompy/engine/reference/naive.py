@@ -375,9 +375,12 @@ class Naive:
         chosen = {id(rule) for rule in rules}
         for stratum in self._strata:
             stratum_rules = [rule for rule in stratum if id(rule) in chosen]
+            heads = {rule.head for rule in stratum_rules}
+            # Without recursion, one round is enough. More would never end for values that equal only themselves, such as t-strings.
+            is_recursive = any(read.collection in heads for rule in stratum_rules for read in references(rule, {}))
             rounds = 0
             next_check = endless_recursion_check.FIRST
-            while sum(self._derive(rule, facts, batch) for rule in stratum_rules) > 0:
+            while sum(self._derive(rule, facts, batch) for rule in stratum_rules) > 0 and is_recursive:
                 rounds += 1
                 # From time to time, check that the recursion can still end. If it cannot, the check raises EndlessRecursion.
                 if rounds > next_check:

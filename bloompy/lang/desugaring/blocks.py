@@ -273,6 +273,8 @@ class BlockFlattener:
     def _give_to_compiler(self, statement: ast.stmt, name: str, written: ast.expr, value: ast.expr, local: LocalNames, path: Path) -> bool:
         """Compile `name = value` if it makes a temporary, or is flat. Return False if the name only stands for its expression."""
         names = self._names
+        if name in self._compiler.unpacking_queries and aggregate_in(names, value) is None:
+            return False
         is_flat = self._is_flat() and isinstance(statement, ast.Assign) and not names.is_assigned(name)
         has_aggregate = isinstance(value, Query) and aggregate_in(names, value) is not None
         is_generator = isinstance(written, ast.GeneratorExp) and is_query(names, value) and not self._is_in_block

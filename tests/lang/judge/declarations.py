@@ -45,6 +45,11 @@ def plus_one(method: Callable[..., int]) -> Callable[..., int]:
     return wrapper
 
 
+def rendered(template: Any) -> str:
+    """Return a text with all that a t-string holds."""
+    return repr((template.strings, [(part.value, part.expression, part.conversion, part.format_spec) for part in template.interpolations]))
+
+
 class Declaration(NamedTuple):
     """A collection. `default` is the value of its only value column in a lookup that finds no row."""
 

@@ -61,11 +61,14 @@ class _Scope:
         return [name for name, variable in self.variables.items() if variable.kind == kind and (self.may_miss or not variable.may_miss)]
 
 
-def random_program(seed: int, is_flat: bool = False) -> str:
-    """Return the text of a program that bloompy must accept. A flat one has none of the forms that the grammar marks with `+`."""
+def random_program(seed: int, is_flat: bool = False, has_new_syntax: bool = False) -> str:
+    """Return the text of a program that bloompy must accept.
+
+    A flat one has none of the forms that the grammar marks with `+`. Only one with new syntax has those marked with `N`.
+    """
     random = Random(f"program {seed}")
     while True:
-        text = _Drawing(random, is_flat).program()
+        text = _Drawing(random, is_flat, has_new_syntax).program()
         if len(re.sub(r"\n +", "\n", text)) <= _MOST_CHARACTERS:
             return text
 
@@ -81,9 +84,10 @@ def _with_names(template: str, names: dict[str, str]) -> str:
 class _Drawing:
     """One program while it is drawn."""
 
-    def __init__(self, random: Random, is_flat: bool) -> None:
+    def __init__(self, random: Random, is_flat: bool, has_new_syntax: bool) -> None:
         self._random = random
         self._is_flat = is_flat
+        self._has_new_syntax = has_new_syntax
         self._numbers = count(10)
         self._methods: dict[str, list[str]] = {name: [] for name in _CLASSES}
         self._helpers: list[_Helper] = []
@@ -144,6 +148,7 @@ class _Drawing:
     def _possible_forms(self, kind: str, scope: _Scope) -> list[Form]:
         in_block = scope.in_block or self._has_return
         is_allowed = {"+": not self._is_flat, "?": scope.may_miss, "V": scope.reads_view, "B": in_block, "T": not in_block}
+        is_allowed["N"] = self._has_new_syntax
         forbidden = {mark for mark, allowed in is_allowed.items() if not allowed}
         kinds = {variable.kind for variable in scope.variables.values() if scope.names_of(variable.kind)}
         forms = [form for form in FORMS[kind] if forbidden.isdisjoint(form.marks) and form.needs <= kinds]

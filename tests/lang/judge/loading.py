@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from tests.lang.judge.declarations import Get, Put, Role, plus_one
+from tests.lang.judge.declarations import Get, Put, Role, plus_one, rendered
 
 NEXT_MODULE = "# Another module begins here."
+_COMMON_NAMES = {"Get": Get, "Put": Put, "Role": Role, "plus_one": plus_one, "rendered": rendered}
 
 
 def load(text: str, imports: dict[str, Any], execute: Callable[[str, dict[str, Any], str], object]) -> type:
@@ -20,7 +21,7 @@ def load(text: str, imports: dict[str, Any], execute: Callable[[str, dict[str, A
     """
     classes: dict[str, type] = {}
     for number, source in enumerate(text.split(NEXT_MODULE)):
-        namespace = {"__name__": f"judged_{number}", "Get": Get, "Put": Put, "Role": Role, "plus_one": plus_one, **imports, **classes}
+        namespace = {"__name__": f"judged_{number}", **_COMMON_NAMES, **imports, **classes}
         execute(source, namespace, f"<judged module {number}>")
         classes = {name: value for name, value in namespace.items() if isinstance(value, type) and issubclass(value, imports["Declared"])}
     return list(classes.values())[-1]

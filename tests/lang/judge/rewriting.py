@@ -80,6 +80,13 @@ def _guarded(expression: ast.expr) -> ast.expr:
     return _call("_or_nothing", ast.Lambda(ast.arguments([], [], None, [], [], None, []), expression))
 
 
+def _parts_of_head(query: ast.GeneratorExp | ast.ListComp | ast.SetComp | ast.DictComp) -> list[tuple[ast.AST, str]]:
+    """Return the node and the field of each expression in the head of a comprehension. A `*` or `**` before it stays CPython's work."""
+    if isinstance(query, ast.DictComp):
+        return [(query, part) for part in ("key", "value") if getattr(query, part) is not None]
+    return [(query.elt, "value") if isinstance(query.elt, ast.Starred) else (query, "elt")]
+
+
 def _walk(node: ast.AST, without: type[ast.AST]) -> Iterator[ast.AST]:
     if not isinstance(node, without):
         yield node
@@ -149,10 +156,18 @@ class _MethodRewriter(ast.NodeTransformer):
         for clause in query.generators:
             clause.iter = _guarded(clause.iter)
             clause.ifs = [_guarded(condition) for condition in clause.ifs]
-        for part in ("key", "value") if isinstance(query, ast.DictComp) else ("elt",):
-            head = _guarded(ast.List([getattr(query, part)], ast.Load()))
+        for holder, part in _parts_of_head(query):
+            head = _guarded(ast.List([getattr(holder, part)], ast.Load()))
             query.generators.append(ast.comprehension(ast.Name(f"_{part}", ast.Store()), head, [], 0))
-            setattr(query, part, ast.Name(f"_{part}", ast.Load()))
+            setattr(holder, part, ast.Name(f"_{part}", ast.Load()))
+        if any(isinstance(node, ast.NamedExpr) for node in ast.walk(query)):
+            return query  # Python allows no `:=` in the source of a `for`.
+        # Since 3.12, CPython inlines comprehensions, and can then confuse a variable in a lambda with another of the same name.
+        # It never inlines a generator, so the loops move into one.
+        variables = "".join(f"_{part}," for _, part in _parts_of_head(query))
+        [outer_loop] = ast.parse(f"[0 for {variables} in (({variables}) for _ in ())]", mode="eval").body.generators
+        outer_loop.iter.generators = query.generators
+        query.generators = [outer_loop]
         return query
 
     visit_GeneratorExp = visit_ListComp = visit_SetComp = visit_DictComp = _visit_comprehension

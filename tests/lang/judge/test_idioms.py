@@ -22,12 +22,17 @@ def program_of(lines: list[str]) -> str:
     return f"LIMIT = 1\nclass Rules(Declared):\n{indent(members, '    ')}"
 
 
-@pytest.mark.parametrize("heading", IDIOMS)
-def test_an_idiom_gets_its_verdict(heading: str) -> None:
+def check_idiom(heading: str, lines: list[str]) -> None:
+    """Assert that an idiom gets the verdict in its heading."""
     verdict, _, reason = heading.partition(" -> ")[2].partition(": ")
     compiled_once = cache(compiled)
-    judgements = [judge(program_of(IDIOMS[heading]), seed, compiled_once) for seed in range(3)]
+    judgements = [judge(program_of(lines), seed, compiled_once) for seed in range(3)]
     # A difference need not show on all rows.
     telling = [judgement for judgement in judgements if judgement.verdict is not Verdict.SAME] or judgements
     assert all(judgement.verdict is Verdict(verdict) and reason in judgement.reason for judgement in telling), telling
     assert verdict != Verdict.SAME or any(judgement.derives_rows for judgement in judgements)
+
+
+@pytest.mark.parametrize("heading", IDIOMS)
+def test_an_idiom_gets_its_verdict(heading: str) -> None:
+    check_idiom(heading, IDIOMS[heading])
