@@ -90,7 +90,7 @@ class InboundConnection(asyncio.Protocol):
         if self._owner.tls is not None and owner_of(self._owner.address) is not None and not transport.is_closing():
             # This node is a client, and a server is connecting back to it. Although this node accepted the connection, it takes the TLS
             # client role, because its certificate may not be valid for the server role. So this node must start the TLS handshake.
-            self._encryption = TlsSession(self._owner.tls.current().client, server_side=False)
+            self._encryption = TlsSession(self._owner.tls.client_for_callers, server_side=False)
             self._tls_decided = True
             self.data_received(b"")
 

@@ -70,6 +70,15 @@ class TLS:
         return TLS.from_directory, (self.directory,)
 
     @property
+    def client_for_callers(self) -> ssl.SSLContext:
+        """The context for a connection that a server has opened to this process, while this process keeps the TLS client role.
+
+        This process has called no host, so it has no host name to compare. As for every caller, the context checks the authority, and
+        `user_at` checks the name in the certificate. If you passed your own contexts, this is `client`.
+        """
+        return self.client if self.renewal is None else self.renewal.current().client_for_callers
+
+    @property
     def authenticates(self) -> bool:
         """Whether peers that connect must show a certificate."""
         return self.server.verify_mode == ssl.CERT_REQUIRED

@@ -30,7 +30,7 @@ class TlsFiles:
     """The contents of a TLS directory.
 
     Attributes:
-        server, client, subject, directory: as in `TLS`.
+        server, client, client_for_callers, subject, directory: as in `TLS`.
         web: like `server`, but a peer need not show a certificate.
         begins, ends: when the certificate is valid, in seconds since 1970. It ends with its authority at the latest.
     """
@@ -38,6 +38,7 @@ class TlsFiles:
     directory: Path
     server: ssl.SSLContext
     client: ssl.SSLContext
+    client_for_callers: ssl.SSLContext
     web: ssl.SSLContext
     subject: Subject
     begins: float
@@ -49,6 +50,8 @@ class TlsFiles:
         """Read a directory. Raise CertificateError if a file is missing or damaged, or peers would reject the certificate."""
         server = load_context(directory, ssl.PROTOCOL_TLS_SERVER)
         client = load_context(directory, ssl.PROTOCOL_TLS_CLIENT)
+        client_for_callers = load_context(directory, ssl.PROTOCOL_TLS_CLIENT)
+        client_for_callers.check_hostname = False
         web = load_context(directory, ssl.PROTOCOL_TLS_SERVER)
         web.verify_mode = ssl.CERT_OPTIONAL
         subject, certificate = _own_certificate(directory, server)
@@ -56,7 +59,8 @@ class TlsFiles:
         ends = ssl.cert_time_to_seconds(certificate["notAfter"])
         authority_ends = max((ssl.cert_time_to_seconds(authority["notAfter"]) for authority in authorities), default=ends)
         begins = ssl.cert_time_to_seconds(certificate["notBefore"])
-        return cls(directory, server, client, web, subject, begins, min(ends, authority_ends), Revocations.read(directory))
+        revocations = Revocations.read(directory)
+        return cls(directory, server, client, client_for_callers, web, subject, begins, min(ends, authority_ends), revocations)
 
     @property
     def has_expired(self) -> bool:
@@ -76,8 +80,9 @@ class TlsFiles:
         if not self.subject.is_server:
             hint = f"{remedy}; with openssl, put OU={SERVER_UNIT} into its subject"
             raise CertificateError(f"{file} is the certificate of {self.subject}, but a server needs one of its own", hint=hint)
+        client = self.client_for_callers if host is None else self.client
         try:
-            _shake_hands(TlsSession(self.client, server_side=False, host=host), TlsSession(self.server, server_side=True))
+            _shake_hands(TlsSession(client, server_side=False, host=host), TlsSession(self.server, server_side=True))
         except ssl.SSLError as error:
             hint = f"{remedy}, and name all hosts and IP addresses by which others call it"
             raise CertificateError(f"peers would reject {file}: {reason_of(error)}", hint=hint) from None

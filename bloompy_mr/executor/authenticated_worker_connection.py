@@ -159,7 +159,12 @@ def _tls_to_worker(connection: socket.socket, tls: TLS) -> BlockingTlsSocket:
     The executor takes the role of the TLS client, although the worker opens the connection. The reason is that the executor may have a
     user's certificate, which may be valid only for TLS clients.
     """
-    encrypted = BlockingTlsSocket(connection, tls.current().client, "the worker", server_side=False)
+    context = tls.client_for_callers
+    try:
+        encrypted = BlockingTlsSocket(connection, context, "the worker", server_side=False)
+    except ValueError:
+        # The user's own context checks host names, and this Python insists on one. It has said so before any byte was sent.
+        encrypted = BlockingTlsSocket(connection, context, "the worker", server_side=False, host=connection.getpeername()[0])
     tls.check_is_server(encrypted.session, "the worker")
     return encrypted
 

@@ -104,6 +104,15 @@ async def test_a_caller_checks_that_the_certificate_names_the_host(ours, ann_tls
         assert "Hostname mismatch" in await trouble_of(ann, server.address.replace("127.0.0.1", "localhost"))
 
 
+async def test_a_client_checks_the_authority_of_a_server_that_calls_it(ours, tmp_path):
+    theirs = Certificates(tmp_path / "theirs", "other")
+    stranger_tls = theirs.server()
+    trust(stranger_tls, ours, theirs)
+    async with Node(Protocol(), LOCAL, tls=stranger_tls) as stranger, Node(KeyValue(), LOCAL, tls=ours.user("ann")) as ann:
+        assert "authority" in await trouble_of(stranger, ann.address)
+        assert ann.counters.frames_received == 0
+
+
 async def test_a_server_does_not_start_with_a_certificate_for_another_host(ours):
     with pytest.raises(CertificateError, match="peers would reject .*cert.pem: IP address mismatch"):
         await start_and_stop(KeyValue(), LOCAL, tls=ours.server("h1"))
