@@ -37,3 +37,41 @@ install_locked() { # ENVIRONMENT UV-ARGUMENT…
 # snakebite, a client of HDFS, needs an older protobuf than the lock has. So it gets an environment of its own, with these versions.
 # shellcheck disable=SC2034  # The scripts use it.
 snakebite_requirements=(snakebite-py3==3.0.6 protobuf==3.20.3)
+
+# Prints the README's command for the tests. Its last part runs pytest, and the parts before it make the environment.
+readme_command() {
+    grep --max-count=1 --only-matching 'python3 -m venv .*pytest[^#]*' README.md
+}
+
+# Runs all parts of that command but the last, and shows their output only if they fail.
+# The tests must not inherit the lock: those of the playground run pip, too, and have their own versions.
+readme_set_up() {
+    local command
+    command=$(readme_command)
+    with_locked_pip bash -c "${command% && *}" > .ci/set-up.log 2>&1 || { cat .ci/set-up.log; return 1; }
+}
+
+readme_tests() {
+    local command
+    command=$(readme_command)
+    env -u CI bash -c "${command##* && }"
+}
+
+# Prints the minor versions of Python that pyproject.toml names, one in each line, the oldest first.
+supported_pythons() {
+    sed -n 's/.*"Programming Language :: Python :: \(3\.[0-9]*\)".*/\1/p' pyproject.toml
+}
+
+# Prints a version such as 3.11.7. Fails if this Python cannot make environments.
+version_of() { # PYTHON
+    "$1" -c 'import ensurepip, sys; print("%d.%d.%d" % sys.version_info[:3])' 2> /dev/null
+}
+
+# Reports a check that this machine cannot run. `.ci/run` collects these reports in the file LEFT_OUT, and lists them at its end.
+leave_out() { # REASON CHECK
+    if [ -n "${LEFT_OUT:-}" ]; then
+        printf '%s\n    %s\n' "$1" "$2" >> "$LEFT_OUT"
+    else
+        printf 'Left out: %s. %s.\n' "$2" "$1"
+    fi
+}

@@ -375,10 +375,8 @@ def test_long_campaigns_and_explorations_say_how_far_they_are_where_somebody_wai
     monkeypatch.setattr("bloompy.testing.pytest_plugin.PROGRESS_S", 0.0)
     monkeypatch.setattr("bloompy.checker.search.model_search.PROGRESS_S", 0.0)
     pytester.makeconftest(f"""
-import pytest
-@pytest.hookimpl(trylast=True)
-def pytest_configure(config):
-    config.pluginmanager.getplugin("terminalreporter").isatty = lambda: {terminal}
+def pytest_runtest_call(item):
+    item.config.pluginmanager.getplugin("terminalreporter").isatty = {terminal}  # a bool, as up to pytest 8.4.0
 """)
     result = run("""
 @random_faults(runs=3, faults=Faults())
