@@ -15,14 +15,14 @@ EARLIER_COMMIT = "91beeea6"
 
 
 @contextmanager
-def earlier_sources() -> Iterator[Path]:
-    """Yield a directory with the packages, benchmarks and tests of the earlier commit. Raise Unavailable if git does not have them."""
+def earlier_sources(commit: str = EARLIER_COMMIT) -> Iterator[Path]:
+    """Yield a directory with the packages, benchmarks and tests of an earlier commit. Raise Unavailable if git does not have them."""
     if shutil.which("git") is None:
-        raise Unavailable(f"The source of commit {EARLIER_COMMIT} comes from git. Install git.")
+        raise Unavailable(f"The source of commit {commit} comes from git. Install git.")
     folders = ["bloompy", "bloompy_paxos", "bloompy_fs", "bloompy_mr", "benchmarks", "tests"]
-    archive = subprocess.run(["git", "archive", EARLIER_COMMIT, *folders], cwd=ROOT, capture_output=True, check=False)
+    archive = subprocess.run(["git", "archive", commit, *folders], cwd=ROOT, capture_output=True, check=False)
     if archive.returncode != 0:
-        raise Unavailable(f"This copy of the project does not have commit {EARLIER_COMMIT}. Use a clone with the whole history.")
+        raise Unavailable(f"This copy of the project does not have commit {commit}. Use a clone with the whole history.")
     with tempfile.TemporaryDirectory() as directory:
         # `tarfile` has no filter before Python 3.11.4, and later warns without one.
         subprocess.run(["tar", "-xf", "-"], cwd=directory, input=archive.stdout, check=True)

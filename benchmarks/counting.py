@@ -33,6 +33,7 @@ class Count:
                 self.bytecodes += 1
             elif event == "call":
                 self.calls += 1
+                frame.f_trace = trace  # From Python 3.13 on, the next line reaches a function's first call only after this one.
                 frame.f_trace_opcodes = True
                 frame.f_trace_lines = False
             return trace
@@ -40,6 +41,8 @@ class Count:
         def counted(*arguments: Any) -> T:
             before, collecting = sys.gettrace(), gc.isenabled()
             gc.disable()  # others' functions may run when garbage is collected
+            # Python 3.12 reports instructions only if some frame has asked for them before `settrace`.
+            sys._getframe().f_trace_opcodes = True
             sys.settrace(trace)
             try:
                 return function(*arguments)
