@@ -1,8 +1,9 @@
 """Writes small stores of every kind that are kept, by the release that is importable here: run it with an older one, not to repair a test.
 
     git archive COMMIT | tar x -C OLD
-    PYTHONPATH=OLD:tests/compat python tests/compat/make.py tests/compat/stores/COMMIT [KIND …]
+    PYTHONSAFEPATH=1 PYTHONPATH=OLD:tests/compat python tests/compat/make.py tests/compat/stores/COMMIT [KIND …]
 
+Without `PYTHONSAFEPATH`, the servers that it starts would import the code in the current folder.
 What must be in them is in `kept_programs.py`. Each is a `.tar.xz`, since most of a store is empty pages.
 
 Replicas and backups of groups have two formats: the log of format 1 has the input of the ticks, and that of format 2 has their effects.
@@ -131,7 +132,7 @@ def open_log(directory: Path) -> None:
     """A file system as kill -9 leaves it, while hdfs-native has two logs open. The writer of one has paused once."""
     with ServedDirectory(directory, datanodes=1, hdfs="127.0.0.1:0") as cluster:
         writer = subprocess.Popen([sys.executable, "-c", _LOG_WRITER, cluster.urls[-1]], stdout=subprocess.PIPE)
-        writer.stdout.readline()
+        assert writer.stdout.readline(), "the writer has failed: it needs the package hdfs-native"
         for server in (*cluster.namenodes.values(), *cluster.datanodes.values(), writer):
             server.kill()
     for recording in [*directory.rglob("*recording*")]:

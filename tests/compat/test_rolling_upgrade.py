@@ -45,15 +45,17 @@ MISSED_SLOTS = 70
 """A replica truncates its log when that is a quarter too long. So the log never has this many slots for long."""
 MODULES = {"paxos": ["bloompy_paxos.commands", "bloompy_paxos.server"], "fs": ["bloompy_fs.commands", "bloompy.runtime.node"]}
 """Modules that the servers of each system need in every release."""
+VERSIONS = {"681e0285": "0.1.0", "b20e3aaa": "0.2.0", "91beeea6": "0.2.0", "50eee616": "0.3.0"}
+"""The releases that can be upgraded while they serve."""
 
 
-@pytest.fixture(scope="module", params=["681e0285", "b20e3aaa", "91beeea6"])
+@pytest.fixture(scope="module", params=list(VERSIONS))
 def old(request, tmp_path_factory):
     return sources_of(request.param, tmp_path_factory)
 
 
 def version_of(old):
-    return "0.1.0" if "681e0285" in str(old) else "0.2.0"
+    return VERSIONS[old.name.removeprefix("release-")]
 
 
 class Servers:
@@ -341,7 +343,7 @@ def check_upgrade_with_a_class(servers, old, count):
 
 
 @pytest.mark.campaign(size=1)
-@pytest.mark.parametrize("old", ["91beeea6"], indirect=True)
+@pytest.mark.parametrize("old", ["91beeea6", "50eee616"], indirect=True)
 def test_namenodes_of_an_earlier_release_take_a_class_as_they_are_upgraded(old, tmp_path_factory, seeds):
     for count in seeds.cases([1, 3]):
         with closing(Servers(tmp_path_factory.mktemp("servers"))) as servers:
