@@ -165,8 +165,8 @@ def _user_arguments(user: str | None, secret: Secret) -> dict[str, Any]:
     # accident.
     if user is None and os.environ.get("BLOOMPY_USER") != "":
         return {}
+    from bloompy.base.os_compat.users import local_groups
     from bloompy_fs.dataport.certificate_user import certified_user
-    from bloompy_fs.hdfs.user_authentication import local_groups
 
     name, colon, groups = (user or "").partition(":")
     if colon or certified_user(secret) is not None:

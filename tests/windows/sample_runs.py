@@ -36,7 +36,10 @@ def main() -> None:
         for seed in range(3):
             outcome = run_once(workload, seed=seed, faults=faults, options=options)
             assert outcome.error is None, (seed, outcome.error)
-            print(workload.__name__, seed, outcome.sim.trace.digest, outcome.sim.schedule.encode())
+            trace = outcome.sim.trace
+            # The rows of a job hold its user's id and its version of Python, so their digest differs between any two machines.
+            digest = "" if workload is job_workloads.a_job_on_the_file_system else trace.digest
+            print(workload.__name__, seed, len(trace), outcome.sim.now, digest, outcome.sim.schedule.encode())
             outcome.sim.close()
 
 

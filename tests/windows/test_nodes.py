@@ -6,6 +6,7 @@ import asyncio
 import errno
 from pathlib import Path
 from random import Random
+from urllib.parse import urljoin
 from urllib.request import ProxyHandler, build_opener
 
 import pytest
@@ -56,7 +57,7 @@ def test_a_node_in_the_default_loop_says_why() -> None:
 
 def test_a_node_serves_its_metrics() -> None:
     with Node(Shop(), "127.0.0.1:0") as node, Monitor(node, "127.0.0.1:0") as monitor:
-        assert b"process_cpu_seconds_total" in build_opener(ProxyHandler({})).open(f"http://{monitor.address}/metrics").read()
+        assert b"process_cpu_seconds_total" in build_opener(ProxyHandler({})).open(urljoin(monitor.url, "/metrics")).read()
 
 
 def test_a_replicated_store_survives_its_leader() -> None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import errno
 import os
 import sys
+from functools import cache
 from pathlib import Path
 from struct import Struct
 from types import ModuleType
@@ -31,6 +32,7 @@ class NoFileLocks(OSError):
     """This Python cannot lock any file, as in a browser."""
 
 
+@cache
 def _fcntl() -> ModuleType:
     try:
         import fcntl
