@@ -12,6 +12,8 @@ from types import ModuleType
 
 ModuleHooks = tuple[Callable[[str], object], Callable[[], list[str]]]
 """The functions `__getattr__` and `__dir__` of a module."""
+LAZY_IMPORT: type | None = getattr(types, "LazyImportType", None)
+"""The type of the placeholder that a `lazy` import binds until the first use of its name. It is None before Python 3.15."""
 _OBJECTS_PER_IMPORT = 100_000
 """About this many objects are created when a process imports the language or a server."""
 
@@ -77,6 +79,6 @@ def _import_quickly(module: str) -> ModuleType:
 
 def resolve_lazy_import(value: object) -> object:
     """Return the object for which a `lazy import` has left a placeholder in a module (PEP 810). Return any other value as it is."""
-    if sys.version_info >= (3, 15) and type(value) is types.LazyImportType:
+    if sys.version_info >= (3, 15) and type(value) is LAZY_IMPORT:
         return value.resolve()
     return value

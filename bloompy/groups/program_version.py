@@ -144,7 +144,7 @@ def _value_checksum(value: Any) -> int:
 
 def _stable_text(value: Any) -> str:
     """Describe a value without memory addresses, and without the order of sets. Of an unknown object, only the type counts."""
-    if isinstance(value, (dict, *FROZENDICTS)):
+    if isinstance(value, (dict, FROZENDICTS)):
         return _stable_text({(_stable_text(key), _stable_text(item)) for key, item in value.items()})
     if isinstance(value, set | frozenset):
         return repr(sorted(map(_stable_text, value)))

@@ -13,8 +13,9 @@ from typing import Any, TypeAlias
 
 from attrs import frozen
 
-from bloompy.user_code.objects import LAZY_IMPORT, value_in
+from bloompy.base.lazy_imports import LAZY_IMPORT
 from bloompy.user_code.objects import MISSING as MISSING
+from bloompy.user_code.objects import value_in
 
 Function: TypeAlias = Any
 """A `FunctionType` in a field of a class. With its real type, mypy would take the field for a method."""

@@ -609,11 +609,12 @@ def schema_of_row_class(annotation: Any) -> Schema | None:
     cls = typing.get_origin(annotation) or annotation
     if not (isinstance(cls, type) and issubclass(cls, Row) and hasattr(cls, "schema")):
         return None
+    schema: Schema = cls.schema
     if cls is annotation:
-        return cls.schema
+        return schema
     columns = columns_with_arguments(annotation)
     check_columns(columns, None)
-    return Schema(tuple(columns), cls, cls.schema.says_key)
+    return Schema(tuple(columns), cls, schema.says_key)
 
 
 def _generate_row_class(names: tuple[str, ...]) -> type[Row]:

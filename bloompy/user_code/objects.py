@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import gc
 import sys
-import types
 import weakref
 from collections import deque
 from collections.abc import Mapping
@@ -15,6 +14,8 @@ from contextlib import suppress
 from contextvars import ContextVar
 from types import CellType, MemberDescriptorType
 from typing import Any
+
+from bloompy.base.lazy_imports import LAZY_IMPORT, resolve_lazy_import
 
 MISSING: Any = object()
 """Stands for the value of a name that is not bound."""
@@ -24,9 +25,6 @@ SCALARS = frozenset({int, str, bytes, float, bool, complex, type(None)})
 
 MUTABLE_CONTAINERS = (dict, list, set, deque)
 CONTAINERS = (*MUTABLE_CONTAINERS, tuple, frozenset)
-
-LAZY_IMPORT: Any = getattr(types, "LazyImportType", None)
-"""The type of the placeholder that a `lazy` import binds until the first use of its name. It is None before Python 3.15."""
 
 _LARGEST_ARRAY = 10_000
 """An array with more objects is taken for data, such as a column of texts."""
@@ -88,7 +86,7 @@ def value_in(namespace: Any, name: str) -> Any:
     # An import can raise anything, for example in a cycle. Python tries again when code uses the name, and reports the error there.
     if type(value) is LAZY_IMPORT:
         with suppress(Exception):
-            value = namespace[name] = value.resolve()
+            value = namespace[name] = resolve_lazy_import(value)
     elif value is MISSING and "__path__" in namespace and f"{namespace.get('__name__')}.{name}" in getattr(sys, "lazy_modules", ()):
         with suppress(Exception):  # After `lazy import package.module`, the package has no placeholder for its module.
             getattr(sys.modules[namespace["__name__"]], name)

@@ -23,12 +23,12 @@ from types import (
 )
 from typing import Any
 
+from bloompy.base.lazy_imports import LAZY_IMPORT
 from bloompy.user_code.bytecode import names_in
 from bloompy.user_code.escapes import CONSTRUCTORS, REFLECTION, EscapedObjects
 from bloompy.user_code.names import WRITING_METHODS, Names, Use
 from bloompy.user_code.objects import (
     CONTAINERS,
-    LAZY_IMPORT,
     MISSING,
     MUTABLE_CONTAINERS,
     SCALARS,

@@ -77,7 +77,7 @@ FROZENDICTS: tuple[type[Mapping[Any, Any]], ...] = (frozendict,)
 if sys.version_info >= (3, 15):
     FROZENDICTS += (builtins.frozendict,)
 
-_EQUAL_MAPPINGS = (dict, *FROZENDICTS)
+_EQUAL_MAPPINGS: tuple[type, ...] = (dict, *FROZENDICTS)
 
 
 def is_frozen_mapping(cls: Any) -> bool:

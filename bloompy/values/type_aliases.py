@@ -94,6 +94,8 @@ def _replaced(annotation: Any, variables: Mapping[Any, Any], enclosing: tuple[An
         origin = frozendict
     elif len(arguments) == len(written) and all(map(operator.is_, arguments, written)):
         return annotation
+    elif origin is typing.Union and _variables_in(annotation):  # Before Python 3.14, `T | None` prints as `Optional[T]`.
+        origin = types.UnionType
     return _applied(origin, arguments)
 
 

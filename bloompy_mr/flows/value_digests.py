@@ -18,7 +18,7 @@ from importlib import import_module
 from io import BytesIO
 from operator import itemgetter
 from types import CodeType, FunctionType, GetSetDescriptorType, MemberDescriptorType, MethodType, ModuleType
-from typing import Any, cast
+from typing import Any, ForwardRef, ParamSpec, TypeVar, TypeVarTuple, cast
 
 import attrs
 import cloudpickle  # type: ignore[import-untyped]
@@ -35,6 +35,8 @@ from bloompy.user_code.objects import MISSING, SCALARS, dictionary_of, members_o
 from bloompy.user_code.ownership import Owner, home_of, is_users, module_of, owner_of
 from bloompy.user_code.variables import Variable, cells_of, closure_of, looks_up_computed_names, variable_of
 from bloompy.user_code.walk import Walk
+from bloompy.values.type_aliases import concrete_type, is_alias
+from bloompy_mr.jobs.annotation_pickling import value_of_alias
 
 _IGNORED_ATTRIBUTES = frozenset({
     "__dict__", "__weakref__", "__module__", "__doc__", "__firstlineno__", "__static_attributes__", "_abc_impl", "__annotations_cache__",
@@ -160,6 +162,14 @@ class _DigestPickler(pickle.Pickler):
                 return "cached property", obj.func
             case weakref.ref():
                 return "weak reference", obj()
+            case ForwardRef():
+                return "forward reference", obj.__forward_arg__
+            case TypeVar():
+                return "type variable", obj.__name__, concrete_type(obj)
+            case TypeVarTuple() | ParamSpec():
+                return "type variables", obj.__name__
+        if is_alias(obj):
+            return "alias", value_of_alias(obj), obj.__type_params__
         if isinstance(obj, _Cached):
             return "cached", obj.cache_parameters()["typed"], obj.__wrapped__
         attributes = dictionary_of(obj) or {}

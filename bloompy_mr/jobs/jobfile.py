@@ -27,9 +27,9 @@ from typing import Any
 import cloudpickle  # type: ignore[import-untyped]
 import msgspec
 
+from bloompy.base.lazy_imports import LAZY_IMPORT, resolve_lazy_import
 from bloompy.base.version import version
 from bloompy.machine import current_machine
-from bloompy.user_code.objects import LAZY_IMPORT
 from bloompy.user_code.ownership import Owner, is_users_file, owner_of_module
 from bloompy.user_code.variables import complete_lazy_imports
 from bloompy.values.frozen_mappings import is_frozen_mapping
@@ -41,6 +41,7 @@ from bloompy_mr.errors import JobError, SignatureRefused
 from bloompy_mr.io.file_systems import FS_SCHEME
 from bloompy_mr.io.output_commit import JobOutput, workplace_of
 from bloompy_mr.io.splits import Split
+from bloompy_mr.jobs.annotation_pickling import AnnotationPickler
 from bloompy_mr.jobs.caller_state import CallerState
 from bloompy_mr.jobs.class_pickling import as_separate_class, as_whole_class
 from bloompy_mr.jobs.job import Job
@@ -346,7 +347,7 @@ def _cached(function: Callable[..., Any], parameters: dict[str, Any]) -> Any:
     return lru_cache(**parameters)(function)
 
 
-class JobPickler(cloudpickle.Pickler):  # type: ignore[misc]
+class JobPickler(AnnotationPickler):
     """A cloudpickle pickler that keeps the file names of functions, so that tracebacks show them.
 
     Since version 3.1.3, cloudpickle itself drops these names.
@@ -376,7 +377,7 @@ class JobPickler(cloudpickle.Pickler):  # type: ignore[misc]
         if is_named_tuple(type(obj)):
             return tuple.__new__, (type(obj), tuple(obj)), obj.__getstate__()
         if type(obj) is LAZY_IMPORT:
-            return itemgetter(0), ((obj.resolve(),),)
+            return itemgetter(0), ((resolve_lazy_import(obj),),)
         if LAZY_IMPORT is not None and isinstance(obj, FunctionType) and _is_sent(obj):
             complete_lazy_imports(obj)  # cloudpickle must see the loaded submodules of each package that the function names.
         reduced = super().reducer_override(obj)

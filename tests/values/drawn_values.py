@@ -15,6 +15,7 @@ import attrs
 from hypothesis import strategies as st
 
 HEADER = """\
+import builtins
 import enum
 from dataclasses import dataclass, field
 from datetime import UTC, date, datetime, time, timedelta, timezone
@@ -75,6 +76,7 @@ DECORATORS = [
     "@attrs.frozen(kw_only=True, cache_hash=True)",
     "",  # a Struct
 ]
+FROZENDICT_NAMES = ["frozendict", "builtins.frozendict"]
 _MODULE_NUMBERS = itertools.count()
 
 
@@ -138,7 +140,7 @@ def contents(value):
     if hasattr(kind, "__struct_fields__"):
         return kind, tuple(contents(getattr(value, name)) for name in kind.__struct_fields__)
     if isinstance(value, Mapping):
-        return kind, frozenset(map(contents, value.items()))
+        return kind.__name__, frozenset(map(contents, value.items()))  # Python's frozendict comes back as ours.
     if isinstance(value, frozenset):
         return frozenset(map(contents, value))
     return tuple(map(contents, value)) if isinstance(value, tuple) else value
@@ -181,7 +183,22 @@ class _Drawer:
 
     def type(self, depth, kinds=("leaf", "leaf", "leaf", "leaf", "records", "union", "enum", "named tuple", "mapping", "container")):
         kind = self.pick(kinds) if depth else "leaf"
-        return getattr(self, f"_{kind.replace(' ', '_')}")(depth - 1)
+        drawn = getattr(self, f"_{kind.replace(' ', '_')}")(depth - 1)
+        return _Type(self._maybe_alias(drawn.text), drawn.value) if sys.version_info >= (3, 12) else drawn
+
+    def _maybe_alias(self, text):
+        name = self._name("Alias")
+        match self.pick(["none", "none", "plain", "generic"]):
+            case "plain":
+                self.classes.append(f"type {name} = {text}")
+                return name
+            case "generic":
+                self.classes.append(f"type {name}[T] = T")
+                return f"{name}[{text}]"
+        return text
+
+    def _frozendict(self):
+        return self.pick(FROZENDICT_NAMES) if sys.version_info >= (3, 15) else "frozendict"
 
     def _leaf(self, depth):
         text = self.pick(["int", "str", "int", "str", *LEAVES])
@@ -216,7 +233,7 @@ class _Drawer:
         def pair():
             return f"({key.value()}, {item.value()})"
 
-        return _Type(f"frozendict[{key.text}, {item.text}]", lambda: f"frozendict([{self._some(pair)}])")
+        return _Type(f"{self._frozendict()}[{key.text}, {item.text}]", lambda: f"{self._frozendict()}([{self._some(pair)}])")
 
     def _enum(self, depth):
         name = self._name("Kind")
@@ -272,7 +289,8 @@ class _Drawer:
             ]
             return _Field(lines, name, _Type(leaf, lambda: self.pick(LEAVES[leaf])))
         if form == "recursive":
-            return _Field([f"{name}: '{root} | None' = None"], name, _Type("itself", lambda: "None"), is_optional=True)
+            quote = self.pick(["'", ""]) if sys.version_info >= (3, 14) else "'"
+            return _Field([f"{name}: {quote}{root} | None{quote} = None"], name, _Type("itself", lambda: "None"), is_optional=True)
         field_type = self.type(depth)
         attribute = f"_{name}" if form.startswith("private") else name
         line = f"{attribute}: {field_type.text}"
