@@ -6,3 +6,8 @@
 
 `mypy --platform win32 -p bloompy.base.os_compat.windows` checks their types.
 """
+
+import sys
+
+if sys.platform != "win32":
+    __path__ = []  # The package is empty here, so tools that import all modules of bloompy do not fail.
