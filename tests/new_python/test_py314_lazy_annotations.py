@@ -122,7 +122,8 @@ def test_a_stored_field_needs_its_type(tmp_path):
     class Storing(Bloom):
         wholes = table("whole: Whole", durable=True)
 
-    with pytest.raises(UsageError, match="(?s)column 'whole'.*'Hidden' is not defined.*TYPE_CHECKING"), Node(Storing(), store=tmp_path / "a.db"):
+    message = "(?s)column 'whole'.*'Hidden' is not defined.*TYPE_CHECKING"
+    with pytest.raises(UsageError, match=message), Node(Storing(), store=tmp_path / "node.db"):
         pass
 
 
