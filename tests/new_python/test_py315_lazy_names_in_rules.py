@@ -40,7 +40,7 @@ class Program(bloompy.Bloom):
 FLOW = (
     PROGRAM.replace("bloompy.Bloom", "bloompy_mr.Flow")
     .replace('bloompy.table("x")', 'bloompy_mr.files("given.csv", "x: int")')
-    .replace("scratch", "interface.output")
+    .replace('scratch("value")', 'interface.output("value ->")')
 )
 
 

@@ -7,7 +7,7 @@ from tests.lang.judge.shrinking import report
 from tests.lang.judge.verdicts import judge
 
 
-@pytest.mark.campaign(size=40)
+@pytest.mark.campaign(size=40, regressions=[504])
 def test_random_methods_with_new_syntax_mean_what_they_mean_in_python(seeds):
     for seed in seeds:
         text = random_program(seed, has_new_syntax=True)

@@ -35,7 +35,7 @@ from bloompy.lang.helper_methods import mangled
 from bloompy.lang.mistakes.suspicious_code import warn_at
 from bloompy.lang.subquery_variable_renaming import Comprehension
 from bloompy.lang.support_functions import with_state
-from bloompy.lang.symbol_table import AsRow, AsVariable, MayBeRow, MethodNames
+from bloompy.lang.symbol_table import AsRow, AsVariable, MayBeRow, MethodNames, UnpackedItem
 
 N = TypeVar("N", bound=ast.AST)
 
@@ -163,8 +163,7 @@ class Rewriter:
                 hint = f"write a block, `for {ast.unparse(target)} in …:`, or one query for each collection"
                 raise UnsupportedStatement("this `for` of a comprehension reads several collections", names.span(target), hint=hint)
             source = self._noted(source, as_items(names, source))
-        is_nested = isinstance(source, ast.GeneratorExp | ast.ListComp) and is_query(names, source) and not aggregate_in(names, source)
-        if is_nested or any(isinstance(part, ast.Starred) for part in all_nodes(target)):
+        if _is_nested_query(names, target, source) or any(isinstance(part, ast.Starred) for part in all_nodes(target)):
             head, loops = opened(names, source)
             for name, value in unpack(names, target, head):
                 local.define(name, value)
@@ -310,6 +309,15 @@ class Rewriter:
                 self.reads = reads
                 return result
         return self._idiom(placed(ast.Call(function, [*arguments], []), function))
+
+
+def _is_nested_query(names: MethodNames, target: ast.expr, source: ast.expr) -> bool:
+    """Return whether the source of a `for` is a comprehension whose clauses must become those of the query around it."""
+    if not isinstance(source, ast.GeneratorExp | ast.ListComp):
+        return False
+    # In `(*(row(…) for p in self.peers) for …)`, `row(…)` can get its columns only as the head of the outer query.
+    unpacks_rows = isinstance(target, ast.Name) and isinstance(target.ctx, UnpackedItem) and calls(names, source.elt, declarations.row)
+    return (unpacks_rows or is_query(names, source)) and not aggregate_in(names, source)
 
 
 def _mixes_rows(names: MethodNames, source: ast.expr) -> bool:
