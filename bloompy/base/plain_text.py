@@ -85,7 +85,8 @@ def _error_handler(otherwise: str) -> str:
 
 def _replace(otherwise: str, error: UnicodeError) -> tuple[str | bytes, int]:
     """Return what to write for the characters that an encoding lacks, and the index at which the encoder continues."""
-    if not isinstance(error, UnicodeEncodeError) or not (forms := _plain_forms_by_index(error.object)):
+    assert isinstance(error, UnicodeEncodeError | UnicodeDecodeError)  # A caller may decode with `sys.stdout.errors`.
+    if isinstance(error, UnicodeDecodeError) or not (forms := _plain_forms_by_index(error.object)):
         return codecs.lookup_error(otherwise)(error)
     if otherwise != "backslashreplace":
         _announce_plain_forms()

@@ -4,7 +4,8 @@ import sys
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, ClassVar
 
-from bloompy.base.source_span import Span
+if TYPE_CHECKING:  # Commands start without it.
+    from bloompy.base.source_span import Span
 
 _PYTHON_DROPS_NOTES = sys.version_info < (3, 11, 6) or sys.version_info[:3] == (3, 12, 0)
 """Whether the interpreter prints an uncaught `SyntaxError` without its notes. Debian 12 has such a Python."""
@@ -49,10 +50,10 @@ class RuleError(BloomError, SyntaxError):
     """
 
     code = "BLM100"
-    span: Span | None
+    span: "Span | None"
     others: "tuple[RuleError, ...]" = ()
 
-    def __init__(self, message: str, span: Span | None = None, *, hint: str | None = None) -> None:
+    def __init__(self, message: str, span: "Span | None" = None, *, hint: str | None = None) -> None:
         text = f"[{self.code}] {message}"
         # Line 0 means that the place is unknown.
         if span is None or span.line == 0:

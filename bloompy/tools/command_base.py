@@ -129,7 +129,7 @@ class CommandGroup(ConfigurableCommand, click.Group):
         except (BloomError, OSError, click.ClickException) as error:
             shown = error if isinstance(error, click.ClickException) else as_click_error(error)
             # If the stream is in ASCII, click bypasses it and writes UTF-8.
-            shown.message = plain_text(shown.message, encoding_of(sys.stderr))
+            shown.message = plain_text(shown.message, encoding_of(sys.stderr))  # type: ignore[misc]  # a new error would lose its class
             raise shown from None
         except KeyboardInterrupt as error:
             status, message = (143, "terminated") if isinstance(error, Terminated) else (130, "interrupted")
