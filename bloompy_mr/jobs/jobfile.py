@@ -28,6 +28,7 @@ import cloudpickle  # type: ignore[import-untyped]
 import msgspec
 
 from bloompy.base.lazy_imports import LAZY_IMPORT, resolve_lazy_import
+from bloompy.base.os_compat.users import user_id
 from bloompy.base.version import version
 from bloompy.machine import current_machine
 from bloompy.user_code.ownership import Owner, is_users_file, owner_of_module
@@ -135,7 +136,7 @@ class JobSettings(msgspec.Struct, frozen=True):
         Normally, only their owner can access the job's working directories. The exception is local output for a submitter whose user id
         differs from this process's, because the submitter must read the directories too.
         """
-        private = self.output.startswith(FS_SCHEME) or self.uid in (None, _own_uid())
+        private = self.output.startswith(FS_SCHEME) or self.uid in (None, user_id())
         return JobOutput(self.output, self.workplace, self.fs_secret(own), (self.run, self.workplace) if private else ())
 
 
@@ -191,12 +192,8 @@ def without_output(work: Work, splits: tuple[Split, ...], session: str, secret: 
 
 
 def _signed(code: bytes, settings: JobSettings, secret: ClusterSecret) -> JobFile:
-    encoded = msgspec.json.encode(msgspec.structs.replace(settings, version=version(), uid=_own_uid()))
+    encoded = msgspec.json.encode(msgspec.structs.replace(settings, version=version(), uid=user_id()))
     return JobFile(code, encoded, sign(secret, code, encoded))
-
-
-def _own_uid() -> int | None:
-    return os.geteuid() if hasattr(os, "geteuid") else None  # Clients also run on Windows, which has no user ids.
 
 
 def settings_of(settings: bytes) -> JobSettings:

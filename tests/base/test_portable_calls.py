@@ -39,7 +39,7 @@ def test_an_open_file_can_be_replaced_and_deleted(tmp_path: Path) -> None:
     FILES.unlink("Łódź", dir_fd=directory)
     FILES.fsync(directory)
     assert (FILES.listdir(directory), FILES.pread(old, 9, 0)) == ([], b"\0\n\x1a\r\n")
-    assert FILES.space(directory).total == FILES.space(tmp_path).total > 0
+    assert FILES.space(old).total == FILES.space(directory).total == FILES.space(tmp_path).total > 0
     for file in (old, new, directory):
         FILES.close(file)
     assert not os.listdir(tmp_path)

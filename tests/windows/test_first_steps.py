@@ -7,6 +7,7 @@ import re
 import subprocess
 import sys
 from pathlib import Path
+from urllib.request import HTTPCookieProcessor, ProxyHandler, build_opener
 
 import pytest
 
@@ -78,3 +79,14 @@ def test_the_printed_command_repeats_a_failure() -> None:
     assert "\\u25" not in report
     command = re.findall(r"pytest .* --bloompy-replay=\S+", report)[0]
     assert "both_or_neither" in run(f"python -m {command}", status=1)
+
+
+def test_the_page_of_a_run_is_served() -> None:
+    save("test_order.py", FAILING_TEST)
+    command = [sys.executable, "-m", "bloompy", "ui", "test_order.py:test_order", "--no-browser"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as server:
+        try:
+            url = next(match[0] for line in server.stdout if (match := re.search(r"http://\S+", line)))
+            assert b"<html" in build_opener(ProxyHandler({}), HTTPCookieProcessor()).open(url).read()
+        finally:
+            server.kill()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
+from pathlib import Path
 from typing import NamedTuple
 
 
@@ -28,8 +29,9 @@ def disk_status(file: int | str | os.PathLike[str]) -> DiskStatus:
 
         from bloompy.base.os_compat.windows import kernel
 
-        path = kernel.path_of(file) if isinstance(file, int) else os.path.abspath(file)
-        usage = shutil.disk_usage(os.path.dirname(path) if os.path.isfile(path) else path)
+        path = Path(kernel.path_of(file) if isinstance(file, int) else file).absolute()
+        # The call takes only a directory. An open file may have been deleted, also with its directory.
+        usage = shutil.disk_usage(next(filter(os.path.isdir, (path, *path.parents)), path))
         return DiskStatus(usage.total, usage.free, usage.free)
     if not hasattr(os, "statvfs"):
         return DiskStatus()

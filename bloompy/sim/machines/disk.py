@@ -11,6 +11,7 @@ import shutil
 import stat
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
+from operator import countOf
 from pathlib import Path
 from random import Random
 from typing import NamedTuple
@@ -165,7 +166,7 @@ class MachineDisk:
         before = {path: self.inode_at(path) for path in after}
         for path, inode in before.items():
             if inode is not None and inode not in after.values():
-                _keep_last_content(inode, path)
+                self._keep_last_content(inode, path)
         yield
         for path, inode in after.items():
             self._inodes.pop(path, None)
@@ -174,6 +175,15 @@ class MachineDisk:
         for inode in filter(None, (*before.values(), *after.values())):
             self._note_change(inode)
         self._unsynced_names.append(_NameChange(self.next_serial(), before))
+
+    def _keep_last_content(self, inode: Inode, path: str) -> None:
+        # On Windows, the real count may include deleted names while the file is open.
+        if stat.S_ISREG(inode.mode) and (os.stat(path).st_nlink == 1 or countOf(self._inodes.values(), inode) == 1):
+            inode.last_content = Path(path).read_bytes()
+
+    def has_name(self, inode: Inode, likely_path: str) -> bool:
+        """Return whether this disk still knows a name of an inode."""
+        return self._inodes.get(likely_path) is inode or inode in self._inodes.values()
 
     def note_directory_moved(self, directory: str, target: str | None) -> None:
         """Record that a directory has been renamed to `target`, or removed. That is durable at once, with all names below it."""
@@ -262,11 +272,6 @@ class MachineDisk:
             portable_os.utime(path, ns=(inode.real_mtime_ns, inode.real_mtime_ns))
         inode.last_content = b""
         self._inodes[path] = inode
-
-
-def _keep_last_content(inode: Inode, path: str) -> None:
-    if stat.S_ISREG(inode.mode) and os.stat(path).st_nlink == 1:
-        inode.last_content = Path(path).read_bytes()
 
 
 def _is_within(path: str, directory: str) -> bool:

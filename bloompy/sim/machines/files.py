@@ -118,9 +118,10 @@ class SimulatedFiles(Files):
     def close(self, file: int) -> None:
         if self.has_ended:  # Another process may have this descriptor's number by now.
             return
-        inode = self._opened(file).inode
+        inode, path = self._opened(file)
         real = os.fstat(file)
-        if stat.S_ISREG(real.st_mode) and not real.st_nlink:  # The process may have written since the file lost its last name.
+        has_name = real.st_nlink and self._disk.has_name(inode, path)
+        if stat.S_ISREG(real.st_mode) and not has_name:  # The process may have written since the file lost its last name.
             inode.last_content = portable_os.pread(file, real.st_size, 0)
         del self._open_files[file]
         os.close(file)

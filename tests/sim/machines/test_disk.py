@@ -10,6 +10,7 @@ from random import Random
 
 import pytest
 
+from bloompy.base.os_compat import portable_os
 from bloompy.machine.files import Files
 from bloompy.sim.machines.disk import MachineDisk
 from bloompy.sim.machines.files import SimulatedFiles
@@ -46,7 +47,8 @@ def write(files: Files, path: Path, data: bytes, syncs: bool = True) -> None:
 
 
 def contents(directory: Path) -> dict[str, bytes]:
-    return {path.relative_to(directory).as_posix(): path.read_bytes() for path in sorted(directory.rglob("*")) if path.is_file()}
+    files = [path for path in sorted(directory.rglob("*")) if path.is_file() and path.name in portable_os.listdir(path.parent)]
+    return {path.relative_to(directory).as_posix(): path.read_bytes() for path in files}
 
 
 # --- an independent model ----------------------------------------------------------------------------------------
