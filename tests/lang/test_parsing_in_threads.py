@@ -148,6 +148,8 @@ import hypothesis.strategies  # It parses, but only a test imports it.
 ast.parse = noting
 for path in sorted(pathlib.Path().glob("bloompy*/**/*.py")):
     name = ".".join(path.with_suffix("").parts).removesuffix(".__init__")
+    if "windows" in path.parts and sys.platform != "win32":
+        continue
     if path.name != "__main__.py" and not name.startswith("bloompy_mr.flows.columns"):  # The columns need pyarrow, and run in tasks.
         importlib.import_module(name)
 """
