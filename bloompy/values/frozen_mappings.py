@@ -24,6 +24,7 @@ class frozendict(Mapping[K, V]):
 
     A column of this type freezes a plain dict. To send or store a frozendict, declare the type of its column.
     The built-in `frozendict` of Python 3.15 equals this one, and comes back from a column as this one.
+    `isinstance` and `match` take each for the other.
 
     Args:
         items: a mapping, or pairs of a key and a value. The values must be hashable, as everything in a row.
@@ -49,7 +50,7 @@ class frozendict(Mapping[K, V]):
         return len(self._items)
 
     def __eq__(self, other: object) -> bool:
-        if isinstance(other, frozendict):
+        if frozendict in type(other).__mro__:  # `isinstance` would accept the built-in class, too.
             return self._items == other._items
         return self._items == other if isinstance(other, _EQUAL_MAPPINGS) else NotImplemented
 
@@ -71,11 +72,20 @@ class frozendict(Mapping[K, V]):
     def __repr__(self) -> str:
         return f"{type(self).__name__}({self._items!r})"
 
+    if sys.version_info >= (3, 15):
+
+        @property
+        def __class__(self) -> type:
+            # `isinstance` and `match` also ask this attribute. So a test for the built-in class stays true after a message or a restart.
+            # We cannot inherit from that class: it takes its items in `__new__`, and users' subclasses pass theirs to `__init__`.
+            return builtins.frozendict if type(self) is frozendict else type(self)
+
 
 FROZENDICTS: tuple[type[Mapping[Any, Any]], ...] = (frozendict,)
 """Our class, and Python's own (PEP 814). Their instances are equal and hash alike. We write both as ours, which every Python can read."""
 if sys.version_info >= (3, 15):
     FROZENDICTS += (builtins.frozendict,)
+    frozendict.register(builtins.frozendict)
 
 _EQUAL_MAPPINGS: tuple[type, ...] = (dict, *FROZENDICTS)
 

@@ -39,6 +39,8 @@ class Shop(Bloom):
 FORMS = {
     "itself": lambda value: value,
     "hash": hash,
+    "test for Python's class": lambda value: isinstance(value, frozendict),
+    "test for our class": lambda value: isinstance(value, bloompy.frozendict),
     "text": stable_repr,
     "message": lambda value: RowCodec("t", SCHEMA).encode([(value,)]),
     "stored key": lambda value: key_bytes("t", SCHEMA, value),
