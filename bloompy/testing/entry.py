@@ -104,6 +104,16 @@ def pytest_collection_finish(session: pytest.Session) -> None:
         _load_plugin(session.config)
 
 
+def pytest_runtest_logreport(report: pytest.TestReport) -> None:
+    """Load the plugin in the main process of pytest-xdist, which collects no tests, when a worker reports the first search."""
+    config = getattr(getattr(report, "node", None), "config", None)
+    if config is None or config.pluginmanager.has_plugin(_PLUGIN_NAME):
+        return
+    if any(str(name).startswith("bloompy ") for name, _ in report.user_properties):
+        _load_plugin(config)
+        config.pluginmanager.get_plugin(_PLUGIN_NAME).pytest_runtest_logreport(report)  # pytest gives it only the later reports.
+
+
 @pytest.fixture
 def sim(request: pytest.FixtureRequest) -> Any:
     """A `bloompy.sim.Simulation`, seeded from the test's name. Give options with `@pytest.mark.bloompy(…)` or indirect parameters."""

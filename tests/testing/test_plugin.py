@@ -517,6 +517,13 @@ def test_it_works_in_another_process(pytester):
         result.stdout.fnmatch_lines([line])
 
 
+@pytest.mark.slow  # two starts of pytest
+def test_the_summary_has_the_searches_of_other_processes(pytester):
+    pytester.makepyfile(test_it=PROGRAM + COVERED)
+    result = pytester.runpytest_subprocess("-n", "1", "-p", "no:cacheprovider")
+    result.stdout.fnmatch_lines(["*bloompy: what passing tests covered*", "test_it.py::test_it: 2 runs *"])
+
+
 LIGHT = """
 import hypothesis
 import sys
