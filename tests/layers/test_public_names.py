@@ -71,7 +71,7 @@ def test_help_shows_a_class_before_its_first_use(monkeypatch: pytest.MonkeyPatch
 
 
 def test_the_package_and_the_command_have_one_version() -> None:
-    assert re.fullmatch(r"\d+\.\d+\.\d+", bloompy.__version__)
+    assert re.fullmatch(r"\d+\.\d+\.\d+(\.dev\d+)?", bloompy.__version__)
     assert CliRunner().invoke(main, ["--version"]).output.split()[-1] == bloompy.__version__
 
 
