@@ -53,5 +53,5 @@ jobs:
         with:
           python-version: "3.13"
       - run: python -m venv .venv
-      - run: .venv\Scripts\python -m pip install -c requirements-dev.lock -e ".[test]" ipykernel
+      - run: .venv\Scripts\python -m pip install -c requirements-dev.lock -e ".[test,parquet]" ipykernel
       - run: .venv\Scripts\python -m pytest -n auto -m "not slow" --no-skips

@@ -17,7 +17,7 @@ _SELF = Path("/proc/self")
 def process_metrics() -> Iterator[Metric]:
     """Yield the CPU time, start time, memory and open files of this process. Without /proc, yield only the CPU time."""
     yield counter("process_cpu_seconds_total", "CPU time of this process.", time.process_time())
-    if not _SELF.exists():
+    if not hasattr(os, "sysconf") or not _SELF.exists():
         return
     yield gauge("process_start_time_seconds", "When this process started, in seconds since 1970.", _start_time())
     yield gauge("process_resident_memory_bytes", "Memory of this process.", own_resident_bytes())
