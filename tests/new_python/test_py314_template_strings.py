@@ -2,8 +2,8 @@
 
 import pytest
 
-from bloompy import Bloom, agg, interface, invariant, rule, scratch, table
-from bloompy.errors import InvariantViolation
+from bloompy import Bloom, agg, exec_source, interface, invariant, rule, scratch, table
+from bloompy.errors import InvariantViolation, UnsupportedStatement
 from bloompy_mr import Flow, files
 from tests.flows.test_reuse import Committing
 
@@ -34,6 +34,26 @@ def test_a_view_of_t_strings_follows_its_table(evaluator):
     program.given.insert((0, -1))
     with pytest.raises(InvariantViolation):
         program.tick()
+
+
+KEEPING = """
+from bloompy import Bloom, row, rule, table
+class Keeping(Bloom):
+    given = table("k, v")
+    kept = table("k, v")
+    @rule
+    def keep(self):
+        for g in self.given:
+            text = t"got {g.v}"
+            self.kept <= HEAD
+"""
+
+
+@pytest.mark.parametrize("head", ["(g.k, text)", "row(g, v=text)", "(g.k, (1, text))", '(g.k, t"")'])
+def test_a_table_takes_the_values_of_a_t_string_but_not_itself(head):
+    exec_source(KEEPING.replace("HEAD", "(g.k, text.values)"))
+    with pytest.raises(UnsupportedStatement, match="the table 'kept' cannot hold a t-string"):
+        exec_source(KEEPING.replace("HEAD", head))
 
 
 def test_an_explanation_shows_a_t_string_as_one():
