@@ -32,6 +32,8 @@ else:
 IS_WINDOWS = sys.platform == "win32"
 MAX_C_LONG = 2**31 - 1 if IS_WINDOWS else sys.maxsize
 """The largest `long` of C, which has 32 bits even on a 64-bit Windows."""
+COUNTS_DELETED_LINKS = IS_WINDOWS
+"""Whether the `st_nlink` of an open file may include names that were deleted."""
 SIGKILL = 9
 """The number of this signal on all Unix systems. Simulated processes need it on Windows too."""
 LIMITS_MEMORY = sys.platform != "darwin"

@@ -18,7 +18,7 @@ from typing import NamedTuple
 
 from attrs import define, field
 
-from bloompy.base.os_compat import portable_os
+from bloompy.base.os_compat import COUNTS_DELETED_LINKS, portable_os
 from bloompy.machine.files import DiskSpace
 from bloompy.sim.machines.unsynced_bytes import ByteChange, after_power_cut
 
@@ -177,8 +177,9 @@ class MachineDisk:
         self._unsynced_names.append(_NameChange(self.next_serial(), before))
 
     def _keep_last_content(self, inode: Inode, path: str) -> None:
-        # On Windows, the real count may include deleted names while the file is open.
-        if stat.S_ISREG(inode.mode) and (os.stat(path).st_nlink == 1 or countOf(self._inodes.values(), inode) == 1):
+        if not stat.S_ISREG(inode.mode):
+            return
+        if os.stat(path).st_nlink == 1 or (COUNTS_DELETED_LINKS and countOf(self._inodes.values(), inode) == 1):
             inode.last_content = Path(path).read_bytes()
 
     def has_name(self, inode: Inode, likely_path: str) -> bool:

@@ -11,7 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, BinaryIO, NamedTuple, cast
 
-from bloompy.base.os_compat import portable_os
+from bloompy.base.os_compat import COUNTS_DELETED_LINKS, portable_os
 from bloompy.base.os_compat.file_locks import NoFileLocks
 from bloompy.machine.files import AnyPath, DiskSpace, FileMode, Files
 from bloompy.sim.machines.disk import Inode, MachineDisk
@@ -120,7 +120,7 @@ class SimulatedFiles(Files):
             return
         inode, path = self._opened(file)
         real = os.fstat(file)
-        has_name = real.st_nlink and self._disk.has_name(inode, path)
+        has_name = real.st_nlink and (not COUNTS_DELETED_LINKS or self._disk.has_name(inode, path))
         if stat.S_ISREG(real.st_mode) and not has_name:  # The process may have written since the file lost its last name.
             inode.last_content = portable_os.pread(file, real.st_size, 0)
         del self._open_files[file]
