@@ -5,7 +5,7 @@ from __future__ import annotations
 import builtins
 import sys
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 K = TypeVar("K")
 V = TypeVar("V", covariant=True)
@@ -51,7 +51,7 @@ class frozendict(Mapping[K, V]):
 
     def __eq__(self, other: object) -> bool:
         if frozendict in type(other).__mro__:  # `isinstance` would accept the built-in class, too.
-            return self._items == other._items
+            return self._items == cast("frozendict[Any, Any]", other)._items
         return self._items == other if isinstance(other, _EQUAL_MAPPINGS) else NotImplemented
 
     def __hash__(self) -> int:

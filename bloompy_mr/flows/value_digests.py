@@ -105,7 +105,10 @@ def _environment_read_by(use: Use, variable: Variable) -> Any:
 
 
 def _version_of(module: str) -> str:
-    return str(getattr(sys.modules.get(module.partition(".")[0]), "__version__", ""))
+    package = module.partition(".")[0]
+    if package in sys.stdlib_module_names:  # Its `__version__` is deprecated, and a job's fingerprint has the version of Python.
+        return ""
+    return str(getattr(sys.modules.get(package), "__version__", ""))
 
 
 class _DigestPickler(pickle.Pickler):

@@ -10,7 +10,6 @@ from collections.abc import Iterator, Mapping
 from functools import cache, lru_cache
 from itertools import chain, count, islice
 from math import inf, isfinite
-from os.path import commonprefix
 from statistics import median
 from typing import Any
 
@@ -286,6 +285,9 @@ def _common(paths: list[str]) -> str:
     """Return the only path, or else the deepest directory that contains all paths, or "" if there is none."""
     if len(paths) == 1:
         return paths[0]
-    start = commonprefix(paths)
-    directory = start[: start.rfind("/") + 1]
+    directory = ""
+    for names in zip(*(path.split("/")[:-1] for path in paths), strict=False):
+        if len(set(names)) > 1:
+            break
+        directory += f"{names[0]}/"
     return "" if directory.endswith("://") else directory

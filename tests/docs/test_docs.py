@@ -68,6 +68,7 @@ def anchors(page: Path) -> set[str]:
 def dead_links(page: Path) -> list[str]:
     """The links of a page within the repository that lead nowhere."""
     text = re.sub(r"```.*?```", "", page.read_text(encoding="utf-8"), flags=re.DOTALL)
+    text = re.sub(r"`[^`\n]*`", "code", text)  # `class Entry[T](Row)` is not a link.
     dead = []
     for target in re.findall(r"\]\(([^)\s:]+)\)", text):
         name, _, anchor = target.partition("#")

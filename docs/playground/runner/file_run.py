@@ -11,6 +11,7 @@ from types import ModuleType
 from typing import TYPE_CHECKING, Any
 
 from bloompy import exec_source
+from bloompy.base.signatures import signature_of
 from bloompy.errors import CounterexampleFound, NeverReached, UsageError
 from bloompy.search.campaign import Campaign
 from bloompy.search.failure_report import REPORT, Report
@@ -243,7 +244,7 @@ def _check_is_runnable(name: str, test: Callable[[], object]) -> None:
     """Raise UsageError for a test that needs pytest, and for one that would pass only because a call does not run its code."""
     if inspect.iscoroutinefunction(test) or inspect.isgeneratorfunction(test) or inspect.isasyncgenfunction(test):
         raise UsageError(f"{name} is `async` or has a `yield`, so its code would never run", hint="write a plain function")
-    for parameter in inspect.signature(test).parameters.values():
+    for parameter in signature_of(test).parameters.values():
         if parameter.default is parameter.empty and parameter.kind not in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD):
             hint = "@random_faults gives a test its `sim`, and @exhaustive its `model`; for fixtures of pytest, download the file"
             raise UsageError(f"nothing gives {name} its argument `{parameter.name}`", hint=hint)
