@@ -33,17 +33,13 @@ class Count:
                 self.bytecodes += 1
             elif event == "call":
                 self.calls += 1
-                frame.f_trace = trace  # From Python 3.13 on, the next line reaches a function's first call only after this one.
-                frame.f_trace_opcodes = True
-                frame.f_trace_lines = False
+                report_instructions(frame, trace)
             return trace
 
         def counted(*arguments: Any) -> T:
             before, collecting = sys.gettrace(), gc.isenabled()
             gc.disable()  # others' functions may run when garbage is collected
-            # Python 3.12 reports instructions only if some frame has asked for them before `settrace`.
-            sys._getframe().f_trace_opcodes = True
-            sys.settrace(trace)
+            start_tracing(trace)
             try:
                 return function(*arguments)
             finally:
@@ -52,3 +48,16 @@ class Count:
                     gc.enable()
 
         return counted
+
+
+def start_tracing(trace: Callable[..., Any]) -> None:
+    """Call `sys.settrace`. Python 3.12 reports instructions only if some frame has asked for them before that call."""
+    sys._getframe().f_trace_opcodes = True
+    sys.settrace(trace)
+
+
+def report_instructions(frame: FrameType, trace: Callable[..., Any]) -> None:
+    """Let a frame report each instruction to `trace`, and no lines."""
+    frame.f_trace = trace  # Without this, Python 3.13 and later leave out the first call of a function.
+    frame.f_trace_opcodes = True
+    frame.f_trace_lines = False

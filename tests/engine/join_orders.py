@@ -14,6 +14,7 @@ from typing import Any
 
 from attrs import evolve
 
+from benchmarks.counting import report_instructions, start_tracing
 from benchmarks.replayed_leader import MEMBERS, recorded
 from bloompy import Bloom, interface, rule, scratch, table
 from bloompy.engine.rule_codegen.shared_closure_factories import PREFIX
@@ -98,16 +99,16 @@ def counted(work: Callable[[], object]) -> Costs:
         if not frame.f_code.co_name.startswith(PREFIX):
             return None
         key = frame.f_code.co_name.removeprefix(PREFIX)
-        frame.f_trace_opcodes, frame.f_trace_lines = True, False
 
         def stepped(frame: FrameType, event: str, _: Any) -> Any:
             costs[key] += event == "opcode"
             return stepped
 
+        report_instructions(frame, stepped)
         return stepped
 
     before = sys.gettrace()
-    sys.settrace(called)
+    start_tracing(called)
     try:
         work()
     finally:

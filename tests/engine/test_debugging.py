@@ -89,6 +89,7 @@ def test_a_breakpoint_inside_a_rule_stops_there_with_the_variables_of_the_rule(p
     debugger = Debugger()
     debugger.set_break(str(path), LINES["if x.v < 5"])
     debugger.runcall(load, path)
+    debugger.clear_all_breaks()  # All debuggers share them, and a later test may get the same path.
     assert stops == [(LINES["if x.v < 5"], ("a", 2)), (LINES["if x.v < 5"], ("b", 9))]
 
 
@@ -151,4 +152,5 @@ def test_a_breakpoint_stops_in_a_block_and_in_an_inlined_helper(tmp_path, text, 
     debugger = Debugger()
     debugger.set_break(str(path), BLOCKS[: BLOCKS.index(text)].count("\n") + 1)
     debugger.runcall(load, path)
+    debugger.clear_all_breaks()  # All debuggers share them, and a later test may get the same path.
     assert stops == keys

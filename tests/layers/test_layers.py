@@ -309,7 +309,8 @@ def test_the_plugin_of_pytest_and_clients_load_nothing_of_the_language() -> None
     ours = {name for name in entry if name.startswith("bloompy")}
     of_base = {"bloompy.base", "bloompy.base.lazy_imports", "bloompy.base.plain_imports", "bloompy.base.plain_text"}
     assert ours == {"bloompy", *of_base, "bloompy.testing", "bloompy.testing.entry"}
-    for client, loaded in zip(CLIENTS, (all_loaded - entry for all_loaded in clients), strict=True):
+    [of_anyio] = loaded_after("import anyio")  # Its older releases load all their modules at once.
+    for client, loaded in zip(CLIENTS, (all_loaded - entry - of_anyio for all_loaded in clients), strict=True):
         assert client in loaded
         assert [name for name in loaded if any(within(name, prefix) for prefix in HEAVY) or name in SLOW] == [], client
         assert [name for name in loaded if ".rules." in name or name.startswith("bloompy.std.") and name != "bloompy.std.hashing"] == [], (

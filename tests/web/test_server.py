@@ -53,7 +53,8 @@ def told(address: str, *parts: bytes) -> bytes:
     with connected(address) as connection:
         for part in parts:
             connection.sendall(part)
-        connection.shutdown(socket.SHUT_WR)
+        with suppress(OSError):  # The server may have reset the connection already. Then `recv` says so.
+            connection.shutdown(socket.SHUT_WR)
         return b"".join(iter(lambda: connection.recv(65536), b""))
 
 
