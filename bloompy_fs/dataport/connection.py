@@ -211,7 +211,8 @@ class DataConnection:
         call = asyncio.ensure_future(self._machine.run_in_thread(function, *arguments, limiter=self._threads))
         self._uses += 1
         try:
-            return await asyncio.shield(call)
+            await asyncio.wait([call])  # Unlike a plain `await`, this never cancels the call.
+            return call.result()
         except asyncio.CancelledError:
             self.shut()
             with anyio.CancelScope(shield=True):
