@@ -18,8 +18,8 @@ from tests.random.changing import change
 from tests.random.compiling import compiled
 from tests.random.streams import Input
 
-ANY_OF_SEVERAL = {"ZeroDivisionError", "UnorderableValues", "RowError"}
-"""Errors that rules raise for rows; of several errors in a tick any may be raised."""
+ANY_OF_SEVERAL = {"ZeroDivisionError", "IndexError", "UnorderableValues", "RowError", "UsageError"}
+"""Errors that rules raise for rows; of several errors in a tick any may be raised. `agg.sample` raises a UsageError for the size 0."""
 OF_RULES = ANY_OF_SEVERAL | {"KeyConflict", "InvariantViolation"}
 
 
