@@ -122,10 +122,9 @@ def _instances(type_: Any) -> SearchStrategy[Any]:
     return strategy
 
 
-@st.composite
-def _drawn_later(draw: st.DrawFn, type_: Any) -> Any:
+def _drawn_later(type_: Any) -> SearchStrategy[Any]:
     """Look at a type only when a value is needed, because a class may have a field of its own type."""
-    return draw(values(type_))
+    return st.just(type_).flatmap(values)
 
 
 def _column_values(schema: Schema, i: int, nodes: Sequence[str], overrides: Mapping[str, SearchStrategy[Any]]) -> SearchStrategy[Any]:
