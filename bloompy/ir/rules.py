@@ -106,6 +106,10 @@ class Global:
     span: Span = _span()
 
 
+TEMPLATE_CLASS = "bloompy_template"
+"""A t-string becomes a call of the `Global` with this name, so that nobody takes a user's own class `Template` for it."""
+
+
 @frozen
 class Method:
     """A reference to a helper method of the program.

@@ -34,7 +34,6 @@ from bloompy.lang.class_scope import ClassScope
 from bloompy.lang.comprehension_compiler import QueryCompiler, queries
 from bloompy.lang.known_syntax import check_syntax_is_known
 from bloompy.lang.local_variable_type_inference import NameKind, kind_of
-from bloompy.lang.mistakes.kept_templates import check_keeps_no_template
 from bloompy.lang.mistakes.statement_errors import assigned_twice_error, statement_error
 from bloompy.lang.rule_decorators import RuleMethod
 from bloompy.lang.source_lookup import function_syntax
@@ -218,7 +217,6 @@ class StatementCompiler:
         with self._numbered(at) as rules:
             for right_side in right_sides:
                 for select, by_key in queries(self.names, self.resolve_names(right_side, head_width, at), target, operator):
-                    check_keeps_no_template(self.names, target, select)
                     self.add_rule(target.name, operator, select, at, by_key)
         return rules
 

@@ -15,6 +15,7 @@ from typing import cast
 from bloompy.base.syntax_trees import Interpolation, TemplateStr
 from bloompy.base.thread_safe_parse import syntax_tree
 from bloompy.ir.nodes import Iterate, Rule
+from bloompy.ir.rules import TEMPLATE_CLASS
 from bloompy.ir.walk import target_names
 from bloompy.lang.enclosing_lines import contains
 from bloompy.lang.method_source import method_around
@@ -125,7 +126,7 @@ class _SupportCallRemover(ast.NodeTransformer):
                 return ast.DictComp(key, value, loops)
             case ("tie_winner", [_, items]):
                 return ast.Call(ast.Name("min", ast.Load()), [items], [])
-            case ("Template", parts) if any(isinstance(part, Interpolation) for part in parts):
+            case (called, parts) if called == TEMPLATE_CLASS and any(isinstance(part, Interpolation) for part in parts):
                 return cast(ast.expr, TemplateStr(parts))
             case ("Interpolation", [value, ast.Constant(), ast.Constant(str() | None as conversion), format_spec]) if _HAS_T_STRINGS:
                 written_spec = format_spec if isinstance(format_spec, ast.JoinedStr) else None

@@ -19,6 +19,7 @@ from collections.abc import Callable, Iterable
 from numbers import Real
 from typing import TYPE_CHECKING, Any, ClassVar, TypeAlias
 
+from bloompy.analysis.kept_templates import check_keeps_no_template
 from bloompy.analysis.on_demand_views import check_readers
 from bloompy.analysis.transient_collections import check_soft
 from bloompy.base.gc_pause import gc_slowed
@@ -221,6 +222,7 @@ class Bloom:
         check_readers(cls.program_ir, (*cls.program_ir.rules, *cls.cluster_ir.rules))
         strata(cls.program_ir)
         check_soft(cls.program_ir)
+        check_keeps_no_template(cls.program_ir)
 
         cached_rules.save(cls._own_rules)
         if cached_rules.found:

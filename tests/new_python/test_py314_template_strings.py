@@ -37,19 +37,36 @@ def test_a_view_of_t_strings_follows_its_table(evaluator):
 
 
 KEEPING = """
-from bloompy import Bloom, row, rule, table
+from bloompy import Bloom, row, rule, scratch, table
 class Keeping(Bloom):
     given = table("k, v")
+    between = scratch("k -> v")
     kept = table("k, v")
     @rule
     def keep(self):
         for g in self.given:
             text = t"got {g.v}"
+            self.between <= (g.k, text)
             self.kept <= HEAD
 """
+HEADS = [
+    "(g.k, text)",
+    "row(g, v=text)",
+    "(g.k, (1, text))",
+    '(g.k, t"")',
+    "(g.k, text if g.k else None)",
+    "self.between",
+    "(g.k, self.between[g.k].v)",
+    "((v, k) for k, v in self.between)",
+]
 
 
-@pytest.mark.parametrize("head", ["(g.k, text)", "row(g, v=text)", "(g.k, (1, text))", '(g.k, t"")'])
+def test_a_recursive_view_takes_no_t_string():
+    with pytest.raises(UnsupportedStatement, match="the recursive view 'between' cannot hold a t-string"):
+        exec_source(KEEPING.replace("self.kept <= HEAD", "self.between <= ((-b.k, b.v) for b in self.between)"))
+
+
+@pytest.mark.parametrize("head", HEADS)
 def test_a_table_takes_the_values_of_a_t_string_but_not_itself(head):
     exec_source(KEEPING.replace("HEAD", "(g.k, text.values)"))
     with pytest.raises(UnsupportedStatement, match="the table 'kept' cannot hold a t-string"):

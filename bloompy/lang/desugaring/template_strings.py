@@ -14,6 +14,7 @@ from importlib import import_module
 from typing import Any
 
 from bloompy.base.syntax_trees import TemplateStr
+from bloompy.ir.rules import TEMPLATE_CLASS
 from bloompy.lang.desugaring.templates import placed
 from bloompy.lang.symbol_table import MethodNames
 
@@ -32,5 +33,6 @@ def as_constructor_call(names: MethodNames, node: Any) -> ast.Call:
 
 def _call(names: MethodNames, class_name: str, arguments: list[ast.expr], at: ast.expr) -> ast.Call:
     cls = getattr(import_module("string.templatelib"), class_name)
-    function = placed(ast.Name(names.name_for_value(class_name, cls), ast.Load()), at)
+    name = TEMPLATE_CLASS if class_name == "Template" else class_name
+    function = placed(ast.Name(names.name_for_value(name, cls), ast.Load()), at)
     return placed(ast.Call(function, arguments, []), at)
