@@ -60,7 +60,7 @@ def _in_archive(loader: zipimporter, imported_file: str) -> Iterator[_BytecodeFi
 
 def _in_cache_folder(source: Path) -> Iterator[_BytecodeFile]:
     """Yield the `.pyc` files of a source file for this version of Python. Those of `python -O` and of pytest have longer names."""
-    with suppress(OSError, NotImplementedError):
+    with suppress(OSError, NotImplementedError):  # A Python without a cache tag raises the latter, and has no such files.
         plain = Path(cache_from_source(source, optimization=""))
         status = source.stat()
         stamp = _TIME_AND_SIZE.pack(int(status.st_mtime) % 2**32, status.st_size % 2**32)

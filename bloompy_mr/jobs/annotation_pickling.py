@@ -15,7 +15,7 @@ from bloompy.base.signatures import annotations_of
 from bloompy.values.type_aliases import is_alias, spelled_out
 
 
-class AnnotationPickler(cloudpickle.Pickler):  # type: ignore[misc]
+class AnnotationPickler(cloudpickle.Pickler):  # type: ignore[misc]  # cloudpickle has no types.
     """A pickler that sends aliases by value, and undefined annotations as texts."""
 
     def reducer_override(self, obj: Any) -> Any:

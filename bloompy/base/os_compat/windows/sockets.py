@@ -48,7 +48,7 @@ class PosixSocket(socket.socket):
             lacks_bytes = flags == socket.MSG_PEEK | socket.MSG_WAITALL and 0 < len(data) < size
             if not lacks_bytes or time.monotonic() >= deadline:
                 return data
-            time.sleep(_PEEK_PAUSE_S)
+            time.sleep(_PEEK_PAUSE_S)  # `select` would return at once, because the peeked bytes are still there.
         return b""
 
     def recv_into(self, buffer: Any, nbytes: int = 0, flags: int = 0) -> int:
