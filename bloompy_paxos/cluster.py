@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Self, overload
 
 from bloompy.errors import UsageError
 from bloompy.machine import running_on
+from bloompy.stores.main_file_creation import has_data
 from bloompy.tools.serving.launchers import Server, wait_for
 from bloompy.tools.serving.local_cluster import LocalServers
 from bloompy.tools.serving.program_option import own_defaults, program_arguments
@@ -23,7 +24,16 @@ from bloompy_paxos.errors import WrongMember
 from bloompy_paxos.quorum_handshake import quorums_of
 from bloompy_paxos.replica_address_file import GroupAddresses, load, replica_directory
 from bloompy_paxos.replica_relocation import move_group
-from bloompy_paxos.server import LostStore, ReplicaIdentity, has_lost_store, replica_class_of, replica_server
+from bloompy_paxos.server import (
+    STORE,
+    LostStore,
+    ReplicaIdentity,
+    has_lost_store,
+    identity_of,
+    lost_store,
+    replica_class_of,
+    replica_server,
+)
 from bloompy_paxos.state import ReplicatedState
 
 if TYPE_CHECKING:
@@ -151,6 +161,7 @@ class LocalCluster(LocalServers):
             **parameters: new values for params.
 
         Raises:
+            LostStore: if the replica's directory is empty. Replace the replica with `remove` and `add`.
             WrongProgram: if the program lacks a class that the group uses. For a process, you get a RuntimeError with the same text.
         """
         if address != _WHOLE_CLUSTER:
@@ -162,6 +173,8 @@ class LocalCluster(LocalServers):
 
     def _start_replica(self, address: str, program: type[ReplicatedState] | None, parameters: dict[str, Any]) -> None:
         self._check_running()
+        if address in self.addresses and identity_of(directory := self._directory_of(address)) is None and not has_data(directory / STORE):
+            raise lost_store(directory, address)
         setup = self._setups.get(address, self._newest_setup).changed(program, parameters)
         server = self._begin(address, setup)
         try:
@@ -280,10 +293,14 @@ class LocalCluster(LocalServers):
     def _begin(self, address: str, setup: _Setup) -> Server:
         """Launch the replica at this address, without waiting until it listens."""
         directory = self._directory_of(address)
+        # A simulation repeats this start after each crash, even if the disk is then empty. So does the supervisor of a real server.
+        members = identity.members if (identity := identity_of(directory)) else None
         tls_options = [] if self._tls is None else ["--tls", str(self._tls.directory)]
         program_options = program_arguments(setup.program, setup.parameters) if self._processes else []
         return self._launch(
-            lambda: replica_server(directory, secret=self.secret or None, tls=self._tls, program=setup.program, **setup.parameters),
+            lambda: replica_server(
+                directory, address, members, self.secret or None, tls=self._tls, program=setup.program, **setup.parameters
+            ),
             ["serve", str(directory), *tls_options, *program_options],
             directory.name,
             "" if self._processes else self._names.setdefault(address, f"replica{len(self._names) + 1}"),

@@ -13,7 +13,7 @@ from typing import Any
 
 from attrs import asdict, evolve, frozen
 
-from bloompy.errors import BloomError, UsageError
+from bloompy.errors import BloomError, StoreError, UsageError
 from bloompy.program.param_values import param_defaults
 from bloompy.runtime.node import Node
 from bloompy.runtime.oversized_replies import report_oversized_replies
@@ -48,7 +48,7 @@ class WrongIdentity(BloomError):
     code = "BLM603"
 
 
-class LostStore(BloomError):
+class LostStore(StoreError):
     """The store of a replica is missing or empty. A replica that forgot its votes must not vote again.
 
     Remove the replica with `bloompy paxos members remove`. Then add a new one, with a new directory and another address. Do not restore

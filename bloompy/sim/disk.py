@@ -19,6 +19,7 @@ from bloompy.engine.rows.tick_types import DurableChanges, PlainRow
 from bloompy.errors import StoreError
 from bloompy.program import Bloom
 from bloompy.schema import Schema
+from bloompy.sim.argument_checks import check_count
 from bloompy.stores.canonical_key_bytes import key_bytes, new_key_bytes
 from bloompy.stores.migration.class_keys import key_repairs
 from bloompy.stores.migration.table_renames import Notes, StoredTable, TableOrigin, plan
@@ -44,6 +45,7 @@ class Disk:
 
     def __init__(self) -> None:
         self.full = False
+        self._free_bytes: int | None = None
         self._records: list[bytes] = []  # the transactions, oldest first
         self._schemas: dict[str, str] = {}  # the stored schema of each table
         self._notes: Notes = {}  # the metadata that `table_renames.plan` keeps from one start to the next
@@ -56,6 +58,21 @@ class Disk:
         return f"<Disk of {counted(len(self._records), 'transaction')}, {size}{', full' if self.full else ''}>"
 
     # -- faults
+
+    @property
+    def free_bytes(self) -> int | None:
+        """Set this to make the disk nearly full, and to None to give it room again. No write fails, and none changes the number.
+
+        A server of a cluster gets this number when it measures its disk. With 0, a store lives on its reserve:
+        after its next fsync, a program with the input `store_shortage` learns of that.
+        """
+        return self._free_bytes
+
+    @free_bytes.setter
+    def free_bytes(self, free_bytes: int | None) -> None:
+        if free_bytes is not None:
+            check_count("free_bytes", free_bytes)
+        self._free_bytes = free_bytes
 
     def fail_sync(self, why: str = "input/output error") -> None:
         """Make the next fsync fail, with `why` as the reason. The node then stops, because it cannot know what was written."""

@@ -26,12 +26,13 @@ from bloompy.engine.provenance.replay import store_contents
 from bloompy.engine.rows.tick_types import DurableChanges, PlainRow, Tick, TickBatch
 from bloompy.errors import DeadLetter, InvariantViolation, NodeStopped, StoreError, UsageError, WireError
 from bloompy.groups.shape import GroupShape, shape_of
-from bloompy.interfaces import Codec, Store, Transport
+from bloompy.interfaces import Codec, Store, TendedStore, Transport
 from bloompy.ir.nodes import Program
 from bloompy.program import Bloom, machine_of
 from bloompy.runtime.batch_option import Batching, limits_for_batching
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.driver import Driver
+from bloompy.runtime.erasure_and_full_disk import StoreMaintenance
 from bloompy.runtime.observing.tick_rates import UnwatchedPace
 from bloompy.schema import Schema
 from bloompy.sim.clock import Call, MonotonicNodeClock, NodeClock
@@ -45,6 +46,7 @@ from bloompy.sim.node_transport import CachingFrameCodec, SimCodec, SimTransport
 from bloompy.sim.node_variations import NodeVariations
 from bloompy.sim.replica_comparison import FindDifference
 from bloompy.sim.slow_transfers import SlowTransfers
+from bloompy.sim.store_reserve import StoreReserve
 from bloompy.sim.tasks import Task
 from bloompy.stores.durable_table_schemas import tables_of
 from bloompy.transports.frame_codec import FrameCodec
@@ -557,6 +559,8 @@ class SimHost:
             self._crash_in_sync(record)
             return
         self.stored_step = self.machine.step
+        if self.disk is not None and self.disk.free_bytes == 0:
+            self.driver.watch_shortage(self.disk)
         if (crash := self.sim.mishaps.crash(self, "after_sync", self.sync_count)) is not None:
             # These ticks are durable, so the trace must have them, although their messages never leave.
             self.tell_ticks()
@@ -691,6 +695,12 @@ class SimDriver(Driver):
             if is_ready and variations.ends_group_commit(self._node.computed_tick_count):
                 return False
         return True
+
+    def watch_shortage(self, disk: Disk) -> None:
+        """Report shortages to the program from now on. This begins only at the first one, so that other runs have no timer for it."""
+        if self._maintenance is None:
+            reserve = cast(TendedStore, StoreReserve(disk))
+            self._maintenance = StoreMaintenance(reserve, self.machine, self._clock, self._limits, self._maintain_store, self._requeue)
 
     def resume_after_tick(self, mailbox: Sequence[tuple[str, PlainRow]]) -> None:
         """Continue a node from an incident (a recording), in which the node has already run its first tick.

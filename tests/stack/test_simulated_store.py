@@ -13,6 +13,8 @@ from bloompy.search.running import replay, run_once
 from bloompy.search.shrinking import shrink
 from bloompy.sim import Faults, Simulation
 from bloompy_paxos import AsyncClient, LocalCluster
+from bloompy_paxos.errors import RequestRefused
+from bloompy_paxos.server import LostStore
 from tests.pooled_simulations import POOL, pooled_sim_fixture, simulation
 from tests.stack.repetition import assert_traces_repeat
 from tests.stack.store_workloads import writes_are_read_back
@@ -67,13 +69,50 @@ def test_a_server_that_the_cluster_has_killed_stays_down(sim):
         assert cluster.servers[cluster.leader()] is sim["replica1"]
 
 
-def test_a_replica_that_has_lost_its_disk_stays_out(sim):
-    with LocalCluster(1, sim=sim) as cluster:
-        replica = sim[cluster.leader()]
+def test_a_wiped_replica_restarts_with_its_usual_arguments(sim):
+    with LocalCluster(3, sim=sim) as cluster:
+        for replica in cluster.servers.values():
+            replica.crash()
         replica.wipe()
         replica.restart()
+        assert replica.up
+        assert replica.served.program.members == tuple(cluster.addresses)
+
+
+def test_a_replica_that_stops_for_its_lost_store_is_just_down(sim):
+    with LocalCluster(3, sim=sim) as cluster, cluster.client() as store:
+        replica = sim[cluster.leader()]
+        replica.served.abort(LostStore("it is empty"))
+        store.put("x", 1)
+        sim.calm()
         assert not replica.up
-        assert "the disk of replica1 is lost" in str(replica.ended_by)
+        assert isinstance(replica.ended_by, LostStore)
+        sim.run(for_s=1)
+        assert all(other.served.about.health().healthy for other in cluster.servers.values() if other is not replica)
+
+
+def test_the_cluster_itself_starts_no_replica_in_an_empty_directory(sim):
+    with LocalCluster(1, sim=sim) as cluster:
+        address = cluster.leader()
+        cluster.kill(address)
+        sim[address].wipe()
+        with pytest.raises(LostStore):
+            cluster.start(address)
+
+
+def test_a_server_sees_that_its_disk_is_nearly_full(sim):
+    with LocalCluster(1, sim=sim) as cluster, cluster.client() as store:
+        replica = sim["replica1"]
+        replica.disk.free_bytes = 1_000
+        assert replica._host.server_machine.files.space(cluster.directory).free == 1_000
+        replica.disk.free_bytes = 0
+        with pytest.raises(RequestRefused, match="the disk of the leader is full"):
+            store.put("x", 1)
+        replica.disk.free_bytes = None
+        sim.run(for_s=1)
+        store.put("x", 1)
+        with pytest.raises(UsageError, match="free_bytes"):
+            replica.disk.free_bytes = -1
 
 
 def test_a_server_that_dies_of_an_error_fails_the_run():

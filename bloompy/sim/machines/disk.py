@@ -67,6 +67,7 @@ class MachineDisk:
 
     Attributes:
         capacity_bytes: the size that the disk reports.
+        free_limit_bytes: returns the most free space that the disk may report, or None for no limit.
         on_power_cut: ends the file access of each running process.
         last_serial: grows with each change that a process makes.
     """
@@ -74,6 +75,7 @@ class MachineDisk:
     def __init__(self, name: str, time: Callable[[], float]) -> None:
         self.name = name
         self.capacity_bytes = 1 << 40
+        self.free_limit_bytes: Callable[[], int | None] = lambda: None
         self.on_power_cut: list[Callable[[], None]] = []
         self._time = time
         self.last_serial = 0
@@ -126,8 +128,10 @@ class MachineDisk:
         return os.stat_result((*fields, *(ns // 10**9 for ns in times_ns.values())), exact_times)
 
     def space(self) -> DiskSpace:
-        """Return the disk's space. Only the files that processes have touched through this disk count as used."""
+        """Return the disk's space. Without a limit, only the files that processes have touched through this disk count as used."""
         used = sum(inode.size for inode in set(self._inodes.values()))
+        if (limit_bytes := self.free_limit_bytes()) is not None:
+            used = max(used, self.capacity_bytes - limit_bytes)
         return DiskSpace(max(0, self.capacity_bytes - used), used, self.capacity_bytes)
 
     def _note_change(self, inode: Inode) -> None:

@@ -20,14 +20,11 @@ class ServerDisk(Disk):
     Args:
         files: the other half of the computer's disk.
         data: the server's files have this path, perhaps with a suffix, or lie below it.
-
-    Attributes:
-        was_wiped: whether the disk has been lost since the server's last start.
     """
 
     def __init__(self, files: MachineDisk, data: Path) -> None:
         super().__init__()
-        self.was_wiped = False
+        files.free_limit_bytes = lambda: self.free_bytes
         self._files = files
         self._data = data.resolve()
         self._noted_classes: Mapping[str, list[str]] = {}
@@ -35,7 +32,6 @@ class ServerDisk(Disk):
     def wipe(self) -> None:
         """Delete the tables and the files."""
         super().wipe()
-        self.was_wiped = True
         self._noted_classes = {}
         for path in (self._data, *self._data.parent.glob(f"{glob.escape(self._data.name)}.*")):
             if path.is_file():

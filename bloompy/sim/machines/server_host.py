@@ -18,7 +18,8 @@ from attrs import evolve
 
 from bloompy.base.exception_groups import sole_error
 from bloompy.base.limits import Limits
-from bloompy.errors import BloomError, SimulationError, StoreError, UsageError
+from bloompy.engine.rows.tick_types import Tick, TickBatch
+from bloompy.errors import SimulationError, UsageError
 from bloompy.program import Bloom
 from bloompy.sim.cluster_invariants import Watchdog
 from bloompy.sim.coroutines.asyncio_loop import SimulatedLoop
@@ -70,7 +71,7 @@ class ServerHost(MachineHost):
     # -- starting
 
     def begin(self) -> None:
-        """Start the server, unless it is switched off. A failed restart fails the run, unless the disk is damaged or lost."""
+        """Start the server, unless it is switched off. A failed restart fails the run, unless its error is a StoreError."""
         if self.is_switched_off:
             return
         is_restart = self.incarnation > 0 and not self.up
@@ -80,8 +81,7 @@ class ServerHost(MachineHost):
             if not is_restart:
                 raise
             self.sim.notes.node("fault", self, f"{self.address} cannot start: {type(error).__name__}")
-            is_refusal = self.disk.was_wiped and isinstance(error, BloomError)
-            self._on_error(StoreError(f"the disk of {self.name} is lost: {error}") if is_refusal else error)
+            self._on_error(error)
 
     def switch_on(self, make_server: MakeServer) -> None:
         """Start a server, which later restarts will run too. Raise the error with which it refuses to start."""
@@ -109,7 +109,6 @@ class ServerHost(MachineHost):
             raise error
         self._make_server = make_server
         self.is_switched_off = False
-        self.disk.was_wiped = False
 
     async def _serve(self, make_server: MakeServer, machine: SimulatedMachine) -> None:
         """Run the server until it must stop, or fails. This is the main task of its process."""
@@ -154,6 +153,13 @@ class ServerHost(MachineHost):
         if Watchdog.applies(program) and not hasattr(program, "__replica_comparison__"):
             return evolve(self._node.limits, linger_s=0.0)
         return self._node.limits
+
+    def _on_tick(self, batch: TickBatch, tick: Tick) -> None:
+        """Also show the arrived rows to the server's health checks, as the monitor of a real node does."""
+        super()._on_tick(batch, tick)
+        for channel, observe in self._node.about.row_observers.items():
+            for row in batch.events.get(channel, ()):
+                observe(row)
 
     def _transmit(self, address: str, frame: bytes, channels: Collection[str]) -> None:
         self._node.endpoint.send(address, frame, channels)

@@ -131,7 +131,7 @@ class ServerNode:
         await asyncio.Event().wait()
 
     def abort(self, error: BaseException) -> None:
-        """End the server with an error, which fails the run."""
+        """End the server with an error, which fails the run unless it is a StoreError."""
         if self.state == "running":
             self.error = error
             self._host.event_loop().call_soon(self._host.stop_with, error)
