@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from bloompy.errors import BloomError
+from bloompy.errors import BloomError, StoreError
 
 
 class NoAnswer(BloomError, TimeoutError):
@@ -39,6 +39,24 @@ class WrongMember(BloomError):
     """
 
     code = "BLM605"
+
+
+class LostStore(StoreError):
+    """The store of a replica is missing, or is not the one with which it has voted. A replica that forgot its votes must not vote again.
+
+    If its disk is not mounted, mount it. If the store is lost, remove the replica with `bloompy group remove`. Then start an empty one
+    with `--join`, and add it with `bloompy group add`. If most replicas have lost their stores, restore a new group from a survivor.
+    """
+
+    code = "BLM606"
+
+
+def replacing(address: str) -> str:
+    """Return the instructions for replacing the replica at this address, for hints in error messages."""
+    return (
+        f"replace the replica: run `bloompy group remove {address}`, start a new one with an empty directory and --join, "
+        "and add it by `bloompy group add`; if most replicas are lost, restore a new group from a survivor"
+    )
 
 
 class CommandNotSendable(BloomError, ValueError):

@@ -70,7 +70,12 @@ def moved_log(tables: Mapping[str, Sequence[PlainRow]], move: AddressChange, log
         f"{log}vote": [(slot, ballot, _moved_value(value, move)) for slot, ballot, value in tables[f"{log}vote"] if value[3]],
         f"{log}decided": [(slot, _moved_value(value, move)) for slot, value in tables[f"{log}decided"] if value[3]],
     }
-    return DurableChanges(upserted={name: rows for name, rows in new_rows.items() if rows})
+    # The stores keep their names, so the members stay each other's witnesses. They may swap addresses.
+    veterans = tables.get(f"{log}veteran", ())
+    new_rows[f"{log}veteran"] = [(move.address(node), store, admitted) for node, store, admitted in veterans]
+    vacated = sorted({node for node, _, _ in veterans} - {node for node, _, _ in new_rows[f"{log}veteran"]})
+    deleted = {f"{log}veteran": vacated} if vacated else {}
+    return DurableChanges(deleted, {name: rows for name, rows in new_rows.items() if rows})
 
 
 def _members_being_added(tables: Mapping[str, Sequence[PlainRow]], log: str) -> set[str]:

@@ -15,13 +15,14 @@ But replicas of version 0.1.0 do not check names. So a restored member must also
 from __future__ import annotations
 
 from collections.abc import Collection
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from attrs import evolve
 from msgspec import MsgspecError, Raw, Struct
 from msgspec.msgpack import Decoder
 
-from bloompy.errors import IncompatibleVersion
+from bloompy.errors import IncompatibleVersion, NodeStopped
 from bloompy.transports.greeting import FIRST_VERSION, Greeting
 from bloompy_paxos.group_names import founded_at_restore as founded_at_restore
 from bloompy_paxos.group_names import group_name as group_name
@@ -140,6 +141,10 @@ class GroupFence:
         """Reject the greeting of a replica of another group."""
         self._name_group()  # a replica that was waiting to be added may have learned its group meanwhile
         config = self._log.config[()]
+        # The rules never hear a witness of a restored group. But such a group has no empty founders, so this one has lost its store.
+        if greeting.group not in ("", ANY_GROUP) and address in self._log.members and not len(self._log.promised):
+            with suppress(NodeStopped):
+                self._log.accuser.insert((address,))
         check_greeting(self._transport.greeting.group, (*config.members, *config.coming), address, greeting.group)
 
     def _check_frame(self, address: str, greeting: Greeting, frame: bytes) -> None:

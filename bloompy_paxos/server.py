@@ -13,7 +13,7 @@ from typing import Any
 
 from attrs import asdict, evolve, frozen
 
-from bloompy.errors import BloomError, StoreError, UsageError
+from bloompy.errors import BloomError, UsageError
 from bloompy.program.param_values import param_defaults
 from bloompy.runtime.node import Node
 from bloompy.runtime.oversized_replies import report_oversized_replies
@@ -25,6 +25,8 @@ from bloompy.tools.serving.program_option import checked_program
 from bloompy.transports.addresses import split_address
 from bloompy.transports.credentials import GivenTLS, Secret
 from bloompy.transports.side_ports import told_host
+from bloompy_paxos.errors import LostStore as LostStore
+from bloompy_paxos.errors import replacing as replacing
 from bloompy_paxos.extensions import deployed
 from bloompy_paxos.kvs import ReplicatedKeyValueStore
 from bloompy_paxos.node import replica_node
@@ -48,16 +50,6 @@ class WrongIdentity(BloomError):
     code = "BLM603"
 
 
-class LostStore(StoreError):
-    """The store of a replica is missing or empty. A replica that forgot its votes must not vote again.
-
-    Remove the replica with `bloompy paxos members remove`. Then add a new one, with a new directory and another address. Do not restore
-    an older copy of the store. If most replicas have lost their stores, create a new group with `bloompy paxos restore`.
-    """
-
-    code = "BLM606"
-
-
 def replica_server(
     directory: str | os.PathLike[str],
     listen: str | None = None,
@@ -74,7 +66,7 @@ def replica_server(
     Args:
         directory: where the replica stores its data. The directory is created if it does not exist.
             It belongs permanently to one replica at one address. If you lose the directory, remove the replica from the members, and add a
-            new one at another address.
+            new one.
         listen: the "host:port" at which the others reach this replica. It is needed only at the first start.
         members: the founding members of the group. Give all of them the same list. Pass () for a replica that you will add to an existing
             group. This argument is needed only at the first start.
@@ -92,7 +84,7 @@ def replica_server(
         WrongProgram: if the directory holds a key-value store and the program is none, or the other way round.
 
     Starting the node raises LostStore if the directory has lost the replica's votes, and WrongProgram if the program lacks a class that
-    the group uses.
+    the group uses. With an empty directory, the node starts, and ends with LostStore as soon as a member remembers its former store.
     """
     replica_class = replica_class_of(program)
     parameters = _completed(replica_class, parameters)
@@ -147,14 +139,6 @@ def _completed(program: type[ReplicatedState], parameters: dict[str, Any]) -> di
 def lost_store(directory: Path, address: str) -> LostStore:
     """Return the error for a replica that has lost its store, with a hint on how to replace the replica."""
     return LostStore(f"{directory} has lost its {STORE}, which contains the votes of {address}", hint=replacing(address))
-
-
-def replacing(address: str) -> str:
-    """Return the instructions for replacing the replica at this address, for hints in error messages."""
-    return (
-        f"replace the replica: run `bloompy paxos members remove {address}`, start a new one with another directory and address by "
-        "`bloompy paxos serve --join`, and add it by `bloompy paxos members add`; do not restore an older copy of the store"
-    )
 
 
 @frozen

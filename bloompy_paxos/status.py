@@ -74,9 +74,10 @@ class Status:
 def has_taken_part(address: str, statuses: Iterable[Status]) -> bool:
     """Return whether a leader remembers that this replica has applied commands.
 
-    If so, the replica is not new, even if its directory is empty.
+    If so, the replica is not new, even if its directory is empty. The commands ask this before a first start, because members of 0.3.0
+    and earlier are no witnesses (`rules/wings/witnesses.py`).
     """
-    return any(peer.address == address and peer.applied > 0 for status in statuses for peer in status.peers)
+    return any(peer.address == address and peer.applied > 0 for status in statuses if address in status.members for peer in status.peers)
 
 
 def troubles_of(statuses: Iterable[Status]) -> list[str]:

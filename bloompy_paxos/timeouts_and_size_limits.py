@@ -82,6 +82,9 @@ LATELY = 4
 UNDERTAKING_S = 10.0
 """The leader rejects a membership change that it could not propose within this time."""
 
+ROLL_CALL_S = 2.0
+"""A new store waits this long for the other founders to say that they do not know it. If all answer, it begins at once."""
+
 DOUBLINGS = 4
 """How many times a wait may double. A candidate doubles its wait after each failed try."""
 FREE = 4
@@ -93,11 +96,10 @@ CRAMPED_BYTES = 1_000_000
 """A replica that is short of disk space keeps at most this many bytes of applied entries."""
 RELUCTANCE = 6
 """A leader that stepped down for lack of space waits this many times as long as other members before it runs for election."""
+HANDOVER_TRIES = 3
+"""If a leader without space has stepped down this often in vain, it concludes that the members with space cannot lead."""
 LAST_RESORT_S = 60.0
-"""How long a leader remembers that it stepped down for lack of space.
-
-If it is elected again within this time, it concludes that no other member has space, and stays the leader.
-"""
+"""How long such a leader stays before it tries again."""
 SMALL_COMMAND_BYTES = 200
 """By default, a leader without disk space still proposes commands up to this size, because small commands may be deletions."""
 FULL_AFTER_S = 3.0

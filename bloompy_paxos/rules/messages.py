@@ -128,6 +128,10 @@ class Messages(Bloom):
         return founded, self.shared_settings()
 
     def is_own(self, group: tuple[Any, ...], founded: float) -> bool:
+        """Return whether to obey a message with this `group` column. `wings/witnesses.py` also checks the stores of both nodes."""
+        return self.is_same_group(group, founded)
+
+    def is_same_group(self, group: tuple[Any, ...], founded: float) -> bool:
         """Return whether a message with this `group` column may come from this node's own group, which was founded at `founded`.
 
         The shared settings must be equal. So must the founding times, unless one of the two nodes does not know its founding time yet.

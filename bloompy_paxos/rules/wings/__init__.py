@@ -12,6 +12,7 @@ Each of the following files has one class, which inherits from the class in the 
 - `membership`: adds and removes members.
 - `reads`: answers linearizable reads without a log entry.
 - `quorum_size`: lets a subclass choose other quorums than majorities.
+- `witnesses`: stops a replica that has lost its store.
 
 More files add to the state machine instead of the log:
 
