@@ -16,7 +16,7 @@ To read the code, begin here:
 - `server.py`, `node.py`: run a replica as a server.
 - `command_classes.py`, `value_boxes.py`, `boxed_rows.py`: carry instances of the user's classes through the log, snapshots and backups.
 - `snapshot_download.py`: fetches a snapshot from a replica, for `backups/` and for `bloompy group`.
-- `commands.py`: the command line `bloompy paxos`.
+- `commands.py`: the command line `bloompy paxos`. `operating/`: the command line `bloompy group`.
 
 This package does not depend on `bloompy_fs`, the distributed file system. docs/paxos.md explains how the log works.
 """

@@ -151,6 +151,7 @@ class MemberStart:
         assert gate is not None
         layout = self.membership.layout
         others = [member for index, members in enumerate(layout) if index != self.membership.partition for member in members]
+        about.group_layout = layout
         about.members = lambda: [*gate.members, *others]
         if (replica := self.replica) is not None:
             about.leader = lambda: gate.leader

@@ -24,7 +24,7 @@ _COMMANDS = {
     "demo": ("bloompy.tools.demo.command:demo", "Start a small cluster, kill a server, and still count every word of a text."),
     "explain": ("bloompy.tools.explain_command:explain", "Show how a program is evaluated, or what a node did and why."),
     "fs": ("bloompy_fs.commands:fs", "The file system: store and read files, run its servers."),
-    "group": ("bloompy_paxos.replication.commands:group", "Inspect and change a replicated or partitioned program."),
+    "group": ("bloompy_paxos.operating.commands:group", "Inspect, change and back up any replicated system."),
     "incident": ("bloompy.tools.incident_command:incident", "Save the last seconds of a cluster as a file that bloompy ui opens."),
     "mr": ("bloompy_mr.commands:mr", "MapReduce: run jobs and servers."),
     "paxos": ("bloompy_paxos.commands:paxos", "A replicated key-value store: run replicas, read and write keys."),

@@ -26,6 +26,15 @@ _POLL_S = 0.1
 """How often `--local` checks whether a member has exited."""
 _RESTART_S = 2.0
 """`--local` starts a killed member again after this time."""
+_UNNAMED = "unnamed"
+"""The value of a bare --join."""
+
+
+class _PartitionParam(click.IntRange):
+    """The number of a partition, or `_UNNAMED`."""
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        return value if value == _UNNAMED else super().convert(value, param, ctx)
 
 
 @click.command(cls=ConfigurableCommand)
@@ -34,7 +43,10 @@ _RESTART_S = 2.0
 @click.option("--address", metavar="HOST:PORT", help="Address that others use, if --listen is one such as 0.0.0.0:4001.")
 @click.option("--store", type=click.Path(path_type=Path), help="File for the durable tables. With --local, a directory.")
 @click.option("--group-address", "--group", "group", metavar="ADDRESS", help="The group of this member: a:1,b:1,c:1/d:1,e:1,f:1.")
-@click.option("--joins", type=click.IntRange(1), metavar="PARTITION", help="This is a new replica of that partition, counted from 1.")
+@click.option(
+    "--joins", "--join", "joins", type=_PartitionParam(1), is_flag=False, flag_value=_UNNAMED, metavar="[PARTITION]",
+    help="This is a new replica, which waits for `bloompy group add`. At a new address, name its partition if there are several.",
+)  # fmt: skip
 @click.option("--local", "is_local", is_flag=True, help="Start a whole group on this machine, each member as a process.")
 @click.option(
     "--adopt",
@@ -52,7 +64,7 @@ def run(
     address: str | None,
     store: Path | None,
     group: str | None,
-    joins: int | None,
+    joins: int | str | None,
     is_local: bool,
     adopt: bool,
     batch: Batching,
@@ -94,6 +106,8 @@ def run(
 
     if address is not None:
         split_address(address)
+    if isinstance(joins, str):
+        joins = _partition_to_join(group, address or listen)
     check_member_options(program_class, target, group, address or listen, store, joins)
     program = program_class(me=group or address or "local", **parameters)
     place: dict[str, Any] = {"member": address, "joins": joins, "adopt": adopt} if group else {}
@@ -101,6 +115,15 @@ def run(
     node = Node(program, listen or "127.0.0.1:0", store=own_store, secret=secret, batch=batch, name=serving.name, **place)
     with serving.shown(node, secret, tuple, lambda: with_privacy_warning(HEALTHY, store) if store else HEALTHY):
         node.run(lambda node: serving.begin(f"{target.rpartition(':')[2]} listening on {node.address}", node.address))
+
+
+def _partition_to_join(group: str | None, member: str | None) -> int:
+    """Return the number of the partition that a bare --join means: the only one, or the one that lists the member."""
+    partitions = (group or "").split("/")
+    for number, members in enumerate(partitions, 1):
+        if len(partitions) == 1 or member in members.split(","):
+            return number
+    raise click.UsageError(f"which partition does this replica join? give --join a number from 1 to {len(partitions)}")
 
 
 def check_member_options(

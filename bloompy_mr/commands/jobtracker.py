@@ -23,7 +23,7 @@ from bloompy_mr.credentials import ClusterSecret, tls_in
 @click.option("--store", type=click.Path(dir_okay=False), help="File that keeps jobs across restarts.  [default: memory only]")
 @click.option("--group-address", "--group", "group", metavar="ADDRESS", help="For standbys: all first members, as h1:9001,h2:9001,h3:9001.")
 @address_option
-@click.option("--joins", is_flag=True, help="With --group: this is a new member, which waits for `bloompy group add`.")
+@click.option("--joins", "--join", "joins", is_flag=True, help="With --group: this is a new member, which waits for `bloompy group add`.")
 @click.option("--adopt", is_flag=True, help="With --group: continue a log that an earlier release wrote with other options.")
 @click.option("--expiry-s", default=10.0, show_default=True, help="A TaskTracker is lost after this time without a heartbeat.")
 @click.option(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Any
 
@@ -19,6 +20,7 @@ from bloompy_paxos.cli_connection_options import connection_options, replicas_at
 # The commands import most modules only when they run, so that --help starts quickly.
 if TYPE_CHECKING:
     from bloompy.transports.credentials import Secret
+    from bloompy_paxos.backups.snapshot_data_types import Backup
     from bloompy_paxos.client import Client
     from bloompy_paxos.state import ReplicatedState
 
@@ -51,15 +53,30 @@ def backup(
     The backup has every write that was acknowledged before the command began. The group keeps serving clients meanwhile.
     With TLS, the command needs the certificate of a server.
     """
+    from bloompy_paxos.backups import kvs_backup
+
+    if survivor is None:
+        save_running_backup(file, *replicas_at(at, secret), timeout_s, program)
+    else:
+        _save(file, lambda: kvs_backup.backup_at(survivor, program, typed_settings(program, settings)), program)
+
+
+def save_running_backup(
+    file: Path, replicas: Sequence[str], secret: Secret, timeout_s: float, program: type[ReplicatedState] | None
+) -> None:
+    """Save the state of running replicas in a new file, and print what it holds."""
+    from bloompy_paxos.backups import kvs_backup
+
+    _save(file, lambda: kvs_backup.running_backup(replicas, secret, timeout_s, program), program)
+
+
+def _save(file: Path, read_state: Callable[[], Backup], program: type[ReplicatedState] | None) -> None:
     from bloompy.stores.atomic_files import check_is_new
     from bloompy_paxos.backups import kvs_backup
 
     check_is_new(file)
     with termination():
-        if survivor is None:
-            state = kvs_backup.running_backup(*replicas_at(at, secret), timeout_s, program)
-        else:
-            state = kvs_backup.backup_at(survivor, program, typed_settings(program, settings))
+        state = read_state()
         kvs_backup.save_backup(state, file, program)
     print_origin(f"Saved {kvs_backup.content_text(state, program)} in {file}.", state)
 

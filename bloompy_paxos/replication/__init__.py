@@ -12,6 +12,6 @@ Read the modules in this order:
 - `driver.py`: connects the replica to its node. `fencing.py` keeps other histories out, and `keep_alive.py` excuses long ticks.
 - `admission.py`: decides which store speaks for an address, so that a machine with a new disk can join again.
 
-Operators use `commands.py`. It builds on `operator_client.py` for running groups, and on `repartitioning.py` for stopped ones.
+`bloompy group` builds on `operator_client.py` for running groups, and on `repartitioning.py` for stopped ones.
 `stopped_stores.py` reads their stores.
 """

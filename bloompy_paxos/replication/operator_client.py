@@ -33,23 +33,23 @@ _CHANNELS = ("order", "status", "fetch", "piece", "more")
 
 
 @asynccontextmanager
-async def operator_client(address: str, secret: Secret, timeout_s: float) -> AsyncIterator[OperatorClient]:
-    """Connect to the group at an address. Each order of the client may take `timeout_s`."""
+async def operator_client(address: str, secret: Secret, timeout_s: float, contacts: Collection[str] = ()) -> AsyncIterator[OperatorClient]:
+    """Connect to the group at an address. Each order may take `timeout_s`. `contacts` are members that the address may not list."""
     schemas = ReplicaLog.program_ir.schemas
     async with route_query(address, secret, {f"{LOG}.{name}": str(schemas[f"{LOG}.{name}"]) for name in _CHANNELS}) as query:
-        yield OperatorClient(query, address, timeout_s)
+        yield OperatorClient(query, address, timeout_s, contacts)
 
 
 class OperatorClient:
     """The connection of an operator to a group. Get one from `operator_client`. Partitions are given by their index, from 0."""
 
-    def __init__(self, query: RouteQuery, address: str, timeout_s: float) -> None:
+    def __init__(self, query: RouteQuery, address: str, timeout_s: float, contacts: Collection[str] = ()) -> None:
         self.query = query
         self._peer = query.peer
         self.address = address
         self._timeout_s = timeout_s
         self._numbers = count(1)
-        self._known = dict.fromkeys(members_of(address))
+        self._known = dict.fromkeys((*members_of(address), *contacts))
         self._pieces: asyncio.Queue[Any] = asyncio.Queue()
         self._peer.listen(f"{LOG}.piece", self._pieces.put_nowait)
 

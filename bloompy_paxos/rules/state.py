@@ -18,6 +18,7 @@ which requests are duplicates.
 from typing import Any, NoReturn
 
 from bloompy import agg, module, param, periodic, row, rule, scratch, table
+from bloompy.groups.protocol_names import REPLICATED_STATE
 from bloompy_paxos.command_classes import CommandClasses
 from bloompy_paxos.entry_sizes import request_fault
 from bloompy_paxos.protocol import Service
@@ -70,6 +71,7 @@ class ReplicatedState(Snapshots, CommandClasses, Service, state=("answered", "se
         sweep_s: how often the leader looks for idle clients.
     """
 
+    __server_protocol__ = REPLICATED_STATE
     __leader__ = "log.leader"
     __leading__ = "log.leading"
     __known__ = {"": "log.config"}

@@ -39,6 +39,7 @@ from bloompy.explainer.page_data import (
 )
 from bloompy.explainer.program_pickling import IMPORTABLE
 from bloompy.explainer.recent_changes import RecentChanges
+from bloompy.groups.protocol_names import GROUP
 from bloompy.program import Bloom, machine_of
 from bloompy.recording.recorder import Recorder
 from bloompy.runtime.counters import Counters
@@ -175,6 +176,8 @@ class Introspection:
         description |= {"knows": known_nodes(type(self._program), self._machine.program.schemas, self._machine.read)}
         about = self._monitor.server_info
         description["knows"] += [(member, description["kind"], None, "") for member in about.members()]
+        description["protocol"] = GROUP if about.group_layout else getattr(type(self._program), "__server_protocol__", "")
+        description["group_layout"] = about.group_layout
         if about.leader is not None:
             description["leader"] = about.leader()
             description["replicas"] = about.replicas()

@@ -54,6 +54,7 @@ class ServerInfo:
         leader: for a replica of such a group, a function that returns the address of its leader, or "".
         replicas: for such a replica, a function that returns the members of its own partition.
         heartbeat: the id of the node's thread, and the monotonic time at which that thread was last responsive; None until the node runs.
+        group_layout: the first members of each partition, if the server is in a group.
     """
 
     name: str = field(default="", converter=checked_name)
@@ -69,6 +70,7 @@ class ServerInfo:
     replicas: Callable[[], tuple[str, ...]] = tuple
     heartbeat: tuple[int, float] | None = None
     disk_fault: Callable[[], str] = str
+    group_layout: tuple[tuple[str, ...], ...] = ()
 
     def called(self, program: type, address: str) -> str:
         """Return the name that pages and recordings show for the server: its given name, or else a `default_name`."""

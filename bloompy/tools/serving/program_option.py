@@ -18,6 +18,8 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import click
 
 from bloompy.errors import ParameterError, UsageError
+from bloompy.tools.command_base import configuration_of
+from bloompy.tools.config_file import options_of, variable_of
 from bloompy.tools.options import Decorator, ProgramTargetParam, ServerOption, setting_texts
 
 if TYPE_CHECKING:
@@ -59,6 +61,23 @@ def program_option(server: str, base: str, *, section: str = "", about: str = ""
         return program
     import_path = click.option("--import-path", hidden=True, is_eager=True, expose_value=False, callback=_extend_import_path)
     return lambda command: program(import_path(command))
+
+
+def program_of_command(command: click.Command, path: tuple[str, ...], target: str | None) -> Any:
+    """Return the class that another command would get from its --program, or None. The current command does that command's work.
+
+    Args:
+        command: a command with `program_option`.
+        path: its place among the commands, such as ("fs", "backup").
+        target: the value for the option. Without one, that command's environment variable and its sections of `bloompy.toml` count.
+    """
+    context = click.get_current_context()
+    option = next(option for option in options_of(command) if option.name == "program")
+    target = target or os.environ.get(variable_of(option))
+    if not target and (entry := configuration_of(context).entry(path, option)):
+        target = entry.for_option(option)
+    assert option.callback is not None
+    return option.callback(context, option, target)
 
 
 def _extend_import_path(context: click.Context, option: click.Parameter, folders: str | None) -> None:

@@ -1,0 +1,224 @@
+"""The command line `bloompy group`: inspect, change and back up any replicated system."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from bloompy.base.human_readable_text import printable
+from bloompy.tools.command_base import CommandGroup
+from bloompy.tools.credential_options import secret_option
+from bloompy.tools.options import ProgramTargetParam, ServerOption, settings_option, typed
+from bloompy.tools.output import json_option, write_json, write_table
+
+# The commands import most modules only when they run, so that --help starts quickly.
+if TYPE_CHECKING:
+    from bloompy.transports.credentials import Secret
+    from bloompy_paxos.operating.running_system import RunningSystem
+
+_ADDRESS = ("--group-address", "--group", "address")
+_ADDRESS_HELP = "The address of the system or of a running member, or the directory of a local group."
+_COLUMNS = ("partition", "member", "role", "applied", "version", "history")
+
+
+def _connection_options(command: Callable[..., Any]) -> Callable[..., Any]:
+    """Add the options that name a running system. The command receives `address`, `secret` and `timeout_s`."""
+    address = click.option(*_ADDRESS, required=True, metavar="ADDRESS", help=_ADDRESS_HELP)
+    timeout = click.option("--timeout-s", default=30.0, show_default=True, metavar="SECONDS", help="Time limit for each step.")
+    return address(secret_option(timeout(command)))
+
+
+def _system(address: str, secret: Secret, timeout_s: float) -> RunningSystem:
+    from bloompy_paxos.operating.running_system import system_at
+
+    return system_at(address, secret, timeout_s)
+
+
+@click.group(cls=CommandGroup)
+def group() -> None:
+    """Inspect, change and back up any replicated system.
+
+    `status`, `add`, `remove` and `backup` work on a key-value store, NameNodes, a JobTracker with standbys, and a group of your own.
+    The other commands are for the last two.
+    """
+
+
+# --- running systems --------------------------------------------------------------------------------------------
+
+
+@group.command()
+@_connection_options
+@json_option
+def status(as_json: bool, **connection: Any) -> None:
+    """Show each member, its version, and who leads.
+
+    The exit status is 1 if a partition takes no input, because it has no leader or is sealed.
+    It is also 1 if the members of a partition have different histories, or if one of them has a new store and so cannot vote.
+    """
+    report = _system(**connection).status()
+    if as_json:
+        write_json({"members": report.members})
+    else:
+        rows = (["" if member[column] is None else str(member[column]) for column in _COLUMNS] for member in report.members)
+        write_table([_COLUMNS, *rows])
+    for sentence in (*report.remarks, *report.problems):
+        click.echo(printable(sentence), err=True)
+    if report.problems:
+        raise click.exceptions.Exit(1)
+
+
+@group.command()
+@_connection_options
+@click.argument("member")
+def add(member: str, **connection: Any) -> None:
+    """Add the replica at MEMBER to its partition. Start it first, with an empty store and --join.
+
+    A machine that has lost its store can join again at its old address: `remove` it, start it with an empty store, and add it.
+    """
+    from bloompy.transports.addresses import split_address
+
+    split_address(member)
+    click.echo(f"the partition now has {', '.join(_system(**connection).add(member))}")
+
+
+@group.command()
+@_connection_options
+@click.argument("member")
+def remove(member: str, **connection: Any) -> None:
+    """Remove the replica at MEMBER from its partition. It need not be running, and you can stop it afterwards."""
+    from bloompy.transports.addresses import split_address
+
+    split_address(member)
+    click.echo(f"the partition now has {', '.join(_system(**connection).remove(member))}")
+
+
+@group.command()
+@_connection_options
+def seal(**connection: Any) -> None:
+    """End the input of a replicated group, and let every replica store the same final state.
+
+    Then stop all members, and give their stores to `repartition`. Another version needs no seal.
+    The group opens again as soon as one of its members restarts.
+    """
+    from bloompy_paxos.operating.running_group import RunningProgramGroup
+
+    system = _system(**connection)
+    if not isinstance(system, RunningProgramGroup):
+        raise click.UsageError(f"{connection['address']} is a store or a file system, which needs no seal: just stop its servers")
+    if late := system.seal():
+        remedy = "start them, and repeat this command; or remove them"
+        raise click.ClickException(f"the group is sealed, but {', '.join(late)} did not confirm that: {remedy}")
+    click.echo("sealed: stop all members now")
+
+
+@group.command()
+@_connection_options
+@click.option(
+    "--program", cls=ServerOption, type=ProgramTargetParam(), metavar="FILE.py:CLASS", envvar="BLOOMPY_GROUP_PROGRAM",
+    help="The class that the servers run, if it is one of yours. It may also stand before PATH.",
+)  # fmt: skip
+@click.argument("targets", nargs=-1, type=ProgramTargetParam(), metavar="[FILE:CLASS]")
+@click.argument("path", type=click.Path(path_type=Path))
+def backup(program: str | None, targets: tuple[str, ...], path: Path, **connection: Any) -> None:
+    """Copy a running replicated system to PATH, which must be new.
+
+    The backup has everything that the system has acknowledged so far. With TLS, the command needs the certificate of a server.
+
+    The backup of a store is for `bloompy paxos restore`, and that of NameNodes is for `bloompy fs restore`.
+    Any other group gives a directory for `bloompy group restore`, with each partition copied at a moment of its own.
+    """
+    if len(targets) + typed("program") > 1:
+        raise click.UsageError("give one PATH, and at most one class")
+    if ".py:" in path.name:
+        raise click.UsageError(f"{path} names a class; give the PATH of the backup as the last argument")
+    _system(**connection).back_up(path, targets[0] if targets else program)
+
+
+# --- stopped groups ---------------------------------------------------------------------------------------------
+
+
+def _new_group_options(command: Callable[..., Any]) -> Callable[..., Any]:
+    for option in reversed([
+        click.argument("target", type=ProgramTargetParam(), metavar="FILE:CLASS"),
+        click.argument("sources", nargs=-1, required=True, type=click.Path(exists=True, path_type=Path)),
+        click.option("--into", required=True, type=click.Path(file_okay=False, path_type=Path), help="A new directory for the stores."),
+        click.option("--new-group", metavar="ADDRESS", help="The address of the new group.  [default: free ports of this machine]"),
+        click.option("--partitions", type=click.IntRange(1, 256), help="Instead of --new-group: the number of partitions on this machine."),
+    ]):  # fmt: skip
+        command = option(command)
+    return command
+
+
+@group.command()
+@_new_group_options
+def repartition(**arguments: Any) -> None:
+    """Split or join the stores of a stopped group into those of a new group.
+
+    \b
+    bloompy group repartition locks.py:Locks locks --partitions 4 --into locks4
+    bloompy group repartition locks.py:Locks a.db b.db \\
+        --new-group a:4001/b:4001/c:4001 --into new
+
+    SOURCES are stores, or directories with stores. They may also be the store of a single node. Seal a replicated group before you stop it.
+    The sources stay as they are. If the command is interrupted, repeat it.
+    """
+    _make_group(**arguments)
+
+
+@group.command()
+@_new_group_options
+@click.option("--unsealed", is_flag=True, help="Accept the stores of replicas that have survived. They may lack the last writes.")
+@click.option("--reset-time", is_flag=True, help="Let the group's time follow the clocks again, although it then goes back.")
+@settings_option(
+    "With --unsealed: a param of the old group, if an earlier release of bloompy has written its stores.", as_text=True, runs_nodes=False
+)
+def restore(settings: dict[str, Any], **arguments: Any) -> None:
+    """Make the stores of a new group from a backup, or from one surviving store of each partition.
+
+    \b
+    bloompy group restore locks.py:Locks monday --into locks
+    bloompy group restore locks.py:Locks survivor.db --unsealed \\
+        --new-group a:4001,d:4001,e:4001 --into new
+
+    The new group has a new history, and may have another number of partitions. Start each member with its new store.
+    If only some partitions had run a migration, keep their number. The others run it when you start the new version.
+    """
+    from bloompy.tools.run_command import parameters_of
+    from bloompy_paxos.operating.running_group import group_class
+
+    _make_group(**arguments, parameters=parameters_of(group_class(arguments["target"]), settings) if settings else {})
+    if arguments["unsealed"]:
+        click.echo("warning: writes that only the other replicas had are lost; never start those replicas with their old stores", err=True)
+
+
+def _make_group(target: str, sources: tuple[Path, ...], into: Path, new_group: str | None, partitions: int | None, **options: Any) -> None:
+    """Do the work of `repartition` and `restore`. `options` are those of `repartitioning.repartition`."""
+    from bloompy.groups.shape import shape_of
+    from bloompy.tools.serving.group_directory import GroupDirectory, checked_layout, local_address
+    from bloompy_paxos.operating.running_group import group_class
+    from bloompy_paxos.replication import repartitioning
+
+    program = group_class(target)
+    shape = shape_of(program)
+    assert shape is not None
+    if new_group is not None and partitions is not None:
+        raise click.UsageError("give --new-group or --partitions, not both")
+    if any(source.resolve() == into.resolve() for source in sources):
+        raise click.UsageError(f"--into {into} is also a source; give a new directory")
+    stores = [store for source in sources for store in (sorted(source.glob("*.db")) if source.is_dir() else [source])]
+    wanted = len(checked_layout(new_group)) if new_group is not None else partitions or shape.partitions
+    # A repeated run must go on with the ports that the first one has chosen.
+    directory = GroupDirectory.read(into) or GroupDirectory(into, new_group or local_address(shape, partitions))
+    if len(directory.layout) != wanted or new_group not in (None, directory.address):
+        raise click.UsageError(f"{into} already has the group {directory.address}; give --into a new directory")
+    counts = repartitioning.repartition(program, stores, directory, **options)
+    write_table(
+        [
+            ("member", "store", "rows"),
+            *((member, str(path), f"{counts[path]:,}") for member in directory.names() for path in [directory.store_of(member)]),
+        ]
+    )
+    click.echo(f"group {directory.address}")

@@ -1,0 +1,210 @@
+"""Finds out which replicated system runs at an address.
+
+A server names its protocol in its answer to the question "who". Releases before 0.4.0 do not, and a client with a user's certificate may
+not ask that question. In these two cases, we send the status request of each protocol, and see which one the server answers.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import re
+from contextlib import suppress
+from itertools import count
+from pathlib import Path
+from typing import Any
+
+import click
+from attrs import evolve, field, frozen
+
+from bloompy.base.human_readable_text import printable
+from bloompy.errors import UsageError
+from bloompy.explainer import observer_protocol
+from bloompy.groups.addresses import Layout, layout_of
+from bloompy.groups.protocol_names import GROUP, NAMENODE, REPLICATED_STATE
+from bloompy.groups.routing_channels import ROUTE, WHERE, Route
+from bloompy.runtime.clients.peer import ProtocolPeer
+from bloompy.runtime.clients.route_query import QUERY_CHANNELS
+from bloompy.tools.serving.group_directory import GROUP_FILE, GroupDirectory, checked_layout
+from bloompy.transports.client_transport import ClientTransport
+from bloompy.transports.credentials import Secret
+from bloompy_paxos import client_channel_schemas, replica_address_file
+from bloompy_paxos.cli_connection_options import replicas_at
+from bloompy_paxos.replication.errors import GroupUnavailable
+
+_REPEAT_S = 0.25
+"""An unanswered question is sent again after this time."""
+_STRAGGLER_S = 1.0
+"""How long we wait for the other servers when one has named its system."""
+_PROBE_ROUNDS = 10
+"""A server of an earlier release is not replicated if it answers "who", but ignores the status requests this often."""
+_CHANNELS = {**observer_protocol.MESSAGES, **QUERY_CHANNELS, **client_channel_schemas.MESSAGES}
+_WITHOUT_STATISTICS = (("after", str(2**62)),)
+_SCHEME = re.compile(r"(?:fs|bloompy)://(.*?)/?")
+"""`bloompy fs serve` prints the address of its NameNodes as such a URL."""
+
+_SINGLE_NODE_HINT = "give the address of a replica; for a single node, `bloompy store backup` copies the store"
+_HINTS = {
+    "DataNode": "give the address of a NameNode; `bloompy fs datanodes` lists the DataNodes, and `bloompy fs decommission` removes one",
+    "TaskTracker": "give the address of a JobTracker with standbys; `bloompy mr trackers` lists the TaskTrackers",
+    "JobTracker": "a JobTracker has standbys only if you start it with --group",
+}
+"""The remedy if the address is that of a server which is not replicated, by the kind of the server."""
+
+
+@frozen
+class Servers:
+    """The servers of one system.
+
+    Attributes:
+        protocol: one of `bloompy.groups.protocol_names`, or "" for a server that is in no replicated system.
+        layout: the addresses of members, by partition. Some may be down or removed.
+        contacts: the addresses that have answered. `layout` may lack a member that was added later.
+        kind: the label that pages show for the servers, if it is known.
+        secret: the credentials for these servers.
+    """
+
+    protocol: str
+    layout: Layout = ()
+    contacts: tuple[str, ...] = ()
+    kind: str = ""
+    secret: Secret = field(default=None, repr=False)
+
+
+def discover(where: str, secret: Secret, timeout_s: float) -> Servers:
+    """Return the servers that the user has named by some of their addresses, or by the directory of a local group.
+
+    Raises:
+        GroupUnavailable: no server answers.
+        UsageError: the servers are not replicated, or belong to different systems.
+    """
+    if ":" not in where or Path(where[:200]).is_dir():
+        return _servers_in(Path(where), secret)
+    url = _SCHEME.fullmatch(where)
+    given = checked_layout(re.sub(r", +", ",", url[1] if url else where).replace(";", "/"))
+    answers = asyncio.run(_ask_all([address for members in given for address in members], secret, timeout_s))
+    members = _members_among(answers, given)
+    best = max(members.values(), key=lambda answer: len(answer.layout))
+    # Whoever names several partitions means the whole address, and the system's own client checks it.
+    layout = given if len(given) > 1 else best.layout or given
+    return evolve(best, layout=layout, contacts=tuple(members), secret=secret)
+
+
+def _servers_in(directory: Path, secret: Secret) -> Servers:
+    """Return the servers of a local group. The name of its file tells the system."""
+    if (group := GroupDirectory.read(directory)) is not None:
+        return Servers(GROUP, group.layout, secret=secret)
+    if (directory / replica_address_file.NAME).exists():
+        replicas, credentials = replicas_at(str(directory), secret)
+        return Servers(REPLICATED_STATE, (replicas,), secret=credentials)
+    files = f"a {GROUP_FILE} or a {replica_address_file.NAME}"
+    raise click.UsageError(f"--group {directory} is neither an address such as a:4001,b:4001,c:4001, nor a directory with {files}")
+
+
+def _members_among(answers: dict[str, Servers], given: Layout) -> dict[str, Servers]:
+    """Return the answers of the members of one system. Raise UsageError if the answers show no system, or several."""
+    # Another server may have taken the address of a removed member, which stays in the address of its group.
+    members = {address: answer for address, answer in answers.items() if answer.layout == given}
+    members = members or {address: answer for address, answer in answers.items() if answer.protocol}
+    if not members:
+        address, answer = next(iter(answers.items()))
+        message = f"{address} runs a {printable(answer.kind)}, which is not a member of a replicated system"
+        raise UsageError(message, hint=_HINTS.get(answer.kind, _SINGLE_NODE_HINT))
+    protocols = {answer.protocol for answer in members.values()}
+    group_layouts = {answer.layout for answer in members.values() if answer.layout}
+    if len(protocols) > 1 or len(group_layouts) > 1:
+        servers = ", ".join(f"{address} runs a {printable(answer.kind or answer.protocol)}" for address, answer in members.items())
+        raise UsageError(f"these servers belong to different systems: {servers}", hint="give the addresses of one system")
+    if unknown := protocols - {GROUP, NAMENODE, REPLICATED_STATE}:
+        raise UsageError(f"{', '.join(members)}: the protocol {unknown.pop()!r} is unknown", hint="use the servers' version of bloompy")
+    return members
+
+
+async def _ask_all(addresses: list[str], secret: Secret, timeout_s: float) -> dict[str, Servers]:
+    """Return what each server that answers says about its system. Raise GroupUnavailable if none answers."""
+    transport = ClientTransport(addresses, secret=secret, is_operator=True)
+    answers: dict[str, Servers] = {}
+    async with ProtocolPeer(_CHANNELS, transport) as peer:
+        inquiry = _Inquiry(peer, transport)
+
+        async def ask(address: str, limit: asyncio.Timeout) -> None:
+            if (answer := await inquiry.ask(address)) is not None:
+                answers[address] = answer
+                if answer.protocol and not limit.expired():
+                    limit.reschedule(asyncio.get_running_loop().time() + _STRAGGLER_S)
+
+        with suppress(TimeoutError):
+            async with asyncio.timeout(timeout_s) as limit:
+                await asyncio.gather(*(ask(address, limit) for address in dict.fromkeys(addresses)))
+        if not answers:
+            troubles = "; ".join(f"{address}: {transport.trouble(address) or 'no answer'}" for address in addresses)
+            raise GroupUnavailable(f"no member of the group answers ({troubles})", hint="check the address and the secret")
+    return {address: answers[address] for address in addresses if address in answers}
+
+
+class _Inquiry:
+    """Asks servers what they are."""
+
+    def __init__(self, peer: ProtocolPeer, transport: ClientTransport) -> None:
+        self._peer = peer
+        self._transport = transport
+        self._numbers = count()
+        self._routes: dict[str, Route] = {}  # by the column `asked`
+        self._replies: dict[int, asyncio.Future[Any]] = {}  # by the number of the question
+        peer.listen(ROUTE, lambda row: self._routes.update({row.asked: Route._make(row)}))
+        peer.listen(observer_protocol.ANSWER, self._take_reply)
+        peer.listen("status", self._take_reply)
+
+    def _take_reply(self, row: Any) -> None:
+        if (reply := self._replies.pop(row.no, None)) is not None:
+            reply.set_result(row)
+
+    def _new_question(self) -> tuple[int, asyncio.Future[Any]]:
+        number = next(self._numbers)
+        self._replies[number] = asyncio.get_running_loop().create_future()
+        return number, self._replies[number]
+
+    async def ask(self, address: str) -> Servers | None:
+        """Return what one server says about its system, or None if it cannot be reached."""
+        tls = self._transport.tls
+        if tls is not None and tls.user is not None:
+            return await self._probe(address, {})
+        number, reply = self._new_question()
+        while not reply.done():
+            if self._transport.trouble(address):
+                return None
+            self._peer.send(observer_protocol.ASK, (address, self._peer.address, number, "who", _WITHOUT_STATISTICS))
+            await asyncio.wait([reply], timeout=_REPEAT_S)
+        who = json.loads(reply.result().answer)
+        if "protocol" not in who:
+            return await self._probe(address, who)
+        return Servers(who["protocol"], tuple(map(tuple, who["group_layout"])), kind=who["kind"])
+
+    async def _probe(self, address: str, who: dict[str, Any]) -> Servers | None:
+        """Recognize a server by the request that it answers. `who` is its description of itself, if it has given one."""
+        kind = who.get("kind", "")
+        # This is the address of a group with one partition. A replica in a group of several corrects it, and so names all partitions.
+        asked = f"{address},{address}"
+        number, status = self._new_question()
+        for round_number in range(_PROBE_ROUNDS) if kind else count():
+            # Every node accepts WHERE, but a group would log a status request as a mistake. So WHERE gets a head start.
+            if round_number % 2 == 0:
+                self._peer.send(WHERE, (address, self._peer.address, asked))
+            else:
+                self._peer.send("status_request", (address, self._peer.address, number))
+            await asyncio.wait([status], timeout=_REPEAT_S)
+            if (route := self._routes.get(asked)) is not None:
+                return Servers(GROUP, layout_of(route.current_address) or (), kind=kind)
+            if status.done():
+                return Servers(NAMENODE if self._is_namenode(address, status.result().role, who) else REPLICATED_STATE, kind=kind)
+            if self._transport.trouble(address):
+                return None
+        return Servers("", kind=kind)
+
+    def _is_namenode(self, address: str, role: str, who: dict[str, Any]) -> bool:
+        """Tell a NameNode from the replica of a store, which answers the same status request."""
+        greeting = self._transport.greeting_of(address)
+        if role == "alone" or greeting is not None and "hdfs-pipelines" in greeting.features:
+            return True
+        # NameNodes of 0.1.0 announce no feature. Users can set a kind, but hardly this one together with the view of files.
+        return who.get("kind") == "NameNode" and "files" in who.get("views", ())
