@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from math import comb
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any
@@ -26,12 +27,12 @@ from bloompy_fs.client.namenode_session import leader_of
 from bloompy_fs.errors import error_of
 from bloompy_fs.hdfs.rpc_port_settings import HdfsSettings
 from bloompy_fs.servers.adoption_wait import wait_for_adoption
-from bloompy_fs.servers.namenode_replacement import check_single_store_exists, plan_replacements, replace_lost_namenodes
+from bloompy_fs.servers.namenode_replacement import check_single_store_exists, members_by_leaders, plan_replacements, replace_lost_namenodes
 from bloompy_fs.servers.port_allocation import LOOPBACK, check_is_free, fixed_addresses, listen_address
 from bloompy_fs.servers.remote_tables import RemoteTables
 from bloompy_fs.servers.saved_addresses import NameNodeLayout, check_is_new, read_layout, store_of
 from bloompy_fs.servers.server_setup import ServerSetup
-from bloompy_fs.servers.store_owner import members_text
+from bloompy_fs.servers.store_owner import members_text, owner_of
 
 if TYPE_CHECKING:
     from bloompy.sim import Simulation
@@ -142,6 +143,7 @@ class LocalCluster(LocalServers):
         self._web_scheme = "http" if credentials.tls is None else "https"
         self._plan: NameNodeLayout | None = None  # the addresses and stores of several NameNodes; None for a single one
         self._shown: dict[str, str] = {}  # address -> name on the cluster's web page, if there are several NameNodes
+        self._joining: dict[str, int] = {}  # the partition of each NameNode that joins, even while it is not a member
         self._shape = namenodes, partitions  # This matters only for a new directory.
         self._count = datanodes  # how many DataNodes start with the cluster
         self._heartbeat_s = heartbeat_s
@@ -169,7 +171,7 @@ class LocalCluster(LocalServers):
     @property
     def web(self) -> tuple[str, ...]:
         """The "host:port" at which each NameNode serves HTTP, in the order of `namenode`. A restarted NameNode keeps its address."""
-        return tuple(self._web_at.values())
+        return self._in_namenode_order(self._web_at)
 
     @web.setter
     def web(self, addresses: tuple[str, ...]) -> None:
@@ -192,6 +194,10 @@ class LocalCluster(LocalServers):
             *(f"{self._web_scheme}://{address}" for address in self.web),
             *(f"hdfs://{address}" for address in self.hdfs),
         ]
+
+    def _in_namenode_order(self, ports: Mapping[str, str]) -> tuple[str, ...]:
+        """Return the values of a mapping from NameNodes. A new member of an earlier partition comes before the later partitions."""
+        return tuple(ports[address] for address in dict.fromkeys((*self._addresses(), *ports)) if address in ports)
 
     def _start(self) -> None:
         """Start all servers, and wait until the DataNodes have registered."""
@@ -315,10 +321,12 @@ class LocalCluster(LocalServers):
         """Return the names of the DataNodes that start with the cluster."""
         return [f"datanode{i}" for i in range(self._count)]
 
-    def _change(self, members: Iterable[str]) -> None:
-        """Save the new members of the only partition, and update the address for clients."""
+    def _change(self, partition: int, members: Iterable[str]) -> None:
+        """Save the new members of a partition, and update the address for clients."""
         assert self._plan is not None
-        self._plan = evolve(self._plan, members=(tuple(members),))
+        groups = list(self._plan.members)
+        groups[partition] = tuple(dict.fromkeys(members))
+        self._plan = evolve(self._plan, members=tuple(groups))
         self._plan.save(self.directory)
         self.namenode = members_text(self._plan.members)
 
@@ -382,15 +390,17 @@ class LocalCluster(LocalServers):
         """Start the NameNode with this address, in a thread or a process. Do not wait until it listens."""
         setup = changed_setup or self._namenode_setup(address)
         groups = self._plan.groups if self._plan else ()
-        # A NameNode that is not one of the first members was added later. It joins the existing group instead of creating one.
-        join = bool(groups) and not any(address in group for group in groups)
         store = self._plan.store(self.directory, address) if self._plan else store_of(self.directory, "")
-        members = "" if join else members_text(groups)
-        group_options = []
-        if members:
-            group_options = ["--members", members]
-        elif join:
-            group_options = ["--join"]
+        joined_partition = self._joined_partition(address)
+        join = joined_partition is not None
+        members = "" if join and len(groups) == 1 else members_text(groups)
+        group_keywords: dict[str, Any] = {"members": members, "join": join}
+        group_options = ["--members", members] if members else []
+        if join:
+            group_options.append("--join")
+        if join and members:
+            group_keywords["join_partition"] = joined_partition
+            group_options += ["--partition", str(joined_partition)]
         web = self._web_at.get(address)
         hdfs = self._hdfs_at.get(address)
         options = [*group_options, *(setup.options() if self._processes else ()), *self._port_options(web, hdfs)]
@@ -399,7 +409,7 @@ class LocalCluster(LocalServers):
         def make() -> Any:
             from bloompy_fs.servers import NameNodeServer, namenode_server
 
-            keywords: dict[str, Any] = {"members": members, "join": join}
+            keywords = dict(group_keywords)
             if web is None and hdfs is None:
                 return namenode_server(address, store, self.credentials, **keywords, **setup.keywords())
             keywords |= {"web": self._web_settings(web), "hdfs": None if hdfs is None else HdfsSettings(hdfs, self._authentication)}
@@ -409,37 +419,106 @@ class LocalCluster(LocalServers):
         arguments = ["namenode", "--listen", address, "--store", str(store), *options]
         self.namenodes[address] = self._launch(make, arguments, store.stem, shown, address)
 
-    def add_namenode(self) -> str:
-        """Start one more NameNode, add it to the others, and return its address.
+    def _joined_partition(self, address: str) -> int | None:
+        """Return the partition to which a NameNode is added, or was added. Return None for one of the first NameNodes."""
+        if self._plan is None or address in self._joining:
+            return self._joining.get(address)
+        partition = self._plan.partition_of(address)
+        if address not in self._plan.groups[partition]:
+            return partition
+        # A later member may have the address of a first one. Only its owner file shows that.
+        with suppress(UsageError):  # The server itself reports a damaged file.
+            owner = owner_of(self._plan.store(self.directory, address))
+            if owner is not None and owner.has_joined:
+                return partition
+        return None
 
-        This works only if the cluster was created with several NameNodes. The new one gets the class and the params of the first member.
+    def add_namenode(self, partition: int | None = None, address: str = "") -> str:
+        """Start one more NameNode, add it to the others, and return its address. It gets the class and the params of their first member.
+
+        Args:
+            partition: the number of its partition, from 0. The default is the partition of `address`, or the one with the fewest members.
+            address: the address of a NameNode that you have removed, whose store the cluster then deletes. The default is a new address.
+
+        Raises:
+            FsError: ENOTSUP if the cluster was created with one NameNode for each partition.
+            UsageError: the partition does not exist, or `address` is not that of a NameNode that it has removed.
         """
         self._check_running()
-        if self._plan is None or len(self._plan.groups) != 1:
+        if self._plan is None:
             raise error_of("ENOTSUP", "/")
-        [address] = self._free_addresses(1, but=self._taken())
+        if address or len(self._plan.groups) > 1:
+            self._forget_removed_namenodes()
+        if partition is None:
+            sizes = [len(group) for group in self._plan.members]
+            partition = self._joining.get(address, self._plan.partition_of(address)) if address else sizes.index(min(sizes))
+        if type(partition) is not int or not 0 <= partition < len(self._plan.groups):
+            raise UsageError(f"this cluster has no partition {partition!r}", hint=f"give a number from 0 to {len(self._plan.groups) - 1}")
+        if len(self._plan.groups) > 1 and len(self._plan.groups[partition]) == 1:
+            raise error_of("ENOTSUP", "/")
+        if address:
+            self._wipe_removed_namenode(partition, address)
+        else:
+            [address] = self._free_addresses(1, but=self._taken())
         # If the other NameNodes serve HTTP or `hdfs://`, the new one serves the same protocols, on the same host.
         for ports in filter(None, (self._web_at, self._hdfs_at)):
             host, _ = split_address(next(iter(ports.values())))
             [ports[address]] = free_addresses(1, but=[address, *self._taken()], host=host)
-        self._setups[address] = self._namenode_setup(self._addresses()[0])
+        self._setups[address] = self._namenode_setup(self._plan.members[partition][0])
+        self._joining[address] = partition
         self.start_namenode(address)
         with self.client() as fs:
             fs.add_namenode(address)
-        self._change((*self._plan.members[0], address))
+        self._change(partition, (*self._plan.members[partition], address))
         return address
 
-    def _taken(self) -> list[str]:
-        """Return all addresses that belong to NameNodes. Their ports look free while a NameNode is down, but must not be reused."""
-        return [*self._addresses(), *self.web, *self.hdfs]
-
-    def remove_namenode(self, address: str) -> None:
-        """Remove a NameNode from its group, and stop it if it is running."""
-        with self.client() as fs:
-            fs.remove_namenode(address)
+    def _wipe_removed_namenode(self, partition: int, address: str) -> None:
+        """Delete the store of a former member of a partition. Raise UsageError for any other address."""
+        assert self._plan is not None
+        if address in self._addresses():
+            raise UsageError(f"the NameNode at {address} is still a member", hint="call remove_namenode first")
+        if address not in self._plan.groups[partition] and self._joining.get(address) != partition:
+            raise UsageError(f"partition {partition} has had no NameNode at {address}", hint="leave out the address, to get a new one")
         if address in self.namenodes:
             self.stop_namenode(address)
-        self._change(member for member in self.namenode.split(",") if member != address)
+        if self._simulated is not None:
+            self._simulated.world.sim[address].wipe()
+            return
+        store = self._plan.store(self.directory, address)
+        for path in store.parent.glob(f"{store.name}*"):
+            if path.is_file():
+                path.unlink()
+
+    def _taken(self) -> list[str]:
+        """Return all addresses that NameNodes have or had. Their ports look free while a NameNode is down, but must not be reused."""
+        return [*(self._plan.everyone if self._plan else self._addresses()), *self._joining, *self.web, *self.hdfs]
+
+    def remove_namenode(self, address: str) -> None:
+        """Remove a NameNode from its group or partition, and stop it if it is running."""
+        with self.client() as fs:
+            fs.remove_namenode(address)
+        self._forget_namenode(address)
+
+    def _forget_removed_namenodes(self) -> None:
+        """Forget the NameNodes that a client has removed without this cluster."""
+        assert self._plan is not None
+        with self.client() as fs:
+            current = members_by_leaders(fs)
+        for members, planned in zip(current, self._plan.members, strict=True):
+            for address in planned:
+                if members and address not in members:
+                    self._forget_namenode(address)
+
+    def _forget_namenode(self, address: str) -> None:
+        """Stop a NameNode that is no longer a member, and drop it from the cluster's addresses."""
+        assert self._plan is not None
+        if address in self.namenodes:
+            self.stop_namenode(address)
+        if (partition := self._joined_partition(address)) is not None:
+            self._joining[address] = partition
+        else:
+            partition = self._plan.partition_of(address)
+        self._change(partition, (member for member in self._plan.members[partition] if member != address))
         self._web_at.pop(address, None)
         self._hdfs_at.pop(address, None)
 

@@ -14,15 +14,13 @@ from typing import Any, TypeVar
 from attrs import evolve
 
 from bloompy_fs.client.datanode_versions import datanode_versions
+from bloompy_fs.client.namenode_changes import NameNodeChange
 from bloompy_fs.client.namenode_connection import ClientConnection
 from bloompy_fs.client.namenode_status import SILENT_S, namenode_statuses
 from bloompy_fs.common.argument_checks import path_of, threshold_of, whole_number
-from bloompy_fs.common.client_namenode_schemas import ALONE
-from bloompy_fs.common.operations import MEMBERS, PATHS_LIMIT
-from bloompy_fs.errors import FsError, FsNotFound, error_of
+from bloompy_fs.common.operations import PATHS_LIMIT
+from bloompy_fs.errors import FsNotFound
 from bloompy_fs.files import Balance, Capacity, Finding, Health, Holder, Member, ShortFile
-from bloompy_paxos.errors import WrongMember
-from bloompy_paxos.member_changes import CANDIDATE_S, STATUS_S, MemberChange
 from bloompy_paxos.status import Status as Standing
 
 F = TypeVar("F", ShortFile, Finding)
@@ -206,15 +204,17 @@ class AdminOperations(ClientConnection):
         return await namenode_statuses(self._metadata.groups, self._secret, timeout_s)
 
     async def add_namenode(self, address: str) -> None:
-        """Add a NameNode to the group of replicated NameNodes.
+        """Add a NameNode to the group of replicated NameNodes, or to the partition for which you have started it.
 
-        Start the new NameNode with `--join` first. When this method returns, the new NameNode has the whole namespace.
+        Start the new NameNode with `--join` first. When this method returns, the new NameNode has all names of its group.
 
         Raises:
             WrongMember: there is no such NameNode, or it belongs to another file system.
-            FsError: EAGAIN if it did not catch up in time. ENOTSUP if the file system has a single NameNode, or partitions.
+            FsError: EAGAIN if it did not catch up in time. ENOTSUP if the file system or the partition has no replicas.
+                EADDRINUSE if another partition has had a NameNode at this address.
+            IncompatibleVersion: there are partitions, and a running NameNode has a release before 0.4.0.
         """
-        await self._member_change().add(address)
+        await NameNodeChange(self._metadata, self._secret, self._timeout_s).add(address)
 
     async def remove_namenode(self, address: str) -> None:
         """Remove a NameNode from its group. It does not have to be running.
@@ -222,40 +222,7 @@ class AdminOperations(ClientConnection):
         Raises:
             WrongMember: the NameNode is not a member, or it is the last member. NoAnswer: too few of the other NameNodes know of the change
                 yet.
-            FsError: EAGAIN if too few of the other NameNodes are running. ENOTSUP if the file system has a single NameNode, or partitions.
+            FsError: EAGAIN if too few of the other NameNodes are running. ENOTSUP if the file system or the partition has no replicas.
+            IncompatibleVersion: there are partitions, and a running NameNode has a release before 0.4.0.
         """
-        await self._member_change().remove(address)
-
-    def _member_change(self) -> MemberChange:
-        """Return a `MemberChange` that adds or removes a NameNode through this client. Raise ENOTSUP if there are several partitions."""
-        if len(self._metadata.groups) > 1:
-            raise error_of("ENOTSUP", "/")
-
-        async def look(address: str) -> list[Standing]:
-            """Return the status of each NameNode in the group that `address` belongs to.
-
-            The address "" means the group that this client is connected to.
-            """
-            [statuses] = await namenode_statuses(((address,),), self._secret, CANDIDATE_S) if address else await self.namenodes(STATUS_S)
-            if statuses[0].role != ALONE:
-                return statuses
-            if not address:
-                raise error_of("ENOTSUP", "/")
-            raise WrongMember(
-                f"the NameNode at {address} is a file system of its own", hint="start the new NameNode with --join and a new store"
-            )
-
-        async def ask(kind: str, address: str) -> None:
-            """Ask the leader for a membership change. If the leader answers EAGAIN, explain the likely causes."""
-            try:
-                await self._metadata.ask(MEMBERS, "/", kind, address)
-            except FsError as error:
-                if error.errno == errno.EAGAIN:
-                    message = (
-                        "nothing was changed: the new NameNode has not caught up yet, or its address, window or file system is wrong, or "
-                        "too few of the new members are running; check them, and try again"
-                    )
-                    raise FsError(errno.EAGAIN, message, address) from None
-                raise
-
-        return MemberChange(look, ask, self._timeout_s, "bloompy fs namenode --join")
+        await NameNodeChange(self._metadata, self._secret, self._timeout_s).remove(address)

@@ -16,7 +16,7 @@ from bloompy.runtime.clients.blocking_client import THREAD, LoopThread
 from bloompy.runtime.clients.session import ClientRetryPolicy, ClientSession, SessionRequest
 from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Secret
-from bloompy_fs.common.client_namenode_schemas import MESSAGES
+from bloompy_fs.common.client_namenode_schemas import ALL_PARTITIONS, MESSAGES
 from bloompy_fs.common.session_names import session_name
 from bloompy_fs.common.tickets import WANTS_TICKETS
 from bloompy_fs.dataport.certificate_user import certified_user
@@ -26,6 +26,10 @@ PATIENCE = ClientRetryPolicy(silent_s=0.2, search_s=0.1, searches=20, slow_searc
 
 LOOK_S = 5.0
 """The client asks for the current list of NameNodes at most once in this many seconds. An idle client does not ask."""
+_LOST_S = 5.0
+"""If a partition is silent for this long, the client asks the other partitions where it is."""
+_LOST_REPEAT_S = 0.5
+"""The time between two such questions."""
 
 
 class _Read(tuple[Any, ...]):
@@ -44,7 +48,8 @@ class NameNodeSession(ClientSession):
         user, groups: the user who sends the requests; "" is the superuser.
 
     Attributes:
-        replicas: the addresses in `namenodes`. If there is only one partition, the session also adds any NameNodes that it discovers later.
+        replicas: the addresses in `namenodes`, and the members that the session has discovered.
+        all_sessions: the client's sessions with all partitions, in the order of their numbers. `PartitionRouter` sets it.
         answered_by: the address of the NameNode that answered last, even if it is not in `namenodes`; "" before the first answer.
     """
 
@@ -68,7 +73,10 @@ class NameNodeSession(ClientSession):
         self._configured = tuple(namenodes)
         self._is_only_partition = set(others) <= set(namenodes)
         self._looked = -math.inf
+        self.all_sessions: Sequence[NameNodeSession] = (self,)
+        self._asked_others_at = -math.inf
         self._peer.listen("status", self._on_status)
+        self._peer.listen("roster_reply", self._on_roster)
 
     async def ask(self, op: str, path: str, *args: Any, writes: bool = True) -> Any:
         """Send an operation, and return its result. The NameNode applies the operation once, however often it is retried.
@@ -108,7 +116,26 @@ class NameNodeSession(ClientSession):
 
     def _on_status(self, row: Any) -> None:
         """Handle a NameNode's status message: use the members that it lists, in addition to the configured addresses."""
-        self.replicas = list(dict.fromkeys((*self._configured, *row.members)))
+        if row.no != ALL_PARTITIONS:  # Otherwise the status is that of another partition.
+            self.replicas = list(dict.fromkeys((*self._configured, *row.members)))
+
+    def _try_next_replica(self) -> None:
+        """Continue the search. If all known members may have been replaced, also ask the other partitions for the new ones."""
+        super()._try_next_replica()
+        now = self._loop.time()
+        if self._is_only_partition or not self._waiting or now - self._asked_others_at < _LOST_REPEAT_S:
+            return
+        if now - self._last_answer_at >= _LOST_S or all(map(self.trouble, self.replicas)):
+            self._asked_others_at = now
+            others = [address for session in self.all_sessions if session is not self for address in session.replicas]
+            self._peer.send("status_request", *((address, self._peer.address, ALL_PARTITIONS) for address in others))
+
+    def _on_roster(self, row: Any) -> None:
+        """Add the members that another partition knows. Its answer may be outdated, so it removes no address."""
+        for number, members in row.partitions:
+            # If the sender is among the members, the user has listed the partitions in a wrong order.
+            if number == self.all_sessions.index(self) and row.nn not in members:
+                self.replicas = list(dict.fromkeys((*self.replicas, *members)))
 
     def unanswered(self, request: SessionRequest) -> Exception:
         """Return the error for a request that timed out. For a write, the message says that the write may have been applied."""

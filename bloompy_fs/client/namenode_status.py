@@ -12,7 +12,7 @@ from bloompy.machine import machine_for
 from bloompy.runtime.clients.peer import ProtocolPeer
 from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Secret
-from bloompy_fs.common.client_namenode_schemas import ALONE, MESSAGES
+from bloompy_fs.common.client_namenode_schemas import ALL_PARTITIONS, ALONE, MESSAGES
 from bloompy_fs.common.namenode_addresses import Groups
 from bloompy_paxos.quorums import Quorums
 from bloompy_paxos.status import Status, status_of
@@ -25,7 +25,7 @@ _ATTEMPTS = 8
 """A question or its answer may be lost, so the client asks this often within its time. A late answer fits the next question, too."""
 
 
-async def namenode_statuses(groups: Groups, secret: Secret, timeout_s: float = SILENT_S) -> list[list[Status]]:
+async def namenode_statuses(groups: Groups, secret: Secret, timeout_s: float = SILENT_S, *, only: int | None = None) -> list[list[Status]]:
     """Return the status of each NameNode, as one list per partition.
 
     Each list starts with the NameNodes from `groups`, in the given order. Any further NameNodes that the answers mention come after them.
@@ -34,6 +34,7 @@ async def namenode_statuses(groups: Groups, secret: Secret, timeout_s: float = S
         groups: the addresses of the members of each partition.
         secret: the secret of the cluster, or None.
         timeout_s: how long to wait for each NameNode before it counts as silent.
+        only: the number of the only partition to return; None: return all.
     """
     all_addresses = [address for group in groups for address in group]
     transport = machine_for(all_addresses).client_transport(ClientTransport, all_addresses, secret=secret, is_operator=True)
@@ -54,7 +55,41 @@ async def namenode_statuses(groups: Groups, secret: Secret, timeout_s: float = S
                 statuses |= zip(unasked, await asyncio.gather(*map(ask, unasked)), strict=True)
             return _mark_removed(list(statuses.values()))
 
-        return await asyncio.gather(*map(ask_all, groups))
+        async def find(number: int) -> list[Status]:
+            """Ask a partition. If no member answers, all may have been replaced, and the other partitions may know the new ones."""
+            group = groups[number]
+            statuses = await ask_all(group)
+            if len(groups) == 1 or any(status.role != "learner" for status in responding(statuses)):
+                return statuses
+            others = [address for address in all_addresses if address not in group]
+            current = await current_partitions(others, secret, timeout_s)
+            if len(current) == len(groups) and set(current[number]) - set(group) and set(current[number]).isdisjoint(others):
+                return await ask_all((*group, *current[number]))
+            return statuses
+
+        return await asyncio.gather(*map(find, range(len(groups)) if only is None else [only]))
+
+
+async def current_partitions(addresses: Sequence[str], secret: Secret, timeout_s: float = SILENT_S) -> Groups:
+    """Return the members of all partitions, as the first of these NameNodes to answer knows them.
+
+    Return () if none answers in time. Only partitions answer, and only since release 0.4.0.
+    """
+    answers: asyncio.Queue[Groups] = asyncio.Queue()
+    transport = machine_for(addresses).client_transport(ClientTransport, addresses, secret=secret, is_operator=True)
+    peer = ProtocolPeer(MESSAGES, transport)
+    peer.listen("roster_reply", lambda row: answers.put_nowait(tuple(members for _, members in row.partitions)))
+    async with peer:
+        for _ in range(_ATTEMPTS):
+            peer.send("status_request", *((address, peer.address, ALL_PARTITIONS) for address in addresses))
+            with suppress(TimeoutError):
+                return await asyncio.wait_for(answers.get(), timeout_s / _ATTEMPTS)
+    return ()
+
+
+def responding(statuses: Iterable[Status]) -> list[Status]:
+    """Return the statuses of the NameNodes that have answered."""
+    return [status for status in statuses if status.role not in ("silent", REMOVED)]
 
 
 def _members(statuses: Iterable[Status]) -> Iterator[str]:

@@ -52,6 +52,8 @@ class PartitionRouter:
     def __init__(self, groups: Groups, secret: Secret, timeout_s: float, user: str = "", user_groups: tuple[str, ...] = ()) -> None:
         all_addresses = [address for group in groups for address in group]
         self._partitions = [NameNodeSession(group, secret, timeout_s, all_addresses, user, user_groups) for group in groups]
+        for partition in self._partitions:
+            partition.all_sessions = self._partitions
         self._partition_by_address = {address: number for number, group in enumerate(groups) for address in group}
         self._directory_cache: dict[str, int] = {}  # the cache: directory path -> partition that has its files, oldest entry first
 
@@ -137,13 +139,14 @@ class PartitionRouter:
 
     async def ask_all(self, op: str, *args: Any, path: str = "/", writes: bool = True) -> list[Any]:
         """Send an operation to every partition, and return the results in the order of the partitions' numbers."""
-        results = []
-        for number in range(len(self._partitions)):
-            code, result = await self._answer_of(number, op, path, args, writes)
-            if code:
-                raise error_of(code, path, None, result)
-            results.append(result)
-        return results
+        return [await self.ask_partition(number, op, *args, path=path, writes=writes) for number in range(len(self._partitions))]
+
+    async def ask_partition(self, number: int, op: str, *args: Any, path: str = "/", writes: bool = True) -> Any:
+        """Send an operation to one partition, and return its result."""
+        code, result = await self._answer_of(number, op, path, args, writes)
+        if code:
+            raise error_of(code, path, None, result)
+        return result
 
     async def ask_those_concerned(self, op: str, path: str, args: tuple[Any, ...], writes: bool) -> list[Any]:
         """Return the results of all partitions that have something at or below a path. Leave out those whose rules have no result."""

@@ -275,6 +275,8 @@ def members() -> None:
     bloompy fs members remove h2:8001
     bloompy fs members add h4:8001
 
+    With partitions, also give the new NameNode the same --members as the first ones, and the number of its --partition.
+
     Running clients and DataNodes learn the new addresses by themselves. When you start new clients or DataNodes, give them the new
     addresses.
     """

@@ -59,7 +59,8 @@ retire_option = click.option(
 @click.option(
     "--members", metavar="HOST:PORT,…", help="All NameNodes, including this one: ',' between replicas (3 or 5), ';' between partitions."
 )
-@click.option("--join", is_flag=True, help="Instead of --members: wait until `members add` adds this NameNode to others.")
+@click.option("--join", is_flag=True, help="Wait until you add this NameNode to others. Give --members too only if there are partitions.")
+@click.option("--partition", type=click.IntRange(0), metavar="NUMBER", help="With --join at a new address: the partition to join, from 0.")
 @namenode_program_option
 @retire_option
 @settings_option("Set a parameter of the NameNode, such as retention_s=15, or profile=1 to time rules.")
@@ -73,6 +74,7 @@ def namenode_command(
     store: str,
     members: str | None,
     join: bool,
+    partition: int | None,
     program: type[NameNode] | None,
     retire: tuple[str, ...],
     settings: dict[str, Any],
@@ -104,7 +106,7 @@ def namenode_command(
     hdfs_settings = HdfsSettings(hdfs, not no_authentication) if hdfs else None
     if members and not join:
         _check_is_new(Path(store), address or listen, members, secret)
-    settings = typed_settings(program, settings) | {"program": program, "retire": retire}
+    settings = typed_settings(program, settings) | {"program": program, "retire": retire, "join_partition": partition}
     server = NameNodeServer(
         listen, store, secret, address=address, members=members or (), join=join, web=web, hdfs=hdfs_settings, **settings
     )

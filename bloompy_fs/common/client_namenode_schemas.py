@@ -13,8 +13,12 @@ MESSAGES = {
         "@client: str, nn: str, no: int -> role: str, leader: str, ballot: tuple, decided: int, applied: int, first: int, "
         "members: tuple, peers: tuple"
     ),
+    "roster_reply": "@client: str, nn: str, no: int -> partitions: tuple",
 }
 """The schema of each channel, by its name."""
+
+ALL_PARTITIONS = -1
+"""If a `status_request` has this number, a partition also sends a `roster_reply`, with the sorted (number, members) of all partitions."""
 
 REMOTE = "EREMOTE"
 """The error code for a request that has reached the wrong partition.

@@ -39,7 +39,7 @@ from bloompy.transports.side_ports import SidePort
 from bloompy_fs.chunks.background_error_handling import BackgroundTask
 from bloompy_fs.chunks.open_replicas import PipelineReplicas
 from bloompy_fs.chunks.store import ChunkStore, DataNodeIdentity
-from bloompy_fs.common.namenode_addresses import groups
+from bloompy_fs.common.namenode_addresses import Groups, groups
 from bloompy_fs.common.restored_cluster_ids import is_restored_from
 from bloompy_fs.dataport.connection import listening
 from bloompy_fs.dataport.scanner import ChunkScanner
@@ -255,7 +255,7 @@ class DataNodeServer:
         port = SidePort.planned(web.listen, self._web_address, "--web-address", self.listen, self._address)
         http_server = WebHdfsServer(web, self._secret, checks=True)
         tickets = http_server.tickets if self._secret.tls is None else WebHdfsTickets(self._key)
-        files = DataNodeWebHandler(lambda: self.plane, self._namenodes, self._secret, tickets, http_server)
+        files = DataNodeWebHandler(lambda: self.plane, self._known_namenodes, self._secret, tickets, http_server)
         http_server.files = await self._stack.enter_async_context(files)
         await self._stack.enter_async_context(http_server)
         self.web = port.address(split_address(http_server.address)[1])
@@ -263,6 +263,11 @@ class DataNodeServer:
             # NameNodes send WebHDFS clients to this host, so the certificate must name it
             self._secret.tls.check_serves(split_address(self.web)[0])
         return http_server
+
+    def _known_namenodes(self) -> Groups:
+        """Return the configured NameNodes of each partition, and those that the rules have learned of."""
+        added = sorted(self.program.added)
+        return tuple((*group, *(row.nn for row in added if row.group == number)) for number, group in enumerate(self._namenodes))
 
     def _serve_monitoring(self, http_server: WebHdfsServer) -> None:
         """Make the HTTP server serve this DataNode's monitoring pages, metrics and health."""

@@ -1,6 +1,6 @@
 """Replaces the NameNodes of a local file system that have lost their stores.
 
-A NameNode without its store has forgotten its Paxos promises, so it must never return under its old address.
+A NameNode without its store has forgotten its Paxos promises, so it must not vote again.
 Instead, the other members remove it, and a new NameNode at a new address copies the state from them. This takes two steps:
 
 1. Before the servers start, `plan_replacements` gives each replacement an address.
@@ -22,6 +22,7 @@ from bloompy.tools.serving.launchers import free_addresses, wait_for
 from bloompy.transports.addresses import split_address
 from bloompy_fs.blocking import Client
 from bloompy_fs.chunks.store import identity_in
+from bloompy_fs.common.client_namenode_schemas import ALONE
 from bloompy_fs.errors import FsError
 from bloompy_fs.servers.errors import StoreGone
 from bloompy_fs.servers.saved_addresses import NameNodeLayout, store_of
@@ -45,7 +46,7 @@ def plan_replacements(directory: Path, plan: NameNodeLayout, may_change_members:
     In this layout, new addresses replace the NameNodes that lost their stores.
 
     Raises:
-        StoreGone: if half or more of the stores are lost, or if a partitioned file system has lost any store.
+        StoreGone: if half or more of the stores of a partition are lost.
             Also if any store is lost, and the group may not change its members, because its quorums are not majorities.
     """
     stores = {address: plan.store(directory, address) for group in plan.members for address in group}
@@ -56,18 +57,20 @@ def plan_replacements(directory: Path, plan: NameNodeLayout, may_change_members:
     lost = [address for address in missing if founded or is_owned(stores[address])]
     if not lost:
         return plan
-    members = plan.members[0]
-    if len(plan.members) > 1 or 2 * len(lost) >= len(members):
-        lost_paths = ", ".join(str(stores[address]) for address in lost)
-        reason = "NameNodes of partitions cannot be replaced" if len(plan.members) > 1 else f"{len(members) // 2 + 1} stores are needed"
-        raise StoreGone(f"{lost_paths} is missing, and {reason}", hint="restore all stores and chunks from one backup")
+    for number, group in enumerate(plan.members):
+        lost_paths = [str(stores[address]) for address in group if address in lost]
+        if 2 * len(lost_paths) >= len(group):
+            needed = f"{len(group) // 2 + 1} stores are needed" if len(group) > 1 else "it has no replica"
+            place = f"; NameNodes of partitions cannot be replaced without a majority, here of partition {number}"
+            message = f"{', '.join(lost_paths)} is missing, and {needed}{place if len(plan.members) > 1 else ''}"
+            raise StoreGone(message, hint="restore all stores and chunks from one backup")
     if not may_change_members:
         message = f"{stores[lost[0]]} is missing, and a group with a write quorum of its own cannot replace a member"
         raise StoreGone(message, hint="make new NameNodes with `bloompy fs restore`, from a backup or from the most recent store")
-    host, _ = split_address(members[0])
+    host, _ = split_address(lost[0])
     replacements = dict(zip(lost, free_addresses(len(lost), plan.everyone, host), strict=True))
-    new_members = tuple(replacements.get(address, address) for address in members)
-    plan = evolve(plan, members=(new_members,), lost=(*plan.lost, *lost))
+    new_members = tuple(tuple(replacements.get(address, address) for address in group) for group in plan.members)
+    plan = evolve(plan, members=new_members, lost=(*plan.lost, *lost))
     plan.save(directory)
     return plan
 
@@ -78,19 +81,22 @@ def replace_lost_namenodes(client: Client, directory: Path, plan: NameNodeLayout
     Returns:
         the new layout. If the membership change times out, the layout is unchanged, and the next start tries again.
     """
-    members = ", ".join(plan.members[0])
+    members = "; ".join(map(", ".join, plan.members))
 
     def try_membership_change() -> bool:
         """Make the membership changes that are still needed, and return whether all of them are done."""
         # These errors are temporary: there is no leader yet, or a new NameNode has not caught up yet.
         with suppress(FsError, NoAnswer, WrongMember):
             client.health()
-            current_members = {member for status in client.namenodes()[0] if status.role == "leader" for member in status.members}
-            for address in current_members.intersection(plan.lost):
-                client.remove_namenode(address)
-            for address in set(plan.members[0]) - current_members:
-                client.add_namenode(address)
-            return bool(current_members)
+            current = members_by_leaders(client)
+            if not all(current):
+                return False
+            for current_members, planned in zip(current, plan.members, strict=True):
+                for address in sorted(current_members.intersection(plan.lost)):
+                    client.remove_namenode(address)
+                for address in sorted(set(planned) - current_members):
+                    client.add_namenode(address)
+            return True
         return False
 
     try:
@@ -102,6 +108,14 @@ def replace_lost_namenodes(client: Client, directory: Path, plan: NameNodeLayout
     plan = evolve(plan, lost=())
     plan.save(directory)
     return plan
+
+
+def members_by_leaders(client: Client) -> list[set[str]]:
+    """Return the members of each partition, according to its leader. The set is empty for a partition without a leader."""
+    return [
+        {member for status in statuses if status.role in ("leader", ALONE) for member in status.members or (status.address,)}
+        for statuses in client.namenodes()
+    ]
 
 
 def _is_founded(directory: Path) -> bool:

@@ -38,7 +38,7 @@ class _MovableNameNode(MovableStore[NameNodeStoreOwner]):
         return move.new if move else next((name for (name,) in self.tables["cluster"]), "")
 
     def changes(self, move: AddressChange) -> Iterable[DurableChanges]:
-        """Return the changes to the cluster id, the NameNode's address and its Paxos log.
+        """Return the changes to the cluster id, the NameNode's address, the members of partitions, and its Paxos log.
 
         The list is empty if the store has already moved.
         """
@@ -47,12 +47,19 @@ class _MovableNameNode(MovableStore[NameNodeStoreOwner]):
         address_rows = (
             {"address": [(move.address(address),) for (address,) in self.tables["address"]]} if self.tables.get("address") else {}
         )
+        # A member without a new address belongs to the original, so the copy must not send to it.
+        rosters = [
+            (number, slot, tuple(move.address(old) for old in members if old in move.new_addresses), tuple(map(move.address, addresses)))
+            for number, slot, members, addresses in (self.tables["partition_roster"] if len(self.owner.groups) > 1 else ())
+        ]
+        roster_rows = {"partition_roster": rosters} if rosters else {}
         log_changes = [moved_log(self.tables, move)] if "log.config" in self.tables else []
-        return [DurableChanges(upserted={"cluster": [(move.new,)], **address_rows}), *log_changes]
+        return [DurableChanges(upserted={"cluster": [(move.new,)], **address_rows, **roster_rows}), *log_changes]
 
     def moved(self, move: AddressChange) -> NameNodeStoreOwner:
         """Return the store's owner with all addresses replaced by the new ones."""
-        return NameNodeStoreOwner(move.address(self.owner.address), tuple(tuple(map(move.address, group)) for group in self.owner.groups))
+        groups = tuple(tuple(map(move.address, group)) for group in self.owner.groups)
+        return NameNodeStoreOwner(move.address(self.owner.address), groups, self.owner.joined_partition)
 
     def save(self, owner: NameNodeStoreOwner) -> None:
         save_owner(self.path, owner)

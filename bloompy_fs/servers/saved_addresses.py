@@ -87,6 +87,10 @@ class NameNodeLayout:
         """The addresses of all initial, current and lost members, without duplicates."""
         return tuple(dict.fromkeys(address for group in (*self.groups, *self.members, self.lost) for address in group))
 
+    def partition_of(self, address: str) -> int:
+        """Return the number of the partition of a current or initial member. Return 0 for any other address."""
+        return next((number for number, group in (*enumerate(self.members), *enumerate(self.groups)) if address in group), 0)
+
     def store(self, directory: Path, address: str) -> Path:
         """Return the path of the store of the NameNode at `address`."""
         return directory / self.stores[address] if address in self.stores else store_of(directory, address)
@@ -140,6 +144,9 @@ def _layout_from_owner_files(directory: Path) -> NameNodeLayout | None:
     groups = next((owner.groups for owner in owners if owner.groups), ())
     if not groups:
         return None
-    # An owner without groups is a NameNode that joined later. It counts as a member of the first partition.
-    added = tuple(owner.address for owner in owners if not owner.groups)
-    return NameNodeLayout(groups, ((*groups[0], *added), *groups[1:]))
+    added = [owner for owner in owners if owner.has_joined]
+    members = tuple(
+        tuple(dict.fromkeys((*group, *(owner.address for owner in added if owner.partition == number))))
+        for number, group in enumerate(groups)
+    )
+    return NameNodeLayout(groups, members)

@@ -12,7 +12,7 @@ import os
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from attrs import asdict, frozen
+from attrs import asdict, evolve, frozen
 
 from bloompy.stores.main_file_creation import has_data
 from bloompy.stores.members import owner_file
@@ -33,13 +33,30 @@ class NameNodeStoreOwner(owner_file.StoreOwner):
     """The NameNode that a store belongs to. A single NameNode has the address "", because it may listen elsewhere at each start.
 
     Attributes:
-        groups: the initial members of each partition. It is empty for a single NameNode, and for one that was started with `--join`.
+        groups: the initial members of each partition. It is empty for a single NameNode, and for one that has joined a
+            file system without partitions.
+        joined_partition: the number of the partition that this NameNode has joined later, or None.
     """
 
     groups: Groups = ()
+    joined_partition: int | None = None
+
+    @property
+    def partition(self) -> int:
+        """The number of this NameNode's partition. It is 0 without partitions."""
+        if self.joined_partition is not None:
+            return self.joined_partition
+        return next((number for number, group in enumerate(self.groups) if self.address in group), 0)
+
+    @property
+    def has_joined(self) -> bool:
+        """Whether this NameNode was started with `--join`."""
+        return self.joined_partition is not None or (bool(self.address) and not self.groups)
 
     def __str__(self) -> str:
         """Describe the NameNode for an error message."""
+        if self.joined_partition is not None:
+            return f"the NameNode at {self.address}, which was added later to partition {self.partition} of {members_text(self.groups)}"
         if self.groups:
             return f"the NameNode at {self.address} with the members {members_text(self.groups)}"
         return f"the NameNode at {self.address}, which was added later" if self.address else "a single NameNode"
@@ -48,7 +65,8 @@ class NameNodeStoreOwner(owner_file.StoreOwner):
     def options(self) -> str:
         """The command-line options that start this NameNode, as a phrase for a hint."""
         if self.groups:
-            return f'with --listen {self.address} --members "{members_text(self.groups)}"'
+            joining = "" if self.joined_partition is None else f" --join --partition {self.joined_partition}"
+            return f'with --listen {self.address} --members "{members_text(self.groups)}"{joining}'
         return f"with --listen {self.address} --join" if self.address else "without --members"
 
     @property
@@ -61,7 +79,8 @@ class NameNodeStoreOwner(owner_file.StoreOwner):
 
         The order of replicas does not matter. The order of partitions does, because it determines their numbers.
         """
-        return self.address == other.address and list(map(frozenset, self.groups)) == list(map(frozenset, other.groups))
+        has_same_groups = list(map(frozenset, self.groups)) == list(map(frozenset, other.groups))
+        return has_same_groups and (self.address, self.joined_partition) == (other.address, other.joined_partition)
 
 
 def program_of(owner: NameNodeStoreOwner, program: type[NameNode] | None = None) -> type[NameNode]:
@@ -131,11 +150,13 @@ def _store_gone_error(path: Path, owner: NameNodeStoreOwner) -> StoreGone:
 _OWNER_FORMAT = MetadataFileFormat(
     "store of a NameNode", "whose store this is", "restore the file from a copy, or remove it if you know that this is the right store"
 )
+_JOINED_OWNER_FORMAT = evolve(_OWNER_FORMAT, version=2)
+"""Version 2 adds `joined_partition`. Other owners keep version 1, so that earlier releases can still open their stores."""
 
 
 def owner_of(path: Path) -> NameNodeStoreOwner | None:
     """Return the owner of the store at `path`, or None if the store has no owner file."""
-    return _OWNER_FORMAT.read(_owner_file(path), _parse_owner)
+    return _JOINED_OWNER_FORMAT.read(_owner_file(path), _parse_owner)
 
 
 def is_owned(path: Path) -> bool:
@@ -147,12 +168,14 @@ def _parse_owner(fields: Any) -> NameNodeStoreOwner:
     """Build an owner from the JSON object in an owner file."""
     address = str(fields["address"])
     groups = tuple(tuple(map(str, group)) for group in fields["groups"])
-    return NameNodeStoreOwner(address, groups, **owner_file.tokens_in(fields))
+    joined_partition = int(fields["joined_partition"]) if "joined_partition" in fields else None
+    return NameNodeStoreOwner(address, groups, joined_partition, **owner_file.tokens_in(fields))
 
 
 def save_owner(path: Path, owner: NameNodeStoreOwner) -> None:
     """Write the owner file of the store at `path`. A new NameNode must do this after creating its store, and before promising anything."""
-    _OWNER_FORMAT.write(_owner_file(path), asdict(owner))
+    file_format = _OWNER_FORMAT if owner.joined_partition is None else _JOINED_OWNER_FORMAT
+    file_format.write(_owner_file(path), asdict(owner, filter=lambda _, value: value is not None))
 
 
 def _owner_file(path: Path) -> Path:

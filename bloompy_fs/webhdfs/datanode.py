@@ -23,16 +23,21 @@ class DataNodeWebHandler(UserClientPool):
 
     Args:
         plane: returns the DataNode's data port server. The handler does not call this function before the first request.
-        namenodes: the addresses of each partition's NameNodes.
+        namenodes: returns the addresses of each partition's NameNodes, including those that were added later.
         secret: the credentials of the cluster.
         tickets: checks the tickets that clients bring from the NameNode. With None, the handler ignores tickets.
         port: the HTTP server, which decides whether to admit a client that has no valid ticket.
     """
 
     def __init__(
-        self, plane: Callable[[], DataPortServer], namenodes: Groups, secret: Secret, tickets: WebHdfsTickets | None, port: WebHdfsServer
+        self,
+        plane: Callable[[], DataPortServer],
+        namenodes: Callable[[], Groups],
+        secret: Secret,
+        tickets: WebHdfsTickets | None,
+        port: WebHdfsServer,
     ) -> None:
-        super().__init__(lambda user: ShortCircuitClient(plane(), namenodes, secret, user, None))
+        super().__init__(lambda user: ShortCircuitClient(plane(), namenodes(), secret, user, None))
         self._tickets = tickets
         self._port = port
 

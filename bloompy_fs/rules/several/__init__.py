@@ -8,6 +8,7 @@ Replicas share one log, so that the file system survives the loss of a NameNode:
 Partitions divide the files among NameNodes. Each of these modules builds on the one before it:
 
 - `partitioning.py`: which partition handles a request.
+- `rosters.py`: where the other partitions are, after their members have changed.
 - `moving.py`: how a file moves to another partition.
 - `transactions.py`: two-phase commit, for changes to several partitions.
 - `lending.py`: which partition may delete the chunks of a file that has moved.

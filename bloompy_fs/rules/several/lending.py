@@ -80,9 +80,9 @@ class Lending(Transactions):
         self.doubtful <= (row(u) for u in self.undeclared if not self.declared(u, has=False))
         # Ask in each round of repair until the answer arrives. The leader of the other partition answers from its files.
         self.inquire <~ (row(u, address=address, partition=self.partition) for t in self.condemning for u in self.undeclared
-                         if u not in self.declared for address in self.partitions[u.partition])
+                         if u not in self.declared for address in self.partition_members[u.partition].members)
         self.declare <~ (row(i, address=address, partition=self.partition, has=i.chunk in self.owner) for i in self.inquire if self.leads
-                         for address in self.partitions[i.partition])
+                         for address in self.partition_members[i.partition].members)
         self.declared <+- (row(d) for d in self.declare if d in self.undeclared)
         self.declared <- (d for t in self.repair for d in self.declared if d not in self.undeclared)
         # When a partition gives the chunk back, its earlier answer is out of date. The home will ask that partition again.
@@ -94,7 +94,7 @@ class Lending(Transactions):
         # example for a reader.
         self.returns <~ (row(r, address=address, partition=self.partition) for t in self.retry for r in self.returning
                          if self.leads and not self.spared(chunk=r.chunk)
-                         for address in self.partitions[home_of(r.chunk, len(self.partitions))])
+                         for address in self.partition_members[home_of(r.chunk, len(self.partitions))].members)
         # The home logs the return. If the home still has the chunk in a file, it has not yet applied the `give` that moves the file away.
         # Then it ignores the message, and the borrower will resend it.
         self.proposal <= ((RETURNED, r.chunk, 0, "returned", "/", (r.partition,)) for r in self.returns
@@ -105,7 +105,8 @@ class Lending(Transactions):
         self.taken_back <= ((d.reqid, borrower) for d in self.decree(session=RETURNED, op="returned") for (borrower,) in [d.args]
                             if d.reqid not in self.owner)
         self.lent <- (row(b) for b in self.taken_back)
-        self.returned <~ (row(b, address=address) for b in self.taken_back if self.leads for address in self.partitions[b.borrower])
+        self.returned <~ (row(b, address=address) for b in self.taken_back if self.leads
+                          for address in self.partition_members[b.borrower].members)
         # The borrower logs the confirmation, and stops repeating.
         self.proposal <= ((RETURNED, r.chunk, 0, "end", "/", ()) for r in self.returned if self.leads and r.chunk in self.returning)
         self.returning <- ((d.reqid,) for d in self.decree(session=RETURNED, op="end"))

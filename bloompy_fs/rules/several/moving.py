@@ -26,10 +26,10 @@ from bloompy_fs.common.paths import name_of, parent_of
 from bloompy_fs.common.permissions import WRITE_PARENT
 from bloompy_fs.common.session_names import user_of
 from bloompy_fs.common.two_phase_messages import cargo_fault, sorted_belongings
-from bloompy_fs.rules.several.partitioning import Partitioning
+from bloompy_fs.rules.several.rosters import Rosters
 
 
-class Moving(Partitioning, stages=[classmethod(listing_added_tables)]):
+class Moving(Rosters, stages=[classmethod(listing_added_tables)]):
     """The operations `give` and `take`, which only transactions use."""
 
     # A request to receive the file that was at `origin`, and to store it at `path`. With `replace`, it may overwrite a file.

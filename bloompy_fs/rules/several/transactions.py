@@ -224,7 +224,7 @@ class Transactions(Moving):
         self.asking <= (p for p in self.part if p in self.begun)
         self.asking <= (s for t in self.retry for m in self.missing for s in self.share(m))
         self.instruct <~ (row(a, address=address, number=STEPS * a.tx + PREPARE, oldest=self.oldest.tx) for a in self.asking
-                          if self.leads and a.partition != self.partition for address in self.partitions[a.partition])
+                          if self.leads and a.partition != self.partition for address in self.partition_members[a.partition].members)
 
     # -- participants
 
@@ -258,7 +258,7 @@ class Transactions(Moving):
                                               for feature in self._ops.features_of(i.op) if feature in self.unadopted_feature)
         # This vote is not in the log, so the partition may still vote yes later. That is safe: an abort goes to all participants.
         self.instructed <~ (row(u, address=address, partition=self.partition) for u in self.unloggable_share
-                            for address in self.partitions[COORDINATOR])
+                            for address in self.partition_members[COORDINATOR].members)
 
     @rule
     def speak_for_others(self) -> None:
@@ -281,9 +281,9 @@ class Transactions(Moving):
                 self.result <= row(t, value=tuple(sorted({a.table for a in self.added_table if a.feature not in self.unadopted_feature})))
         # Send each outcome to the coordinator, for a prepare and for a decision alike. A repeated instruction gets the stored answer.
         self.instructed <~ (row(v, address=address, number=v.reqid, partition=self.partition) for v in self.verdict(session=TRANSACTIONS)
-                            if self.leads and self.partition != COORDINATOR for address in self.partitions[COORDINATOR])
+                            if self.leads and self.partition != COORDINATOR for address in self.partition_members[COORDINATOR].members)
         self.instructed <~ (row(a, address=address, number=a.reqid, partition=self.partition) for i in self.instruct if self.leads
-                            for a in self.answered((TRANSACTIONS, i.number)) for address in self.partitions[COORDINATOR])
+                            for a in self.answered((TRANSACTIONS, i.number)) for address in self.partition_members[COORDINATOR].members)
 
     # -- the coordinator decides
 
@@ -401,7 +401,7 @@ class Transactions(Moving):
         self.instruct <~ ((address, STEPS * d.tx + DECIDE, self.oldest.tx, "decide", "/",
                            (d.commit, float(d.time), d.cargo if s.op == "take" else (), ""))
                           for d in self.announced if self.leads for s in self.share(tx=d.tx) if s in self.owing
-                          for address in self.partitions[s.partition])
+                          for address in self.partition_members[s.partition].members)
 
     @rule
     def end_transaction(self) -> None:
