@@ -25,6 +25,7 @@ def watch_disk(program: NameNode, store: EmbeddedStore) -> None:
     """
     files = current_machine().files
     directory = os.path.dirname(os.path.realpath(store.path))
+    own_disk_low = getattr(program, "own_disk_low", ())  # Only a replica has this table.
 
     def check_free_space(_: object) -> None:
         """Insert a row into `disk_room` if space is short.
@@ -37,7 +38,7 @@ def watch_disk(program: NameNode, store: EmbeddedStore) -> None:
             return  # the next tick that writes will report the problem
         needed = int(min(program.reserve_bytes, _MAX_RESERVE_BYTES)) + min(store.size_bytes, _MAX_WRITTEN_BYTES)
         # Some network file systems report a size of 0 blocks. Their free space means nothing.
-        if disk.total and (disk.free < needed or len(program.full)):
+        if disk.total and (disk.free < needed or len(program.full) or len(own_disk_low)):
             program.disk_room.insert((disk.free, needed))
 
     program.sweep.on_insert(check_free_space)

@@ -23,7 +23,7 @@ from math import inf
 from typing import Any, cast
 
 from bloompy import Bloom, agg, channel, invariant, loopback, module, param, row, rule, scratch, table
-from bloompy_fs.common.internal_proposals import ADOPT, FOUND, LEAP, OWN
+from bloompy_fs.common.internal_proposals import ADOPT, FOUND, LEAP, OWN, ROOM
 from bloompy_fs.common.log_entry_compatibility import FEATURES, PIPELINES
 from bloompy_fs.common.operations import MEMBERS, UNKNOWN
 from bloompy_fs.rules.several.upgrading import Upgrading, stop_beside
@@ -110,6 +110,8 @@ class ReplicatedNameNode(
     takeoff = scratch("ballot, distance")
     # The last jump that this replica proposed: its ballot, and how many indexes had been skipped by then.
     sprung = table("-> ballot: tuple, skipped: int")
+    # This replica's own disk has been nearly full since this time.
+    own_disk_low = table("-> since: float")
 
     @wraps(Bloom.__init__, assigned=())  # type: ignore[misc]  # It keeps the signature for `help`.
     def __init__(self, *arguments: Any, **named: Any) -> None:
@@ -219,6 +221,21 @@ class ReplicatedNameNode(
                          if change == "add" for d in self.datanode)
         # A replica that gets a snapshot may be new, and may not know yet which chunks the DataNodes have. So it enters safe mode.
         self.safe_mode <+- ((self.now,) for r in self.log.restoring)
+
+    @rule
+    def follow_disk(self) -> None:
+        # Each replica judges its own disk, and the log lets one with room lead. While the group is full, only the upper limit is enough.
+        self.own_disk_low <+ ((self.now,) for m in self.disk_room if m.free < (2 if self.full else 1) * m.needed and not self.own_disk_low)
+        self.own_disk_low <- (x for m in self.disk_room if m.free >= 2 * m.needed for x in self.own_disk_low)
+        self.log.room_warning <= self.own_disk_low
+        # The leader takes writes until it steps down. It proposes to reject them only if nobody can take over.
+        self.proposal <= ((ROOM, self.step, 0, ROOM, "/", ("none",)) for m in self.disk_room
+                          if m.free < m.needed and self.leads and self.log.no_room_elsewhere and not self.full)
+        self.proposal <= ((ROOM, self.step, 0, ROOM, "/", ("enough",)) for m in self.disk_room
+                          if m.free >= 2 * m.needed and self.leads and self.full)
+        # All replicas switch when they apply that entry.
+        self.full <+ ((d.time,) for d in self.decree(op=ROOM) if "none" in d.args and not self.full)
+        self.full <- (f for d in self.decree(op=ROOM) if "enough" in d.args for f in self.full)
 
     @rule
     def reporting(self) -> None:

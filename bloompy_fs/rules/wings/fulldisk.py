@@ -5,8 +5,8 @@ So the NameNode stops taking new data well before the disk is full. Once less th
 Operations that free space, or that finish an open file, still work. The NameNode accepts data again once twice `needed` bytes are free.
 With a single limit, it would switch back and forth.
 
-In a group of replicas, only the leader's disk is checked, since all replicas write the same data. The leader switches through a log entry,
-so all replicas reject the same requests. A new leader with enough free space switches back to accepting data.
+In a group of replicas, a leader without room first hands over to a member with room (`follow_disk` in `several/replicated.py`). If there is
+none, it switches through a log entry, so all replicas reject the same requests. A new leader with enough free space switches back.
 """
 
 from bloompy import interface, row, rule, table

@@ -188,7 +188,7 @@ def test_replicas_without_room_leave_the_lead_to_the_others(seeds: Seeds, member
         for _ in range(len(members) // 2):
             short.append(group.elect())
             short[-1].log.store_shortage.insert((True,))
-            group.sim.run(for_s=0.01)
+            group.sim.run_until(lambda: short[-1] not in group.leaders())  # noqa: B023
         for number in range(20):
             group.put("ann", "x", number, limit_s=2)
             group.sim.run(for_s=0.1)
@@ -222,6 +222,22 @@ def test_a_group_without_room_reads_and_deletes_and_rejects_puts(members: str) -
         replica.log.store_shortage.insert((False,))
     group.put("ann", "y", 3)
     assert (group.get("bob", "x"), group.get("bob", "y")) == (None, 3)
+
+
+def test_a_group_without_room_holds_no_election_until_a_member_has_room() -> None:
+    group = simulated()
+    leader = group.elect()
+    followers = [replica for replica in group.replicas if replica is not leader]
+    ballot = list(leader.log.leading)
+    for replica in [*followers, leader]:
+        replica.log.store_shortage.insert((True,))
+        group.sim.run(for_s=0.2)
+    followers[0].crash()
+    group.sim.run(for_s=4)
+    assert list(leader.log.leading) == ballot
+    followers[1].log.store_shortage.insert((False,))
+    group.sim.run(for_s=2)
+    assert group.leaders() == [followers[1]]
 
 
 def health_of(monitor: Monitor) -> dict[str, Any]:
