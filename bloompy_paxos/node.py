@@ -13,6 +13,7 @@ from bloompy.runtime.node import Node
 from bloompy.transports.certificate_subjects import Subject
 from bloompy.transports.tcp import TcpTransport
 from bloompy_paxos.class_features import users_classes
+from bloompy_paxos.comparison.log_comparison import LogComparison
 from bloompy_paxos.feature_handshake import FeatureHandshake
 from bloompy_paxos.quorum_handshake import QuorumHandshake
 from bloompy_paxos.replica_health_check import ReplicaHealth
@@ -33,7 +34,8 @@ def replica_node(program: P, **options: Any) -> Node[P]:
     The node tells the log when another member's connection closes, so that followers do not wait for a crashed leader.
     The node also announces which features it understands. If the group uses a feature, the node rejects any member that lacks it.
 
-    Replicas of your own class compare their states. A replica that differs from a majority stops with `ReplicasDiffer`.
+    Replicas compare hashes of the entries that they have applied, and are not healthy if those differ.
+    Replicas of your own class also compare their states. A replica that differs from a majority stops with `ReplicasDiffer`.
 
     Args:
         program: the replicated program. Its log must be the module `log`.
@@ -41,7 +43,7 @@ def replica_node(program: P, **options: Any) -> Node[P]:
     """
     options.setdefault("users", user_may_send)
     machine = current_machine()
-    node = machine.node(_node_class(program), program, limits=Limits(linger_s=LINGER_S, idle_linger_s=IDLE_LINGER_S), **options)
+    node = machine.node(Node, program, limits=Limits(linger_s=LINGER_S, idle_linger_s=IDLE_LINGER_S), **options)
     # Processes that share an interpreter also share its compiled rules, and would only write the same cache again and again.
     if machine.owns_interpreter:
         _compile_ahead(node, listens=bool(options.get("listen")))
@@ -54,6 +56,7 @@ def replica_node(program: P, **options: Any) -> Node[P]:
         GroupFence(program.log, node.transport)
         QuorumHandshake(program, node.transport)
     node.on_hang_up(lambda address: program.log.hung_up.insert((address,)))
+    _compare_with_members(node)
     health = ReplicaHealth(program, node.trouble)
     health.listen(node.about)
     node.about.checks.append(health)
@@ -70,13 +73,15 @@ def _compile_ahead(node: Node[P], listens: bool) -> None:
         compile_rules()
 
 
-def _node_class(program: P) -> type[Node[P]]:
-    """Return the class of a replica's node. Only replicas of a user's class pay for comparing their states."""
-    if not users_classes(type(program)) or not isinstance(program, Snapshots):
-        return Node
-    from bloompy_paxos.comparison.compared_node import ComparedNode  # imported late, because our own classes do not need it
+def _compare_with_members(node: Node[P]) -> None:
+    """Let a replica compare its log with those of the other members. Only replicas of a user's class pay for comparing their states."""
+    program = node.program
+    LogComparison(machine_of(program), "log", node.peer_reports, node.about)
+    # A simulation has its own kind of node, and compares the states of all replicas itself.
+    if users_classes(type(program)) and isinstance(program, Snapshots) and isinstance(node, Node):
+        from bloompy_paxos.comparison.state_comparison import StateComparison  # imported late, because our own classes do not need it
 
-    return ComparedNode
+        StateComparison(node)
 
 
 def _belongs_to_replication(rule: Rule) -> bool:

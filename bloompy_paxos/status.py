@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from attrs import evolve, field, frozen
@@ -10,6 +10,13 @@ from attrs import evolve, field, frozen
 from bloompy.base.human_readable_text import printable
 from bloompy.transports.greeting import Greeting
 from bloompy_paxos.quorums import Quorums
+
+SPLIT_REMEDY = (
+    "a member has run with an empty store or an older copy, and each side may have acknowledged writes that the other lacks; "
+    "to keep the majority's side, replace the other members with `bloompy group remove` and `bloompy group add`; "
+    "to keep another side, restore the group from one of its stores"
+)
+"""The cause and the remedy of a split log, for health checks and status commands."""
 
 
 @frozen
@@ -47,6 +54,7 @@ class Status:
         group: the name of its group. Only a group that was restored from a backup has a name.
         trouble: why the client could not connect to a silent replica, if the reason is known.
         custom_quorum: how many members must vote for a log entry, or 0 if a majority must.
+        split_at: the slot at which it has seen that another member has applied other entries, or 0.
     """
 
     address: str
@@ -64,6 +72,7 @@ class Status:
     group: str = field(default="", eq=False)
     trouble: str = field(default="", eq=False)
     custom_quorum: int = field(default=0, eq=False)
+    split_at: int = field(default=0, eq=False)
 
     @property
     def quorums(self) -> Quorums:
@@ -89,14 +98,24 @@ def troubles_of(statuses: Iterable[Status]) -> list[str]:
     ]
 
 
+def split_warning(split_at: Mapping[str, int]) -> str:
+    """Return a warning if the log of a group has split, otherwise "". The argument has `Status.split_at` for each address."""
+    slots = {address: slot for address, slot in split_at.items() if slot}
+    if not slots:
+        return ""
+    witnesses = f"the health checks and logs of {', '.join(slots)} name the members that differ"
+    return f"the log has split, at entry {min(slots.values())} or before ({witnesses}): {SPLIT_REMEDY}"
+
+
 def different_groups(statuses: Iterable[Status]) -> str:
-    """Return a warning if the replicas that answered belong to several groups, otherwise ""."""
+    """Return a warning if the replicas that answered belong to several groups, or if their log has split. Otherwise return ""."""
+    statuses = list(statuses)
     groups: dict[str, list[str]] = {}
     for status in statuses:
         if status.members:
             groups.setdefault(status.group, []).append(status.address)
     if len(groups) < 2:
-        return ""
+        return split_warning({status.address: status.split_at for status in statuses})
     parts = [
         f"{', '.join(addresses)} of {f'the restored group {name}' if name else 'the original group'}" for name, addresses in groups.items()
     ]
@@ -128,4 +147,11 @@ def status_of(address: str, row: Any, greeting: Greeting | None = None, trouble:
     status = Status(address, row.role, row.leader, row.ballot, row.decided, row.applied, row.first, row.members, peers)
     if greeting is None:
         return status
-    return evolve(status, version=greeting.version, features=greeting.features, group=greeting.group, custom_quorum=greeting.custom_quorum)
+    return evolve(
+        status,
+        version=greeting.version,
+        features=greeting.features,
+        group=greeting.group,
+        custom_quorum=greeting.custom_quorum,
+        split_at=greeting.split_at or 0,
+    )

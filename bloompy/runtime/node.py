@@ -28,7 +28,7 @@ from bloompy.explainer.child_process_proxy import Explainer
 from bloompy.explainer.observer_protocol import PROGRAM as QUESTIONS
 from bloompy.explainer.observer_protocol import IntrospectionReceiver
 from bloompy.groups.addresses import layout_of
-from bloompy.interfaces import Store, Transport
+from bloompy.interfaces import Receiver, Store, Transport
 from bloompy.program import Bloom, machine_of
 from bloompy.program.start_params import draw_start_params
 from bloompy.recording.file_ring import recording_directory_of
@@ -46,6 +46,7 @@ from bloompy.runtime.observing.introspection import Introspection
 from bloompy.runtime.observing.self_monitor import SelfMonitor
 from bloompy.runtime.observing.server_info import ServerInfo
 from bloompy.runtime.observing.tick_rates import Pace
+from bloompy.runtime.peer_reports import PeerReports
 from bloompy.runtime.reply_matching import IDLE_TIMERS
 from bloompy.runtime.stdin_reader import start_reading, stdio_inputs
 from bloompy.schema import PlainRow
@@ -166,6 +167,7 @@ class Node(NodeLifecycle, Generic[P]):
         draw_start_params(program, has_store=store is not None)
         self.about = ServerInfo(name, may_change_port=listen is not None and listen.endswith(":0"))
         self.about.keeps(self._store)
+        self.peer_reports = PeerReports(lambda: self.state == "running" and not self.about.shortage())
         self._on_hang_up: Callable[[str], object] = lambda address: None
         self._recording = recording or _recording_beside(self._store)  # a directory; None means a temporary one
         self._recorder: Recorder | None = None
@@ -413,6 +415,8 @@ class Node(NodeLifecycle, Generic[P]):
                 codec, clock, self._transport, self._store, limits, self.counters, self._fail, self._recorder
             )
             group.describe(self.about, self.counters, self._driver)
+            if group.replica is not None:
+                group.replica.compare_logs(self.peer_reports, self.about)
         if isinstance(self._transport, SenderTransport):
             self._driver.outbox.call_itself(_UNNAMED, self._address)
         self._driver.calls.idle_timers = IDLE_TIMERS
@@ -420,11 +424,12 @@ class Node(NodeLifecycle, Generic[P]):
         self._driver.run_callback = self._callbacks.run
         machine.on_stage = self._on_staged
         introspection = Introspection(self.program, self.counters, self._begin_monitor(self._driver), self._recorder, self._explainer)
-        await self._transport.start(
-            IntrospectionReceiver(
-                self._driver, self._transport, lambda: FrameCodec(QUESTIONS, _MAX_QUESTIONS_PER_FRAME), introspection.answer
-            )
+        receiver: Receiver = IntrospectionReceiver(
+            self._driver, self._transport, lambda: FrameCodec(QUESTIONS, _MAX_QUESTIONS_PER_FRAME), introspection.answer
         )
+        if isinstance(self._transport, TcpTransport):
+            receiver = self.peer_reports.start(self._transport, receiver, asyncio.get_running_loop())
+        await self._transport.start(receiver)
         # After a restart, the threads of the first start are still reading.
         for name in () if self._reads_stdin else stdio_inputs(machine.program):
             start_reading(lambda line, name=name: self._on_line_typed(name, line))  # type: ignore[misc]
@@ -525,6 +530,7 @@ class Node(NodeLifecycle, Generic[P]):
 
     async def _close(self) -> None:
         """Shut everything down. The driver stops first: it needs the store for its last fsync, and the transport for its last messages."""
+        self.peer_reports.stop()
         if self._driver is not None:
             with suppress(asyncio.CancelledError):  # The event loop is ending. `stop` reports the rows that are left.
                 await self._driver.drain()

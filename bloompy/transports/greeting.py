@@ -24,6 +24,8 @@ class Greeting:
         is_client: whether it only sends requests. A node that is short of connections rejects clients first.
             Version 0.1.0 does not send this field.
         custom_quorum: at a replica, how many members must vote for a log entry. It is 0 if a majority must.
+        split_at: at a replica, the slot at which it has seen that another member has another log, or 0.
+            It is None if the peer compares no logs, as before version 0.4.0.
     """
 
     version: str = version()
@@ -32,6 +34,7 @@ class Greeting:
     group: str = ""
     is_client: bool = False
     custom_quorum: int = 0
+    split_at: int | None = None
 
 
 def version_fault(own: Greeting, peer: Greeting) -> str:

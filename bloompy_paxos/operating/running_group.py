@@ -21,6 +21,7 @@ from bloompy_paxos.operating.running_system import RunningSystem, StatusReport
 from bloompy_paxos.replication.fencing import NOT_ADMITTED
 from bloompy_paxos.replication.operator_client import OperatorClient, operator_client
 from bloompy_paxos.rules.sequencer import ReplicaStatus
+from bloompy_paxos.status import split_warning
 
 T = TypeVar("T")
 
@@ -125,6 +126,8 @@ def _problems(members: list[dict[str, Any]]) -> list[str]:
             problems.append(f"partition {partition} is sealed, and takes no input until one of its members restarts")
         if len({member["history"] for member in own} - {""}) > 1:
             problems.append(f"the members of partition {partition} have different histories; stop those from before the last restore")
+        if warning := split_warning({member["member"]: member["split_at"] for member in own}):
+            problems.append(f"in partition {partition}, {warning}")
         for member in (member["member"] for member in own if member["role"] == _NEW_STORE):
             problems.append(f"{member} has a new store, and does not vote until you `remove` it and `add` it again")
     return problems
@@ -152,6 +155,8 @@ async def _describe_members(client: OperatorClient) -> list[dict[str, Any]]:
             # A replica of an earlier release takes no tickets, and has no details.
             details = ReplicaStatus(*log.details) if log is not None and answer is not None and answer.step is not None else ReplicaStatus()
             line = {"partition": partition + 1, "member": member, "role": role, "leads": leads, "applied": log and log.applied}
+            greeting = client.query.peer.greeting_of(member)
+            line["split_at"] = (greeting and greeting.split_at) or 0
             version = "" if answer is None else version_name(answer.version)
             described.append({**line, "version": version, "sealed": bool(log and log.sealed), **details._asdict()})
     return described

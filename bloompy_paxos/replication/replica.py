@@ -24,9 +24,12 @@ from bloompy.interfaces import Codec, Transport
 from bloompy.ir.nodes import Program
 from bloompy.program import machine_of
 from bloompy.runtime.driver import Driver
+from bloompy.runtime.observing.server_info import ServerInfo
+from bloompy.runtime.peer_reports import PeerReports
 from bloompy.runtime.replica_protocol import ReplicaObserver
 from bloompy.stores.durable_table_schemas import tables_of
 from bloompy.stores.rehearsal import rehearse_start
+from bloompy_paxos.comparison.log_comparison import LogComparison
 from bloompy_paxos.replication.admission import Admission, OwnStore, is_application
 from bloompy_paxos.replication.determinism import check_deterministic
 from bloompy_paxos.replication.driver import ReplicaDriver
@@ -45,7 +48,7 @@ from bloompy_paxos.replication.state.entries import Begin, Session, Taken, Term,
 from bloompy_paxos.replication.state.row_codecs import RowCodecs
 from bloompy_paxos.replication.state.snapshots import snapshot_of
 from bloompy_paxos.replication.state.tables import MachineTables
-from bloompy_paxos.rules.sequencer import ReplicaLog, ReplicaStatus
+from bloompy_paxos.rules.sequencer import LOG, ReplicaLog, ReplicaStatus
 from bloompy_paxos.timeouts_and_size_limits import IDLE_LINGER_S, LINGER_S
 
 PIECE_BYTES = 500_000
@@ -207,6 +210,10 @@ class LogReplica:
         # The first input has no rows. It tells the group of this store, and opens a group that is sealed.
         self._number_input()
         self._relay_input()
+
+    def compare_logs(self, reports: PeerReports, about: ServerInfo) -> None:
+        """Compare the log with those of the other members. `fencing.py` deals with members of another history."""
+        LogComparison(self.log_machine, LOG, reports, about, ignores_other_groups=True)
 
     def stop(self) -> None:
         """Ask the other members to elect another leader at once, if this replica leads."""

@@ -25,6 +25,7 @@ from bloompy.runtime.reply_matching import IDLE_TIMERS, PendingCalls
 from bloompy.schema import parse_schema
 from bloompy.schema.column_matching import column_order, keeps_positions, marked_names
 from bloompy.transports.frame_codec import FrameCodec
+from bloompy.transports.greeting import Greeting
 
 if TYPE_CHECKING:
     from bloompy.interfaces import Transport
@@ -175,6 +176,10 @@ class ProtocolPeer:
             self._on_unsendable(channel, row, error)
 
     # -- listening
+
+    def greeting_of(self, address: str) -> Greeting | None:
+        """Return the greeting of a node to which this peer is connected over TCP, or None."""
+        return self._transport.greeting_of(address) if hasattr(self._transport, "greeting_of") else None
 
     def listen(self, channel: str, callback: Callable[[Any], object]) -> None:
         """Register a function that gets each row that arrives in a channel, with named columns. A channel can have only one listener."""

@@ -96,8 +96,24 @@ class Endpoint:
             return True
         if receiver.is_client:
             self._sim.notes.frame("deliver", frame, "")
-            receiver._loop.call_soon(receiver._read, self.address, frame.data)
+            receiver.read_soon(self.address, frame.data)
         return receiver.is_client
+
+    def reachable(self, address: str) -> Endpoint | None:
+        """Return the endpoint at an address, if a packet would get there now, and it has this one's secret."""
+        other = self._directory.get(address)
+        if other is None or not self._process.host.reaches(other._process.host) or not self._shares_secret(other):
+            return None
+        return other
+
+    def read_soon(self, sender: str, frame: bytes) -> None:
+        """Give a frame to the transport's receiver, as soon as its process runs."""
+        self._loop.call_soon(self._read, sender, frame)
+
+    def _shares_secret(self, other: Endpoint) -> bool:
+        own_secrets = set(self.transport.credentials.secrets)
+        other_secrets = set(other.transport.credentials.secrets)
+        return own_secrets == other_secrets or not own_secrets.isdisjoint(other_secrets)
 
     def _read(self, sender: str, frame: bytes) -> None:
         if self._is_open:
@@ -107,9 +123,7 @@ class Endpoint:
         """Connect two endpoints, unless they are connected. Raise BloomError if one rejects the other."""
         if other.address in self.peers:
             return
-        own_secrets = set(self.transport.credentials.secrets)
-        other_secrets = set(other.transport.credentials.secrets)
-        if own_secrets != other_secrets and own_secrets.isdisjoint(other_secrets):
+        if not self._shares_secret(other):
             raise AuthenticationError(f"{other.address} has another secret")
         # The late frame of a dead server must not replace the greeting of its next start.
         if self._is_open and other is not self:

@@ -15,6 +15,7 @@ from bloompy.runtime.node_requests import ask_node, call_node, checked_messages,
 from bloompy.runtime.observing.server_info import ServerInfo
 from bloompy.sim.machines.endpoints import Endpoint
 from bloompy.sim.machines.machine import SimulatedMachine
+from bloompy.sim.machines.peer_reports import SimulatedPeerReports
 from bloompy.sim.node_host import Crashed
 from bloompy.stores.embedded import EmbeddedStore
 from bloompy.transports.credentials import GivenTLS, Secret
@@ -59,6 +60,7 @@ class ServerNode:
         self.error: BaseException | None = None
         self.limits = limits or host.sim.limits
         self.about = ServerInfo(host=host.name)
+        self.peer_reports = SimulatedPeerReports(lambda: self.state == "running" and not self.about.shortage(), lambda: self.endpoint)
         self.store: EmbeddedStore | None = store if store is None or isinstance(store, EmbeddedStore) else EmbeddedStore(store)
         self.transport = transport or TcpTransport(secret=secret, tls=tls, limits=limits)
         self.transport.address = host.address
@@ -79,6 +81,7 @@ class ServerNode:
         self._begin(self)
         self._driver = self._host.driver
         self.endpoint = Endpoint(self._machine.shared.endpoints, self._machine.process, self._host.event_loop(), self.transport)
+        self.transport.receiver = self.peer_reports.start(self.transport, self._driver, self._host.event_loop())
         for callback in self.transport.on_start:
             callback()
         return self

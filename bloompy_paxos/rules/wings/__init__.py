@@ -8,6 +8,7 @@ Each of the following files has one class, which inherits from the class in the 
 - `transfer`: sends snapshots to replicas that are far behind.
 - `room`: makes a leader step down when its disk is full.
 - `truncation`: deletes old log entries.
+- `log_hashes`: keeps hashes of the deleted entries, with which members notice a split log.
 - `catchup`: resends lost messages, and sends missing entries to replicas that lag. Begin with this file.
 - `membership`: adds and removes members.
 - `reads`: answers linearizable reads without a log entry.

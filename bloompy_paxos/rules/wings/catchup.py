@@ -6,11 +6,11 @@ entries, `transfer.py` answers with a snapshot instead. A pulse is a tick in whi
 
 from bloompy import agg, row, rule, scratch
 from bloompy_paxos.entry_sizes import first_slots
-from bloompy_paxos.rules.wings.truncation import Truncation
+from bloompy_paxos.rules.wings.log_hashes import LogHashes
 from bloompy_paxos.timeouts_and_size_limits import LEARNED, LEARNED_BYTES, PATIENCE_S, RESENT_BYTES, SELDOM
 
 
-class CatchUp(Truncation):
+class CatchUp(LogHashes):
     """Resends unanswered requests for promises and votes, fetches missing entries, and answers the fetches of other replicas."""
 
     # Another `node` reports that the log is decided up to `slot`. So it can supply entries that this node may lack.

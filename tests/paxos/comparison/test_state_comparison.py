@@ -5,11 +5,11 @@ from pathlib import Path
 
 import pytest
 
-from bloompy import Node
+from bloompy.runtime import peer_reports
 from bloompy.tools.serving.launchers import free_addresses
 from bloompy_paxos import AsyncClient, ReplicasDiffer, ReplicatedKeyValueStore
 from bloompy_paxos.client_session import ReplicaSession
-from bloompy_paxos.comparison import compared_node
+from bloompy_paxos.comparison.state_comparison import FEATURE
 from bloompy_paxos.node import replica_node
 from tests.paxos.comparison.programs import Till
 from tests.runtime.waiting import until
@@ -20,7 +20,7 @@ pytestmark = [pytest.mark.anyio, pytest.mark.slow]
 @pytest.fixture
 def start(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
     """Yield a function that starts a replica in a thread of its own."""
-    monkeypatch.setattr(compared_node, "ROUND_S", 0.1)
+    monkeypatch.setattr(peer_reports, "ROUND_S", 0.1)
     with ExitStack() as stack:
 
         def start_replica(program, address, members=(), **params):
@@ -85,5 +85,5 @@ async def test_a_member_with_our_own_class_compares_nothing_and_gets_no_reports(
     await until(lambda: first.transport.greeting_of(plain.address))
     first.program.session.insert(("by hand", 0, 1e12))
     await until(lambda: "other rows in session" in second.about.health().why)
-    assert type(plain) is Node
+    assert FEATURE not in plain.transport.greeting.features
     assert not plain.counters.refused
