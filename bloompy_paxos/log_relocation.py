@@ -15,31 +15,15 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
-from zlib import crc32
 
 from bloompy.engine.rows.tick_types import DurableChanges, PlainRow
 from bloompy.stores.members.address_change import AddressChange, WrongMove
-from bloompy_paxos.quorums import LOWEST
-
-_ROUNDS = 2**20
-"""An upper bound on the number of ballot rounds that a group uses between two moves.
-
-The bound is generous, because each new round needs an election.
-"""
+from bloompy_paxos.quorums import LOWEST, leaped_round
 
 
 def founded_by(move: AddressChange) -> float:
     """Return the founding time of the moved group. The time is negative, so it cannot equal a real founding time."""
     return -float(int(move.new, 16) % 2**52 + 1)
-
-
-def leaped_round(last: int, name: str) -> int:
-    """Return the ballot round at which a new group starts.
-
-    The round is far above `last`, the old group's last round. A hash of `name` decides how far, so that different groups are unlikely to
-    share rounds.
-    """
-    return last + _ROUNDS * (1 + crc32(name.encode()) % _ROUNDS)
 
 
 def moved_log(tables: Mapping[str, Sequence[PlainRow]], move: AddressChange, log: str = "log.") -> DurableChanges:

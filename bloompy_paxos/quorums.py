@@ -8,12 +8,19 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 from typing import Any, NamedTuple, TypeAlias
+from zlib import crc32
 
 Ballot: TypeAlias = tuple[int, str]
 """A ballot is (round, node). Ballots are totally ordered, and two nodes never use the same ballot."""
 
 LOWEST: Ballot = (0, "")
 """A ballot that is lower than every real ballot."""
+
+_ROUNDS = 2**20
+"""An upper bound on the number of ballot rounds that a group uses between two moves.
+
+The bound is generous, because each new round needs an election.
+"""
 
 
 def majority_of(members: int) -> int:
@@ -121,3 +128,12 @@ def changed(members: tuple[str, ...], change: tuple[str, str]) -> tuple[str, ...
     kind, address = change
     others = tuple(member for member in members if member != address)
     return (*others, address) if kind == "add" else others
+
+
+def leaped_round(last: int, name: str) -> int:
+    """Return the ballot round at which a new group starts.
+
+    The round is far above `last`, the old group's last round. A hash of `name` decides how far, so that different groups are unlikely to
+    share rounds.
+    """
+    return last + _ROUNDS * (1 + crc32(name.encode()) % _ROUNDS)

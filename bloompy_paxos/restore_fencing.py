@@ -63,13 +63,16 @@ def check_greeting(own: str, members: Collection[str], address: str, peer: str) 
         raise _other_group(own, address, peer)
 
 
-def check_frame(own: str, address: str, peer: Greeting, frame: bytes) -> None:
-    """Raise OtherGroup if a frame shows that its sender is a replica of a group other than `own`."""
+def check_frame(own: str, address: str, peer: Greeting, frame: bytes, inner_channels: Collection[str] = ()) -> None:
+    """Raise OtherGroup if a frame shows that its sender is a replica of a group other than `own`.
+
+    `inner_channels` names further channels on which no client sends.
+    """
     if peer.group in (own, ANY_GROUP):
         return
     try:
         for channel, rows in _CHANNELS.decode(frame):
-            if channel.startswith("log.") or channel == "passed":
+            if channel.startswith("log.") or channel == "passed" or channel in inner_channels:
                 raise _other_group(own, address, peer.group)
             # A client sends only its own requests, but a follower forwards those of others. So if a request names another client, the
             # sender is a replica. Only version 0.1.0 needs this check, because later versions reject the connection themselves.
@@ -144,7 +147,7 @@ class GroupFence:
         # The rules never hear a witness of a restored group. But such a group has no empty founders, so this one has lost its store.
         if greeting.group not in ("", ANY_GROUP) and address in self._log.members and not len(self._log.promised):
             with suppress(NodeStopped):
-                self._log.accuser.insert((address,))
+                self._log.fenced_by.insert((address,))
         check_greeting(self._transport.greeting.group, (*config.members, *config.coming), address, greeting.group)
 
     def _check_frame(self, address: str, greeting: Greeting, frame: bytes) -> None:

@@ -28,7 +28,7 @@ from bloompy.stores.members.address_change import rewrite
 from bloompy.transports.addresses import is_unspecified, split_address
 from bloompy_paxos.backups.errors import WrongRestore
 from bloompy_paxos.backups.snapshot_data_types import Backup, Tables
-from bloompy_paxos.log_relocation import leaped_round
+from bloompy_paxos.quorums import leaped_round
 from bloompy_paxos.restore_fencing import founded_at_restore
 
 _TOKEN = re.compile(r"([0-9a-f]{12})-([0-9a-f]{12})")
@@ -44,11 +44,13 @@ class RestoredGroup:
         name: the name of the group, 12 random hexadecimal digits.
         checksum: a checksum of the group's state, name and members.
         members: the sorted addresses of the members. The tuple is empty for a NameNode that is not replicated.
+        partitions: the members of each partition, if a file system has several. `members` then has all of them.
     """
 
     name: str
     checksum: str
     members: tuple[str, ...]
+    partitions: tuple[tuple[str, ...], ...] = ()
 
     @property
     def token(self) -> str:
@@ -88,16 +90,25 @@ def check_members(address: str, members: Sequence[str], token: str | None) -> No
         raise UsageError(f"{token!r} is not the token of a restore", hint="give the whole token that the first `restore` printed")
 
 
-def restored_group_of(backup: Backup, members: Sequence[str], token: str | None) -> RestoredGroup:
+def restored_group_of(backup: Backup, members: Sequence[str] | Sequence[Sequence[str]], token: str | None) -> RestoredGroup:
     """Return the group that the token names. Without a token, return a new group with a random name.
 
+    For a backup of partitions, `members` has one list of addresses for each partition.
+
     Raises:
-        WrongRestore: if the token was made for another state, or for other members.
+        WrongRestore: if the token was made for another state or for other members, or the backup has another number of partitions.
     """
-    ordered = tuple(sorted(members))
+    groups = [tuple(group) for group in members if not isinstance(group, str)] or [tuple(map(str, members))]
+    if len(groups) > 1 and not backup.partitions:
+        raise WrongRestore("--members names several partitions, but the source has only one", hint="write ',' between replicas")
+    if backup.partitions and len(groups) != len(backup.partitions):
+        message = f"the source has {len(backup.partitions)} partitions, and a restore cannot make {len(groups)} of them"
+        raise WrongRestore(message, hint="give --listen, and --members with ';' between partitions and ',' between replicas")
     name = secrets.token_hex(6) if token is None else token.partition("-")[0]
-    checksum = hashlib.sha256(backup.digest() + " ".join((name, *ordered)).encode()).hexdigest()[:12]
-    founding = RestoredGroup(name, checksum, ordered)
+    named_groups = ";".join(" ".join((name, *sorted(group))) for group in groups)
+    checksum = hashlib.sha256(backup.digest() + named_groups.encode()).hexdigest()[:12]
+    ordered = tuple(sorted(member for group in groups for member in group))
+    founding = RestoredGroup(name, checksum, ordered, tuple(groups) if backup.partitions else ())
     if token not in (None, founding.token):
         hint = "give all members the same --members and a copy of the same file; `backup --from` makes one file of a member's data"
         raise WrongRestore(f"the token {token} was made for another source or for other members", hint=hint)

@@ -150,6 +150,10 @@ class Election(Learner):
         """Return whether this member may become a candidate at all. `wings/witnesses.py` holds a new store back."""
         return True
 
+    def next_round(self) -> int:
+        """Return the round of this node's next ballot. Any round above the promised one is safe."""
+        return int(self.promised.ballot[0] + 1)
+
     def leaderless_s(self) -> float:
         """Return how long ago the timeout for the leader has ended, or 0 if it has not."""
         return 0.0 if self.following.heard <= self.now < self.following.until else abs(self.now - self.following.until)
@@ -179,7 +183,7 @@ class Election(Learner):
         # A member that suspects the leader begins a pre-vote for the next round, unless its last pre-vote is still running.
         # A sign of life in the same tick prevents the pre-vote. Such a late sign means that this node itself was stalled, and that the
         # heartbeats were waiting in its queue.
-        self.lonely <= (((self.promised.ballot[0] + 1, self.me), self.candidacy.tries + 1) for m in self.missed if self.may_stand()
+        self.lonely <= (((self.next_round(), self.me), self.candidacy.tries + 1) for m in self.missed if self.may_stand()
                         if self.me in (*self.config.members, *self.config.coming) and not (self.leads or self.sign
                         or self.candidacy.since <= m.time < self.candidacy.until) and self.leaderless_s() >= self.candidacy_delay_s())
         # Each failed pre-vote doubles the random wait before the next one, at most `DOUBLINGS` times.

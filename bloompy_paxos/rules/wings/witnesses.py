@@ -16,11 +16,11 @@ so these rules do not notice it. `bloompy_paxos/comparison` reports the split th
 
 from typing import Any, NoReturn
 
-from bloompy import agg, channel, invariant, row, rule, scratch, table
+from bloompy import agg, channel, interface, invariant, row, rule, scratch, table
 from bloompy.declarations.params import start_param
 from bloompy.machine import current_machine
 from bloompy_paxos.errors import LostStore, replacing
-from bloompy_paxos.quorums import LOWEST
+from bloompy_paxos.quorums import LOWEST, leaped_round
 from bloompy_paxos.rosters import UNKNOWN_STORE, credentials_in, disputes, may_cooperate, rank, yields_to
 from bloompy_paxos.rules.wings.quorum_size import QuorumSize
 from bloompy_paxos.timeouts_and_size_limits import ROLL_CALL_S
@@ -40,6 +40,9 @@ class Witnesses(QuorumSize):
     """
 
     start_token = start_param("", lambda start: current_machine().token_hex(6))
+
+    # The handshake with this member has shown that our store cannot belong to its group (`bloompy_paxos/restore_fencing.py`).
+    fenced_by = interface.input("witness: str")
 
     # A replica introduces itself to a `witness`, and asks what that one remembers. Earlier releases lack both channels.
     roll_call = channel("@witness: str, group: tuple")
@@ -94,6 +97,16 @@ class Witnesses(QuorumSize):
     def may_stand(self) -> bool:
         """Return False during the roll call, because a candidate promises its own ballot."""
         return not self.awaited_witness
+
+    def next_round(self) -> int:
+        """Skip a random number of rounds if a founder has missed the roll call.
+
+        That founder may be the survivor of an earlier group. A `p2a` names no group, so the survivor would vote for it if its ballot
+        happened to be the promised one. That would spoil the only store that is left.
+        """
+        if self.novice and self.roll_call_over:
+            return leaped_round(self.promised.ballot[0], self.start_token)
+        return int(self.promised.ballot[0] + 1)
 
     def brings_news(self, group: tuple[Any, ...]) -> bool:
         """Return whether the column `group` of a message has another roster than this replica."""
@@ -161,6 +174,7 @@ class Witnesses(QuorumSize):
         self.testimony <= ((witness, disputes(roster, self.me, self.veteran_roster.entries))
                            for m in self.roll_answer(token=self.start_token) if yields_to(self.founded.time, m.group[0])
                            for witness, _, roster in credentials_in(m.group) if self.novice or witness in self.audience)
+        self.testimony <= (row(f, objects=True) for f in self.fenced_by if self.novice)
         for t in self.testimony:
             if t.objects:
                 self.objector <+ t.witness
