@@ -167,7 +167,7 @@ class AsyncClient:
             except RequestRefused as error:
                 if error.reason != "EINVAL":
                     raise
-                hint = "upgrade all replicas, and check that their program is a key-value store; `bloompy paxos status` shows both"
+                hint = "upgrade all replicas, and check that their program is a key-value store; `bloompy group status` shows both"
                 raise IncompatibleVersion("a replica cannot list keys: that needs bloompy 0.2.0 or later", hint=hint) from None
             yield keys, values
             if not after:

@@ -265,7 +265,7 @@ def remove_member(client: Client, address: str) -> None:
 @click.option("--listen", metavar="HOST:PORT", help="The address of this replica. Needed at its first start; it never changes.")
 @address_option
 @click.option("--members", "first", metavar="ADDRESSES", help="All first members, separated by commas. Needed at the first start.")
-@click.option("--join", is_flag=True, help="Instead of --members: this replica waits until `members add` adds it to a group.")
+@click.option("--join", is_flag=True, help="Instead of --members: this replica waits until `bloompy group add` adds it.")
 @click.option("--local", type=click.IntRange(1, 9), metavar="N", help="Start N replicas on this machine, each as a process.")
 @program_option("replica", "bloompy_paxos:ReplicatedState")
 @settings_option("Set a parameter, such as election_s=0.3. Give all replicas the same.")
@@ -291,7 +291,7 @@ def serve(
 
     The data is stored in DIRECTORY. Ctrl-C or SIGTERM stops the command.
 
-    If a replica has lost its directory, do not start it again. Remove it from the members, and add a new one at another address.
+    If a replica has lost its directory, run `bloompy group remove`, start it with --join, and run `bloompy group add`.
     """
     settings = typed_settings(program, settings)
     if local is not None:

@@ -8,7 +8,7 @@ from bloompy.errors import BloomError, StoreError
 class NoAnswer(BloomError, TimeoutError):
     """No replica answered in time. A write may or may not have been applied.
 
-    Check with `bloompy paxos status` that a majority of the replicas is running, then try again. If a write must not happen twice, first
+    Check with `bloompy group status` that a majority of the replicas is running, then try again. If a write must not happen twice, first
     read the data to see whether the write was applied.
     """
 
@@ -35,7 +35,7 @@ class RequestRefused(BloomError):
 class WrongMember(BloomError):
     """The group cannot add or remove the member at this address.
 
-    `bloompy paxos status` shows the members. To add a replica, first start it with `bloompy paxos serve --join`.
+    `bloompy group status` shows the members. To add a replica, first start it with `bloompy paxos serve --join`.
     """
 
     code = "BLM605"
@@ -111,7 +111,7 @@ _REASONS: dict[str, tuple[str, str | None]] = {
     "E2BIG": ("it is larger than command_bytes allows", "split it, or store large values elsewhere and only their names here"),
     "EAGAIN": (
         "the membership change did not start: the new replica has not caught up, or a majority of the new members is not running",
-        "check with `bloompy paxos status` that they run, with the same `window`, then try again",
+        "check with `bloompy group status` that they run, with the same `window`, then try again",
     ),
     "EDOM": (
         "the members can change only if the log's write_quorum is a majority, both before and after the change",
@@ -127,7 +127,7 @@ _REASONS: dict[str, tuple[str, str | None]] = {
     ),
     "ENOTSUP": (
         "it needs a feature that the group does not use yet, because a member has an earlier version, lacks a class, or is down",
-        "upgrade and start all members; `bloompy paxos status --json` shows the features of each",
+        "upgrade and start all members; `bloompy group status --json` shows the features of each",
     ),
     "ESTALE": ("the replicas have forgotten this client or the answer to it", "create a new client"),
 }

@@ -145,7 +145,7 @@ class ReplicaHealth:
         log = self._log
         members = log.config[()].coming
         if not members:
-            remedy = "add it with `bloompy paxos members add`, or a NameNode with `bloompy fs members add`"
+            remedy = "add it with `bloompy group add`"
             return "; ".join([f"it is not a member yet: {remedy}", *self._describe_other_groups()])
         if self._me in log.members:
             return f"it was removed from its group, whose members were {listed(members)} then; you can stop it"

@@ -17,7 +17,7 @@ class BadBackup(BloomError):
 class BackupFailed(BloomError):
     """The command could not get the whole state of the group, and wrote no file.
 
-    Check with `bloompy paxos status` or `bloompy fs namenodes` that a majority of the members is running.
+    Check with `bloompy group status` that a majority of the members is running.
     If the majority is permanently lost, use `--from` with the data of a surviving member.
     """
 

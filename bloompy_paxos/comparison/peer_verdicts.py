@@ -24,9 +24,7 @@ _CAUSES = (
     "give all members the same class and params, with rules that do not read self.now, self.me, self.rand or a local table "
     "(a simulation shows a row that differs)"
 )
-_REPLACING = (
-    "remove it with `members remove`, start a new one with an empty store, another address and `--join`, and add that with `members add`"
-)
+_REPLACING = "remove it with `bloompy group remove`, start it with an empty store and `--join`, and add it with `bloompy group add`"
 
 
 class Report(Struct):

@@ -61,6 +61,7 @@ class Servers:
         layout: the addresses of members, by partition. Some may be down or removed.
         contacts: the addresses that have answered. `layout` may lack a member that was added later.
         kind: the label that pages show for the servers, if it is known.
+        features: all features that the contacts have announced in their greetings.
         secret: the credentials for these servers.
     """
 
@@ -68,6 +69,7 @@ class Servers:
     layout: Layout = ()
     contacts: tuple[str, ...] = ()
     kind: str = ""
+    features: tuple[str, ...] = ()
     secret: Secret = field(default=None, repr=False)
 
 
@@ -87,7 +89,8 @@ def discover(where: str, secret: Secret, timeout_s: float) -> Servers:
     best = max(members.values(), key=lambda answer: len(answer.layout))
     # Whoever names several partitions means the whole address, and the system's own client checks it.
     layout = given if len(given) > 1 else best.layout or given
-    return evolve(best, layout=layout, contacts=tuple(members), secret=secret)
+    features = tuple(feature for answer in members.values() for feature in answer.features)
+    return evolve(best, layout=layout, contacts=tuple(members), features=features, secret=secret)
 
 
 def _servers_in(directory: Path, secret: Secret) -> Servers:
@@ -129,7 +132,7 @@ async def _ask_all(addresses: list[str], secret: Secret, timeout_s: float) -> di
 
         async def ask(address: str, limit: asyncio.Timeout) -> None:
             if (answer := await inquiry.ask(address)) is not None:
-                answers[address] = answer
+                answers[address] = evolve(answer, features=inquiry.features_of(address))
                 if answer.protocol and not limit.expired():
                     limit.reschedule(asyncio.get_running_loop().time() + _STRAGGLER_S)
 
@@ -201,10 +204,14 @@ class _Inquiry:
                 return None
         return Servers("", kind=kind)
 
+    def features_of(self, address: str) -> tuple[str, ...]:
+        """Return the features in the greeting of a server that has answered."""
+        greeting = self._transport.greeting_of(address)
+        return () if greeting is None else greeting.features
+
     def _is_namenode(self, address: str, role: str, who: dict[str, Any]) -> bool:
         """Tell a NameNode from the replica of a store, which answers the same status request."""
-        greeting = self._transport.greeting_of(address)
-        if role == "alone" or greeting is not None and "hdfs-pipelines" in greeting.features:
+        if role == "alone" or "hdfs-pipelines" in self.features_of(address):
             return True
         # NameNodes of 0.1.0 announce no feature. Users can set a kind, but hardly this one together with the view of files.
         return who.get("kind") == "NameNode" and "files" in who.get("views", ())

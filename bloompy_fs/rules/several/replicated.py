@@ -12,7 +12,7 @@ the next indexes. So a replica skips many indexes when it leads for the first ti
 restarts all replicas. The jump is a log entry, so all replicas compute the same ids. Until that entry is decided, the leader ignores
 clients, and they must retry.
 
-Log entries also add and remove members. An administrator replaces a lost replica with a new one at another address.
+Log entries also add and remove members. An administrator replaces a lost replica with a new, empty one.
 A DataNode learns the current members with each heartbeat.
 
 A rule here that has the same name as a rule of `NameNode` overrides it.

@@ -49,7 +49,7 @@ async def test_a_replica_that_differs_from_a_majority_stops_and_can_be_replaced(
     await until(lambda: odd.error)
     assert isinstance(odd.error, ReplicasDiffer)
     assert f"the replica at {odd.address} has other rows in total than {' and '.join(sorted(members[:2]))}" in caplog.text
-    assert "`members remove`" in caplog.text
+    assert "`bloompy group remove`" in caplog.text
     await until(lambda: first.about.health().healthy and f"replace {odd.address}," in first.about.health().why)
 
     with pytest.raises(ReplicasDiffer, match="replace this replica"):
