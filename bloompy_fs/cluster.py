@@ -437,7 +437,7 @@ class LocalCluster(LocalServers):
         """Start one more NameNode, add it to the others, and return its address. It gets the class and the params of their first member.
 
         Args:
-            partition: the number of its partition, from 0. The default is the partition of `address`, or the one with the fewest members.
+            partition: the number of its partition, from 0. The default is the partition of `address`, or the one that lacks most members.
             address: the address of a NameNode that you have removed, whose store the cluster then deletes. The default is a new address.
 
         Raises:
@@ -450,8 +450,7 @@ class LocalCluster(LocalServers):
         if address or len(self._plan.groups) > 1:
             self._forget_removed_namenodes()
         if partition is None:
-            sizes = [len(group) for group in self._plan.members]
-            partition = self._joining.get(address, self._plan.partition_of(address)) if address else sizes.index(min(sizes))
+            partition = self._joining.get(address, self._plan.partition_of(address)) if address else self._plan.most_depleted_partition
         if type(partition) is not int or not 0 <= partition < len(self._plan.groups):
             raise UsageError(f"this cluster has no partition {partition!r}", hint=f"give a number from 0 to {len(self._plan.groups) - 1}")
         if len(self._plan.groups) > 1 and len(self._plan.groups[partition]) == 1:

@@ -12,6 +12,7 @@ from bloompy.transports.credentials import Secret
 from bloompy_fs.client.namenode_status import current_partitions, namenode_statuses, responding
 from bloompy_fs.client.partition_router import PartitionRouter
 from bloompy_fs.common.client_namenode_schemas import ALONE
+from bloompy_fs.common.namenode_addresses import Groups
 from bloompy_fs.common.operations import MEMBERS
 from bloompy_fs.common.partition_labels import JOIN_PARTITION, PartitionLabel, label_in
 from bloompy_fs.errors import FsError, error_of
@@ -58,9 +59,17 @@ class NameNodeChange:
 
     # -- finding the partition
 
+    async def _running_in(self, groups: Groups) -> list[list[Status]]:
+        """Return the statuses of the running NameNodes, by partition."""
+        partitions = await namenode_statuses(groups, self._secret, STATUS_S)
+        # Without a connection error, a silent NameNode may only be busy. It may also run an earlier release, so it gets more time.
+        if any(status.role == "silent" and not status.trouble for statuses in partitions for status in statuses):
+            partitions = await namenode_statuses(groups, self._secret, CANDIDATE_S)
+        return [responding(statuses) for statuses in partitions]
+
     async def _survey(self) -> list[list[Status]]:
         """Return the statuses of the running NameNodes, by partition. Raise an error if no partition can change its members."""
-        partitions = [responding(statuses) for statuses in await namenode_statuses(self._router.groups, self._secret, STATUS_S)]
+        partitions = await self._running_in(self._router.groups)
         running = [status for statuses in partitions for status in statuses]
         if all(statuses and statuses[0].role == ALONE for statuses in partitions):
             raise error_of("ENOTSUP", "/")
@@ -122,7 +131,7 @@ class NameNodeChange:
         if _label_of(self._members) and not self._has_partitions:
             # The user has named only one of several partitions, so `_survey` has not run.
             groups = await current_partitions([status.address for status in self._members], self._secret)
-            for statuses in await namenode_statuses(groups or self._router.groups, self._secret, STATUS_S):
+            for statuses in await self._running_in(groups or self._router.groups):
                 _check_releases(statuses)
         try:
             await self._router.ask_partition(number, MEMBERS, kind, address)

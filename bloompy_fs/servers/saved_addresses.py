@@ -87,6 +87,12 @@ class NameNodeLayout:
         """The addresses of all initial, current and lost members, without duplicates."""
         return tuple(dict.fromkeys(address for group in (*self.groups, *self.members, self.lost) for address in group))
 
+    @property
+    def most_depleted_partition(self) -> int:
+        """The number of the replicated partition that has shrunk most since the first start. Among equals, it is the lowest."""
+        replicated = [number for number, group in enumerate(self.groups) if len(group) > 1]
+        return max(replicated, key=lambda number: len(self.groups[number]) - len(self.members[number]), default=0)
+
     def partition_of(self, address: str) -> int:
         """Return the number of the partition of a current or initial member. Return 0 for any other address."""
         return next((number for number, group in (*enumerate(self.members), *enumerate(self.groups)) if address in group), 0)

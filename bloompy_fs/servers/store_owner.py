@@ -132,8 +132,8 @@ def _check_owner(path: Path, owner: NameNodeStoreOwner, recorded_owner: NameNode
 
 
 REPLACING = (
-    "do not start it again: remove it with `bloompy fs members remove`, start a new one at another address with --join, and add that with "
-    "`bloompy fs members add`"
+    "do not start it again: remove it with `bloompy group remove`, start a new one in an empty directory with --join, and add that with "
+    "`bloompy group add`; with partitions, also give the new one --members and --partition"
 )
 """The hint for a replica whose store is lost or damaged."""
 
