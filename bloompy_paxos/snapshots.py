@@ -80,25 +80,29 @@ def with_snapshots(program: Program, state: Sequence[str], log: str = "log", spa
 # --- the rules of one table --------------------------------------------------------------------------------------
 
 
-def _queries(table: Collection, log: str, span: Span) -> Iterator[tuple[str, Operator, Select]]:
-    """Yield (target collection, operator, query) for each snapshot rule of a table. The module docstring shows the rules as source."""
-    wanted, restoring, restored = (f"{log}.{name}" for name in ("wanted", "restoring", "restored"))
+def image_query(table: Collection, trigger: str, span: Span) -> Select:
+    """Return the query for (name, rows) of a table while the collection `trigger` has a row. The class must inherit `RowBoxing`."""
     columns = _columns(table, span)
     row = Python("(_0,)" if len(columns) == 1 else f"({', '.join(f'_{i}' for i in range(len(columns)))})", columns, span)
-    needs_boxes = any(map(has_classes, table.schema.columns))
-    if needs_boxes:
+    if any(map(has_classes, table.schema.columns)):
         row = Python("_0(_1, _2)", (Method("_boxed_row", span), Const(table.name, span), row), span)
     scan = () if table.lattice else (Scan("x", table.name, span),)
     rows = Aggregate("collect_set", (row,), span=span)
-    yield f"{log}.image", "<=", Select((Const(table.name, span), rows), (Scan("w", wanted, span), *scan), span)
+    return Select((Const(table.name, span), rows), (Scan("w", trigger, span), *scan), span)
+
+
+def _queries(table: Collection, log: str, span: Span) -> Iterator[tuple[str, Operator, Select]]:
+    """Yield (target collection, operator, query) for each snapshot rule of a table. The module docstring shows the rules as source."""
+    wanted, restoring, restored = (f"{log}.{name}" for name in ("wanted", "restoring", "restored"))
+    yield f"{log}.image", "<=", image_query(table, wanted, span)
     if not table.lattice:
-        yield table.name, "<-", Select(columns, (Scan("r", restoring, span), *scan), span)
+        yield table.name, "<-", Select(_columns(table, span), (Scan("r", restoring, span), Scan("x", table.name, span)), span)
     # The column names become variables of this rule. The name `_r` cannot clash with any of them.
     piece = RowVariable("_r", restored, span)
     of_table = equal(Field(piece, "table", 0, span), Const(table.name, span), span)
     names = tuple(table.schema.names)
     received: Expression = Field(piece, "rows", 1, span)
-    if needs_boxes:
+    if any(map(has_classes, table.schema.columns)):
         received = Python("_0(_1, _2)", (Method("_unboxed_rows", span), Const(table.name, span), received), span)
     each_row = Iterate(names, received, span)
     body = (Scan("_r", restored, span), of_table, each_row)
@@ -128,7 +132,17 @@ def _row_boxes(cls: Any, table: str) -> RowBoxes:
     return RowBoxes(table, cls.program_ir.by_name[table].schema)
 
 
-class Snapshots(StateTables, stages=[classmethod(_snapshots)]):
+class RowBoxing:
+    """The methods with which generated rules convert rows that hold instances of classes."""
+
+    def _boxed_row(self: Any, table: str, row: PlainRow) -> PlainRow:
+        return _row_boxes(self.__class__, table).box(row)
+
+    def _unboxed_rows(self: Any, table: str, rows: Sequence[PlainRow]) -> tuple[PlainRow, ...]:
+        return tuple(map(_row_boxes(self.__class__, table).unbox, rows))
+
+
+class Snapshots(StateTables, RowBoxing, stages=[classmethod(_snapshots)]):
     """The base of programs whose state goes into the snapshots of a log. `StateTables` describes the class keywords `state` and `local`.
 
     Defining a subclass gives a SyntaxWarning if the log changes one of its durable tables that neither keyword names.
@@ -137,12 +151,6 @@ class Snapshots(StateTables, stages=[classmethod(_snapshots)]):
     def __init_subclass__(cls, **options: Any) -> None:
         super().__init_subclass__(**options)
         warn_of_unreplicated_tables(cls)
-
-    def _boxed_row(self: Any, table: str, row: PlainRow) -> PlainRow:
-        return _row_boxes(self.__class__, table).box(row)
-
-    def _unboxed_rows(self: Any, table: str, rows: Sequence[PlainRow]) -> tuple[PlainRow, ...]:
-        return tuple(map(_row_boxes(self.__class__, table).unbox, rows))
 
     @staticmethod
     def __replica_comparison__() -> object:

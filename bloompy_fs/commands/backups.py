@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
 
 from bloompy.base.human_readable_text import counted, printable
+from bloompy.base.os_compat.paths import shell_quoted
 from bloompy.tools.options import client_options, settings_option
 from bloompy.tools.serving.program_option import typed_settings
 from bloompy.tools.serving.stop_signals import termination
@@ -27,15 +29,15 @@ _settings_option = settings_option("Give a param of your class, to apply the log
 @fs.command()
 @click.argument("file", type=_FILE)
 @click.option(
-    "--from", "survivor", type=_EXISTING_FILE, metavar="STORE",
-    help="Read this store instead: that of a single NameNode, which may be running, or of the last of several.",
+    "--from", "survivor", type=_EXISTING_FILE, metavar="STORE", multiple=True,
+    help="Read this store instead: that of a single NameNode, which may be running, or of the last of several. Repeat for each partition.",
 )  # fmt: skip
 @stored_program_option
 @_settings_option
 @client_options(namenode_option)
 def backup(
     file: Path,
-    survivor: Path | None,
+    survivor: tuple[Path, ...],
     program: type[NameNode] | None,
     settings: dict[str, Any],
     namenode: str | None,
@@ -45,18 +47,31 @@ def backup(
     """Back up the namespace to FILE, which must not exist.
 
     The backup has every change that was acknowledged before the command began. It does not have the data of the files, which stays on the
-    DataNodes. With TLS, the command needs the certificate of a server.
+    DataNodes. One file holds all partitions, and they go on serving. With TLS, the command needs the certificate of a server.
     """
+    from bloompy_fs.servers import backups
+
+    if survivor:
+        _save(file, lambda: backups.backup_at(survivor, program, typed_settings(program, settings)), program)
+    else:
+        save_running_backup(file, require_namenode(namenode), secret, timeout_s, program)
+
+
+def save_running_backup(file: Path, namenodes: str, secret: Secret, timeout_s: float, program: type[NameNode] | None) -> None:
+    """Save the names of running NameNodes in a new file, and print what it holds."""
+    from bloompy_fs.servers import backups
+
+    _save(file, lambda: backups.running_backup(namenodes, secret, timeout_s, program), program)
+
+
+def _save(file: Path, read_state: Callable[[], Backup], program: type[NameNode] | None) -> None:
     from bloompy.stores.atomic_files import check_is_new
     from bloompy_fs.servers import backups
     from bloompy_paxos.backups.command_helpers import print_origin
 
     check_is_new(file)
     with termination():
-        if survivor is None:
-            saved = backups.running_backup(require_namenode(namenode), secret, timeout_s, program)
-        else:
-            saved = backups.backup_at(survivor, program, typed_settings(program, settings))
+        saved = read_state()
         backups.save_backup(saved, file, program)
     print_origin(f"Saved {_name_count(saved)} in {file}.", saved)
 
@@ -65,7 +80,11 @@ def backup(
 @click.argument("source", type=_EXISTING_FILE)
 @click.argument("store", type=_FILE)
 @click.option("--listen", metavar="HOST:PORT", help="The address of this NameNode among the members. It may be that of an old one.")
-@click.option("--members", metavar="HOST:PORT,…", help="All new NameNodes, including this one.  [default: a single NameNode]")
+@click.option(
+    "--members",
+    metavar="HOST:PORT,…",
+    help="All new NameNodes, including this one, with ';' between partitions.  [default: a single NameNode]",
+)
 @click.option("--token", help="The token that the restore of the first member printed; all other members need it.")
 @stored_program_option
 @retire_option
@@ -88,16 +107,20 @@ def restore(
     bloompy fs restore FILE new.db --listen b:8001 --members … --token …
 
     SOURCE is a file from `backup`, or the store of a NameNode; the command only reads it. STORE must not exist.
+    --members must name as many partitions as the backup has. All their members need the same token.
     The DataNodes keep their chunks: run `attach` for each of them. The new NameNodes and the old ones ignore each other.
     If a restore is interrupted, repeat it. With --retire, --program names the class that the new NameNodes will run.
     """
     from bloompy_fs.servers import backups
+    from bloompy_fs.servers.store_owner import members_text
     from bloompy_paxos.backups.command_helpers import addresses_in, print_origin, program_words, quoted
     from bloompy_paxos.backups.restored_group import check_members, restored_group_of
 
-    addresses = addresses_in(members or "")
-    if ";" in (members or ""):
-        raise click.UsageError("--members names several partitions, but `restore` makes only one: use commas")
+    partitions = [addresses_in(group) for group in (members or "").split(";")]
+    addresses = [address for group in partitions for address in group]
+    members_option = f"--members {printable(shell_quoted(members_text(tuple(partitions))))}"
+    if len(partitions) > 1 and not all(partitions):
+        raise click.UsageError("--members has a partition without a NameNode: remove the extra ';'")
     if addresses and listen is None:
         raise click.UsageError("--members needs --listen, the address of this member")
     if token is not None and not addresses:
@@ -109,17 +132,18 @@ def restore(
     program_options = program_words(program, settings)
     with termination():
         saved = backups.backup_without(retire, source, program) if retire else backups.backup_at(source, program, settings)
-        founding = restored_group_of(saved, addresses, token)
+        founding = restored_group_of(saved, partitions, token)
         cluster_id = backups.restore_store(saved, founding, store, listen or "", program)
-    print_origin(f"Restored {_name_count(saved)} into {store}.", saved)
+    share = "this partition's share of " if saved.partitions else ""
+    print_origin(f"Restored {share}{_name_count(saved)} into {store}.", saved)
     _warn_about_later_changes(saved)
     if token is None and len(addresses) > 1:
         click.echo("Restore each other member from a copy of the same source:")
         retire_options = "".join(f" --retire {printable(name)}" for name in retire)
         for other in addresses[1:]:
-            group_options = f"--listen {other} --members {','.join(addresses)} --token {founding.token}"
+            group_options = f"--listen {other} {members_option} --token {founding.token}"
             click.echo(f"  bloompy fs restore SOURCE STORE {group_options}{program_options}{retire_options}")
-    options = f" --members {','.join(addresses)}" if addresses else ""
+    options = f" {members_option}" if addresses else ""
     options += f" --store {quoted(store)}{program_options}"
     click.echo(f"Start this NameNode with: bloompy fs namenode --listen {listen or 'HOST:PORT'}{options}")
     click.echo(printable(f"Stop each DataNode, and before you start it again, run: bloompy fs attach DIRECTORY --cluster-id {cluster_id}"))
@@ -141,6 +165,10 @@ def attach(directories: tuple[Path, ...], cluster_id: str) -> None:
 
 def _name_count(saved: Backup) -> str:
     """Return the number of files and directories in a backup as text, such as "12 names"."""
+    from bloompy_fs.servers.partition_backups.cuts import Cut
+
+    if saved.partitions:
+        return counted(Cut([partition.tables for partition in saved.partitions]).name_count(), "name")
     return counted(len(saved.tables.get("inode", ())), "name")
 
 
@@ -150,5 +178,5 @@ def _warn_about_later_changes(saved: Backup) -> None:
 
     click.echo("The chunks of later files stay on the DataNodes, without names, until you run `bloompy fs orphans --delete`.")
     click.echo("Files that were removed or replaced later may lack chunks: `bloompy fs fsck` lists them.")
-    if count := open_files(saved.tables):
+    if count := sum(open_files(part.tables) for part in saved.partitions or (saved,)):
         click.echo(f"Writers had {counted(count, 'file')} open. These may lack their end, and those that had no name yet are lost.")

@@ -13,12 +13,12 @@ A chunk whose number is in a gap is not deleted, but kept as an orphan (see `rul
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from bloompy.schema import PlainRow
 from bloompy_fs.common.operations import WRITING
 from bloompy_fs.common.restored_cluster_ids import restored_id
-from bloompy_fs.placement import is_given
+from bloompy_fs.placement import home_of, index_of, is_given
 from bloompy_paxos.backups.snapshot_data_types import Backup, Tables
 
 _MIN_LEAP = 2**40
@@ -41,12 +41,16 @@ def open_files(tables: Tables) -> int:
     return len({row[0] for name in ("lease", "unfinished") for row in tables.get(name, ())})
 
 
-def successor_tables(backup: Backup, group: str) -> tuple[dict[str, Sequence[PlainRow]], int]:
+def successor_tables(
+    backup: Backup, group: str, partition: int = 0, partitions: int = 1, borrowed: Mapping[int, int] | None = None
+) -> tuple[dict[str, Sequence[PlainRow]], int]:
     """Return the initial tables of the restored NameNodes, and the number of commands that their log counts as applied.
 
     Args:
         backup: the state of the old file system.
         group: the name of the new group, in hexadecimal digits. It determines the new cluster id and the size of the gap.
+        partition, partitions: which partition has this state, and how many there are.
+        borrowed: the lengths of this partition's chunks that belong to files of other partitions.
     """
     tables = backup.tables
     skipped = number_in(backup.tables, "skipped")
@@ -57,21 +61,26 @@ def successor_tables(backup: Backup, group: str) -> tuple[dict[str, Sequence[Pla
     last_decided = _number_before(reached, backup.origin.undecided_commands, gaps)
     distance = _MIN_LEAP + int(group, 16) % _MIN_LEAP
 
+    def is_undecided(chunk: int) -> bool:
+        return home_of(chunk, partitions) == partition and index_of(chunk, partitions) > last_decided
+
     # The backup may end with commands that were not yet decided. The old NameNodes may have decided other commands in their place, and
     # given the same numbers to other chunks. A committed chunk is safe, because the commit proves that its writer got the number.
     # An uncommitted chunk is dropped if its number comes from an undecided command. Otherwise lease recovery could fill its file with the
     # bytes of another file. The rows of `fchunk` are (fid, seq, chunk, length), and the rows of `reserved` are (chunk, fid).
-    chunks = [row for row in tables.get("fchunk", ()) if not (row[3] == WRITING and row[2] > last_decided)]
-    reserved = [row for row in tables.get("reserved", ()) if row[0] <= last_decided]
+    chunks = [row for row in tables.get("fchunk", ()) if not (row[3] == WRITING and is_undecided(row[2]))]
+    reserved = [row for row in tables.get("reserved", ()) if not is_undecided(row[0])]
 
     # A chunk that was open at the time of the backup may have been committed since. If the restored file drops that chunk,
     # the chunk must be kept as an orphan, not deleted as garbage. Only chunks in gaps are kept in this way, so each open chunk gets a gap
     # that holds just its number.
     gaps = [(after, upto) for after, upto in gaps if after < last_decided]
     open_chunks = {chunk for _, _, chunk, length in chunks if length == WRITING} | {chunk for chunk, _ in reserved}
-    open_chunks |= {index for index, *_ in tables.get("waiting", ()) if index <= last_decided}
+    open_chunks |= {chunk for chunk, length in (borrowed or {}).items() if length == WRITING}
+    open_indexes = {index_of(chunk, partitions) for chunk in open_chunks if home_of(chunk, partitions) == partition}
+    open_indexes |= {index for index, *_ in tables.get("waiting", ())}
     earlier_gaps = tuple(gaps)
-    gaps += [(chunk - 1, chunk) for chunk in open_chunks if is_given(chunk, earlier_gaps, reached)]
+    gaps += [(index - 1, index) for index in open_indexes if index <= last_decided and is_given(index, earlier_gaps, reached)]
     changed: Tables = {
         "cluster": [(restored_id(cluster_of(tables), group),)],
         "fchunk": chunks,

@@ -23,9 +23,11 @@ def print_origin(headline: str, backup: Backup) -> None:
     The description says where the backup comes from, and which writes it may lack.
     """
     click.echo(printable(headline))
-    click.echo(printable(f"The state is from {backup.origin.source}."))
-    for sentence in backup.origin.losses():
-        click.echo(printable(sentence))
+    for number, part in enumerate(backup.partitions or (backup,)):
+        subject = f"Partition {number}" if backup.partitions else "The state"
+        click.echo(printable(f"{subject} is from {part.origin.source}."))
+        for sentence in part.origin.losses():
+            click.echo(printable(sentence))
 
 
 def addresses_in(text: str) -> tuple[str, ...]:

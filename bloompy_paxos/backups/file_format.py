@@ -8,6 +8,9 @@ A file has these parts, in order:
 4. The SHA-256 hash of all preceding bytes (32 bytes).
 
 Each block begins with its length, as an 8-byte integer.
+
+A backup of partitions has the system `PARTITIONED`, which earlier releases reject by its name. Its header lists no tables.
+In place of the data blocks, it has one block for each partition, which holds the parts 2 and 3 of that partition.
 """
 
 from __future__ import annotations
@@ -16,6 +19,7 @@ import hashlib
 import json
 import re
 from collections.abc import Collection, Iterator, Mapping
+from itertools import chain
 from pathlib import Path
 from typing import Any
 
@@ -37,12 +41,13 @@ from bloompy_paxos.class_features import CLASS
 from bloompy_paxos.program_checks import adopted_in, check_has_classes
 
 FORMAT = 1
+PARTITIONED = "partitioned file system"
 MAGIC = b"bloompy backup "
 _FIRST_LINE = re.compile(re.escape(MAGIC) + rb"([0-9]{1,6})\n")
 _LENGTH_BYTES = 8
 _CHECKSUM_BYTES = 32
 _BLOCK_BYTES = 1_000_000
-_RESTORED_BY = {"key-value store": "bloompy paxos restore", "file system": "bloompy fs restore"}
+_RESTORED_BY = {"key-value store": "bloompy paxos restore", "file system": "bloompy fs restore", PARTITIONED: "bloompy fs restore"}
 _COPY_AGAIN = "copy the file again, in binary mode, or use another backup"
 
 
@@ -54,17 +59,18 @@ def write_backup(backup: Backup, schemas: Mapping[str, Schema], target: Path) ->
     """
     checksum = hashlib.sha256()
     with new_file(target) as draft, draft.open("wb") as file:
-        for part in _parts(backup, schemas):
+        for part in chain([MAGIC + b"%d\n" % FORMAT], _parts(backup, schemas)):
             checksum.update(part)
             file.write(part)
         file.write(checksum.digest())
 
 
 def _parts(backup: Backup, schemas: Mapping[str, Schema]) -> Iterator[bytes]:
-    """Yield the bytes of a backup file piece by piece, except for the final checksum."""
-    yield MAGIC + b"%d\n" % FORMAT
+    """Yield the blocks of a backup file."""
     columns = {name: str(schemas[name]) for name, rows in backup.tables.items() if rows}
     yield _block(json.dumps({"written_by": f"bloompy {version()}", "origin": asdict(backup.origin), "tables": columns}).encode())
+    for partition in backup.partitions:
+        yield _block(b"".join(_parts(partition, schemas)))
     for name, rows in backup.tables.items():
         block_rows: list[Raw] = []
         size_bytes = 0
@@ -87,6 +93,14 @@ def is_backup(path: Path) -> bool:
         return file.read(len(MAGIC)) == MAGIC
 
 
+def has_partitions(path: Path) -> bool:
+    """Return whether a file is a backup of partitions. Raise BadBackup if it is damaged."""
+    try:
+        return bool(json.loads(bytes(next(_blocks(_checked_body(path)))))["origin"]["system"] == PARTITIONED)
+    except (ValueError, TypeError, KeyError, StopIteration):
+        return False  # `read_backup` reports that
+
+
 def read_backup(
     path: Path, system: str, schemas: Mapping[str, Schema], program: type[Bloom] | None = None, retired: Collection[str] = ()
 ) -> Backup:
@@ -94,7 +108,7 @@ def read_backup(
 
     Args:
         path: the backup file.
-        system: the system that the backup must come from: "key-value store" or "file system".
+        system: the system that the backup must come from: "key-value store", "file system" or `PARTITIONED`.
         schemas: the durable tables of the program. Rows from an earlier version are converted to the current columns.
         program: the class that will get the state, to check that it inherits all classes of the backup's group.
         retired: the names of classes that the program may lack. If the backup has one, tables that the program lacks are left out.
@@ -103,13 +117,16 @@ def read_backup(
         BadBackup: if the file is damaged, is a backup of another system, or comes from a newer version.
         WrongProgram: if the program lacks one of those classes.
     """
-    blocks = _blocks(_checked_body(path))
-    try:
+
+    def parsed(body: memoryview, expected_system: str) -> Backup:
+        blocks = _blocks(body)
         header = json.loads(bytes(next(blocks)))
         origin = BackupOrigin(**{**header["origin"], "members": tuple(header["origin"]["members"])})
-        if origin.system != system:
+        if origin.system != expected_system:
             hint = f"use `{_RESTORED_BY.get(origin.system, 'the restore command of that system')}`"
-            raise BadBackup(f"{path} is a backup of a {origin.system}, not of a {system}", hint=hint)
+            raise BadBackup(f"{path} is a backup of a {origin.system}, not of a {expected_system}", hint=hint)
+        if origin.system == PARTITIONED:
+            return Backup(origin, {}, tuple(parsed(block, "file system") for block in blocks))
         stored: dict[str, list[PlainRow]] = {name: [] for name in header["tables"]}
         for block in blocks:
             name, rows = decode(block)
@@ -119,6 +136,10 @@ def read_backup(
         if program is not None:
             check_has_classes(features - given_up, program, str(path))
         return Backup(origin, _as_declared(path, header, stored, schemas, drops_unknown=bool(given_up)))
+
+    checked_body = _checked_body(path)
+    try:
+        return parsed(checked_body, system)
     except (MsgspecError, WireError, RowError, ValueError, TypeError, KeyError, StopIteration) as error:
         raise BadBackup(f"{path} has the right checksum, but bloompy did not write it: {error!r:.200}", hint="use another backup") from None
 

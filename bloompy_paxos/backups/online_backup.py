@@ -184,7 +184,7 @@ async def _runs_the_program(peer: ProtocolPeer, source: str, group: RunningGroup
     if program.rpartition(".")[2] not in {base.__name__ for base in group.program.__mro__}:
         hint = "name a class of your own with --program FILE.py:CLASS"
         if "Partition" in program:
-            hint += "; for partitions, stop all servers and copy their stores"
+            hint = "name the NameNodes of all partitions, with ';' between partitions"
         raise BackupFailed(f"{source} runs a {program}, not a {group.program.__name__}", hint=hint)
     return True
 

@@ -18,8 +18,8 @@ from bloompy_paxos.value_boxes import Boxes
 Tables: TypeAlias = Mapping[str, Sequence[PlainRow]]
 """The rows of several tables, by the full name of the table."""
 
-_NAMENODE_IDENTITY_TABLES = ("address", "epoch")
-"""Tables that describe one NameNode process rather than the file system. A backup leaves them out."""
+_NAMENODE_IDENTITY_TABLES = ("address", "epoch", "partition_roster")
+"""Tables that describe NameNode processes rather than the file system. A backup leaves them out."""
 
 
 @frozen
@@ -27,10 +27,10 @@ class BackupOrigin:
     """Where the state in a backup comes from, and how recent the state is.
 
     Attributes:
-        system: "key-value store" or "file system".
+        system: "key-value store", "file system" or "partitioned file system".
         source: the address of the server that sent the state, or the path of that server's store.
         members: the members of the source's group. It is empty for a NameNode that is not replicated.
-        slot: the last log entry that the state contains. It is 0 for a NameNode that is not replicated.
+        slot: the last log entry that the state contains. It is 0 if that is unknown, or if there is no replicated log.
         index: how many commands the state contains.
         complete_s: the state has every write that was acknowledged before this time, in seconds since 1970. 0 if unknown.
         changed_s: the time of the last known change to the state. 0 if unknown.
@@ -77,10 +77,12 @@ class Backup:
     Attributes:
         origin: where the state comes from.
         tables: all rows of the state.
+        partitions: the backup of each partition, if a file system has several. `tables` is then empty.
     """
 
     origin: BackupOrigin
     tables: Tables
+    partitions: tuple[Backup, ...] = ()
 
     def digest(self) -> bytes:
         """Return a checksum of the state. A member's store and a backup file made from that store have the same checksum."""
@@ -90,6 +92,8 @@ class Backup:
                 digest.update(encoded((name, len(rows))))
                 for data in sorted(map(_encoded_row, rows)):
                     digest.update(data)
+        for partition in self.partitions:
+            digest.update(partition.digest())
         return digest.digest()
 
 

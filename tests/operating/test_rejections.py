@@ -58,7 +58,7 @@ fs move fs/datanode0 --token {token}                                            
 fs move fs --token {token}                                                       | is not the directory of a DataNode
 fs backup fs.backup --from {store}                                               | already exists
 fs backup new --from {replica}/replica.db                                        | is not the store of a NameNode
-fs backup new --namenode 'a:1;b:1'                                               | do not work with partitions
+fs backup new --from {store} --from {store}                                      | is not known as the store of a partition
 fs restore fs.backup {store}                                                     | is already the store of
 fs restore fs.backup {replica}/replica.db                                        | is already the store of
 fs restore kv.backup new/names.db                                                | is a backup of a key-value store

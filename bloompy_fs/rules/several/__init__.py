@@ -12,5 +12,6 @@ Partitions divide the files among NameNodes. Each of these modules builds on the
 - `moving.py`: how a file moves to another partition.
 - `transactions.py`: two-phase commit, for changes to several partitions.
 - `lending.py`: which partition may delete the chunks of a file that has moved.
+- `backing_up.py`: copies of all partitions that fit together, for a backup.
 - `partitioned.py`: the classes that servers run.
 """

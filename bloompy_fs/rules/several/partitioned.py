@@ -2,11 +2,11 @@
 
 from bloompy import agg, row, rule, scratch, table
 from bloompy_fs.common.operations import MEMBERS
-from bloompy_fs.rules.several.lending import Lending
+from bloompy_fs.rules.several.backing_up import BackingUp
 from bloompy_fs.rules.several.replicated import ReplicatedNameNode
 
 
-class PartitionedNameNode(Lending):
+class PartitionedNameNode(BackingUp):
     """The NameNode of one partition, which has the files of some directories.
 
     Params: those of `NameNode`, with the same `cluster_id` in all partitions, and
@@ -17,7 +17,7 @@ class PartitionedNameNode(Lending):
 
 
 class ReplicatedPartition(
-    ReplicatedNameNode, Lending, state=("transaction", "share", "decision", "prepared", "horizon", "lent", "returning")
+    ReplicatedNameNode, BackingUp, state=("transaction", "share", "decision", "prepared", "horizon", "lent", "returning")
 ):
     """One of several NameNodes that form a partition.
 

@@ -122,17 +122,6 @@ def test_a_running_single_namenode_is_backed_up_from_its_store(tmp_path: Path) -
     assert "a" in [name for _, name, *_ in backup_at(tmp_path / "backup").tables["inode"]]
 
 
-@pytest.mark.slow
-def test_partitions_are_refused_however_they_are_named(tmp_path: Path) -> None:
-    with LocalCluster(0, tmp_path / "fs", namenodes=2, partitions=2, secret="", **CALM) as cluster, cluster.client() as fs:
-        fs.mkdir("/a")
-        for named in (cluster.namenode, *cluster.namenode.split(";")):
-            refused = run("fs", "backup", tmp_path / "backup", "--namenode", named)
-            assert (refused.exit_code, "partition" in refused.stderr) == (1, True), refused.output
-    for store in (tmp_path / "fs").glob("namenode-*.db"):
-        assert "do not work with partitions" in run("fs", "restore", store, tmp_path / "new.db").stderr
-
-
 def test_an_interrupted_restore_does_not_start_and_can_be_repeated(stopped: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with monkeypatch.context() as patched, pytest.raises(ZeroDivisionError):
         patched.setattr("bloompy_paxos.backups.restored_group.Path.chmod", lambda *_: 1 // 0)

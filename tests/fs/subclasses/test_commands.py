@@ -70,7 +70,7 @@ def test_replicated_partitions_run_a_class_but_one_of_them_is_no_backup(tmp_path
         bury(fs, "/a")
         assert epitaph_of(fs, "/a") == "gone"
         refused = run("fs", "backup", tmp_path / "backup", "--namenode", cluster.namenode.split(";")[0], PROGRAM)
-    assert "do not work with partitions" in refused.stderr
+    assert "is one of several partitions" in refused.stderr
 
 
 def test_serve_takes_both_classes_and_their_params_from_the_configuration(tmp_path):
