@@ -27,7 +27,7 @@ from bloompy_mr.credentials import cluster_secret_of, fs_secret_of, tls_in
 from bloompy_mr.data.default_sizes import SPLIT_BYTES
 from bloompy_mr.errors import FetchFailed, JobError, UnknownJob
 from bloompy_mr.io.file_systems import check_reachable
-from bloompy_mr.io.output_checks import absolute_output, check_output, clean_up_workplaces, prepare_output
+from bloompy_mr.io.output_checks import absolute_output, check_output, cluster_mark_of, prepare_output, remove_superseded
 from bloompy_mr.io.splits import PlacedSplit, files_in, tasks_of
 from bloompy_mr.jobs import jobfile, sidefiles, user_values
 from bloompy_mr.jobs.caller_state import LACKING_COUNTER
@@ -201,7 +201,8 @@ class Client:
             watcher = watcher_for(job, placed, early)
         # A watcher puts the splits in random order, so that the first map tasks read a random sample of the input.
         jobid = self.submit_work(job, watcher.placed if watcher else placed, output, priority, watcher, user, values)
-        clean_up_workplaces(old_workplaces)
+        with running_on(self._machine):
+            remove_superseded(old_workplaces, self.jobtracker, output, self.fs_secret)
         return jobid
 
     def submit_work(
@@ -239,7 +240,8 @@ class Client:
         early_after_maps = watch.after if watch else ()
         splits = tuple(placed_split.split for placed_split in placed)
         with running_on(self._machine):
-            file = jobfile.make(job, splits, output, self.secret, send_side_files, early=early_after_maps, **identity, **settings)
+            mark = self._workplace_mark(output)
+            file = jobfile.make(job, splits, output, self.secret, send_side_files, mark, early=early_after_maps, **identity, **settings)
             try:
                 hosts = tuple(placed_split.hosts for placed_split in placed)
                 jobid = self.submit_file(job.name, file, hosts, job.reduce_tasks, priority, identity["user"])
@@ -251,6 +253,10 @@ class Client:
             watch.output = jobfile.output_of(file.settings, self.fs_secret)
             self._watchers[jobid] = watch
         return jobid
+
+    def _workplace_mark(self, output: str) -> str:
+        """Return the end of a workplace's name. It lets a later job for this output tell whether the workplace is still needed."""
+        return cluster_mark_of(self.jobtracker, output)
 
     def _check_can_run(self, job: Job | Work, placed: Sequence[PlacedSplit], output: str) -> None:
         """Raise UsageError if a job mixes real and simulated things."""

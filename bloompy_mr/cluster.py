@@ -24,6 +24,7 @@ from bloompy.transports.credentials import Credentials, GivenTLS, Secret, creden
 from bloompy_mr.client import Client
 from bloompy_mr.credentials import ClusterSecret, cluster_secret_of, fs_secret_of, tls_in
 from bloompy_mr.errors import ClusterError
+from bloompy_mr.io.output_checks import process_mark
 from bloompy_mr.jobs.jobfile import output_of
 from bloompy_mr.jobs.status import JobStatus
 from bloompy_mr.jobtracker import FcfsJobTracker
@@ -74,6 +75,9 @@ class _InProcessClient(Client):
         super().check_running()
         if (error := self._cluster._jobtracker_node.error) is not None:
             raise ended_by(f"the JobTracker at {self.jobtracker}", error, "mend the cause, and start a new cluster", ClusterError)
+
+    def _workplace_mark(self, output: str) -> str:
+        return process_mark() + super()._workplace_mark(output)
 
     def _ask(self, question: str, *values: Any) -> Any:
         try:

@@ -22,7 +22,8 @@ from bloompy_mr.flows.skipped_record_counts import SKIPPED
 from bloompy_mr.flows.work import RuleWork
 from bloompy_mr.io.file_systems import files_of, join
 from bloompy_mr.io.input_listing import SUCCESS
-from bloompy_mr.io.output_commit import part_name
+from bloompy_mr.io.output_checks import remove_abandoned
+from bloompy_mr.io.output_commit import leftovers, part_name
 from bloompy_mr.io.splits import PlacedSplit, Split
 from bloompy_mr.jobs.caller_state import CallerState
 from bloompy_mr.jobs.status import JobStatus, ListedAttempt
@@ -95,10 +96,13 @@ class FlowJobRunner:
             if watch:
                 sent = evolve(work, name=sent.name, order=watch.order)
                 placed = watch.placed
+            # An earlier run with this work directory may have been killed in this step.
+            old_workplaces = leftovers(files, output) if self._kept else []
             jobid = client.submit_work(
                 sent, placed, output, watch=watch, values=self._values, run=self._place.directory, fills=fills, caller=caller
             )
             try:
+                remove_abandoned(old_workplaces, self._place.secret)
                 status = client.wait(jobid, partial(_report_progress, self._report.telling(fills)))
             except KeyboardInterrupt:
                 client.kill(jobid)

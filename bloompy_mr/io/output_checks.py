@@ -4,9 +4,18 @@ from __future__ import annotations
 
 import logging
 import os
+import re
+from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
+from zlib import crc32
 
 from bloompy.base.os_compat.paths import real_path, with_slashes
+from bloompy.base.os_compat.processes import is_running
+from bloompy.errors import BloomError
+from bloompy.groups.addresses import members_of
+from bloompy.machine import current_machine
+from bloompy.transports.addresses import is_loopback, split_address
 from bloompy_mr.credentials import FsSecret
 from bloompy_mr.errors import JobError
 from bloompy_mr.io.file_systems import FS_SCHEME, files_of, join
@@ -40,7 +49,7 @@ def check_output(output: str, secret: FsSecret) -> list[str]:
     complete(file_system, output)
     if output_file := existing_output_name(file_system, output):
         if file_system.exists(join(output, SUCCESS)):
-            _remove_orphans(leftovers(file_system, output))
+            remove_abandoned(leftovers(file_system, output), secret)
             problem = "already contains output"
         else:
             problem = f"already contains output, perhaps incomplete: it has {output_file}, but no {SUCCESS}"
@@ -57,22 +66,65 @@ def prepare_output(output: str, secret: FsSecret) -> str:
         JobError: the directory already contains output, or cannot be written.
     """
     output = absolute_output(output)
-    clean_up_workplaces(check_output(output, secret))
+    clean_up_workplaces(check_output(output, secret), secret)
     return output
 
 
-def clean_up_workplaces(workplaces: list[str]) -> None:
+def cluster_mark_of(jobtracker: str, output: str) -> str:
+    """Return the end of the names of all workplaces that the jobs of this JobTracker have for this output."""
+    host, _ = split_address(members_of(jobtracker)[0])
+    # A loopback address means another JobTracker on each machine.
+    machine = current_machine().host_name() if is_loopback(host) else ""
+    return f"-{_checksum(machine, jobtracker, output)}"
+
+
+def process_mark() -> str:
+    """Return what precedes the cluster's mark if the JobTracker ends with this process. Unlike a lock, that also works in a bloompy_fs."""
+    machine = current_machine()
+    return f"-pid{machine.pid()}-{_checksum(machine.host_name())}"
+
+
+def remove_superseded(workplaces: list[str], jobtracker: str, output: str, secret: FsSecret) -> None:
+    """Clean up the workplaces that `check_output` has found, after the JobTracker has accepted a new job for this output.
+
+    It accepts no job while another of its jobs writes there. So none of its jobs needs these workplaces. That also holds for one that
+    it has never heard of, because the client crashed while it copied side files. Those of other clusters go if their owners have died.
+    """
+    mark = cluster_mark_of(jobtracker, output)
+    remaining = _remove_if(lambda workplace: workplace.endswith(mark), workplaces, secret)
+    clean_up_workplaces(remaining, secret)
+
+
+def clean_up_workplaces(workplaces: list[str], secret: FsSecret = b"") -> None:
     """Remove the temporary directories whose owning processes have died. Log a warning for each directory that remains."""
-    for workplace in _remove_orphans(workplaces):
+    for workplace in remove_abandoned(workplaces, secret):
         _log.warning("%s belongs to a job that was interrupted, or still runs elsewhere; if none runs, remove it", workplace)
 
 
-def _remove_orphans(workplaces: list[str]) -> list[str]:
+def remove_abandoned(workplaces: list[str], secret: FsSecret) -> list[str]:
     """Remove the temporary directories whose owning processes are known to have died. Return the remaining directories."""
-    orphans = [workplace for workplace in workplaces if is_orphan(Path(workplace))]
-    for orphan in orphans:
-        files_of(orphan).remove(orphan)
-    return [workplace for workplace in workplaces if workplace not in orphans]
+    return _remove_if(lambda workplace: is_orphan(Path(workplace)) or _has_lost_its_process(workplace), workplaces, secret)
+
+
+def _has_lost_its_process(workplace: str) -> bool:
+    """Return whether the name of a workplace has the `process_mark` of a process of this machine that has ended."""
+    marked = re.search(rf"-pid(\d{{1,9}})-{_checksum(current_machine().host_name())}-\w+$", workplace)
+    return marked is not None and not is_running(int(marked[1]))
+
+
+def _remove_if(is_unused: Callable[[str], bool], workplaces: list[str], secret: FsSecret) -> list[str]:
+    """Remove the unused workplaces, and return those that remain."""
+    remaining = list(workplaces)
+    for workplace in workplaces:
+        with suppress(BloomError, OSError):  # The workplace or its process may belong to another user. That must not fail the new job.
+            if is_unused(workplace):
+                files_of(workplace, secret).remove(workplace)
+                remaining.remove(workplace)
+    return remaining
+
+
+def _checksum(*texts: str) -> str:
+    return f"{crc32(ascii(texts).encode()):08x}"
 
 
 def _check_writable(output: Path) -> None:

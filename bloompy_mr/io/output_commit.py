@@ -26,6 +26,7 @@ from functools import lru_cache
 from pathlib import Path
 from types import TracebackType
 from typing import IO, Any, BinaryIO, Self
+from zlib import crc32
 
 from attrs import field, frozen
 
@@ -344,12 +345,17 @@ def workplace_of(directory: str, job: str) -> str:
 def leftovers(files: TaskFileSystem, directory: str) -> list[str]:
     """Return the workplaces of all jobs that are writing to this output directory, or that died while doing so."""
     parent, _, name = directory.rstrip("/").rpartition("/")
-    beside = [f"{parent}/{entry}" for entry in files.names(f"{parent}/") if name and entry.startswith(_workplace_prefix(name))]
+    # The name of a job has no dot. An entry with another dot belongs to an output whose own name contains ".job-".
+    pattern = re.compile(re.escape(_workplace_prefix(name)) + r"[^.]*")
+    beside = [f"{parent}/{entry}" for entry in files.names(f"{parent}/") if name and pattern.fullmatch(entry)]
     return beside + [join(directory, WITHIN, entry) for entry in files.names(join(directory, WITHIN))]
 
 
 def _workplace_prefix(name: str) -> str:
-    return f".{name[:_NAME_CHARACTERS]}.job-"
+    if len(name) > _NAME_CHARACTERS:
+        # The checksum keeps a job from taking the workplaces of a similar output for leftovers of its own.
+        name = f"{name[: _NAME_CHARACTERS - 9]}~{crc32(name.encode(errors='surrogatepass')):08x}"
+    return f".{name}.job-"
 
 
 def _cannot_be_replaced(directory: str, parent: str) -> bool:

@@ -33,6 +33,7 @@ class SchedulingSettings(msgspec.Struct, frozen=True):
     python: str = ""
     user: str = ""
     groups: tuple[str, ...] | None = None
+    signed_at: float | None = None
 
 
 def terms_of(settings: bytes) -> SchedulingSettings:

@@ -95,6 +95,7 @@ class JobSettings(msgspec.Struct, frozen=True):
         uid: the submitter's user id in the operating system.
         caller: the submitter's settings, such as its decimal context. None for jobs before 0.3.0, and for those of an executor.
         values: the user's values for a subclass of the JobTracker, as JSON data by name.
+        signed_at: when the client signed the job, by its own clock. None for jobs before 0.4.0.
     """
 
     splits: tuple[Split, ...]
@@ -114,6 +115,7 @@ class JobSettings(msgspec.Struct, frozen=True):
     uid: int | None = None
     caller: CallerState | None = None
     values: dict[str, Any] | msgspec.UnsetType = msgspec.UNSET
+    signed_at: float | None = None
 
     @property
     def parts(self) -> int:
@@ -158,6 +160,7 @@ def make(
     output: str,
     secret: ClusterSecret,
     sent: Callable[[str], tuple[SideFile, ...]] | None = None,
+    cluster_mark: str = "",
     **more: Any,
 ) -> JobFile:
     """Pickle and sign a job.
@@ -166,13 +169,14 @@ def make(
         secret: the cluster's secret.
         sent: a callback that copies the side files to where TaskTrackers can read them. It gets the job's working directory, and returns
             the `SideFile`s.
+        cluster_mark: the end of the working directory's name, from `output_checks.cluster_mark_of`.
         more: further fields of `JobSettings`.
 
     Raises:
         JobError: the job's functions refer to something that cannot be pickled.
     """
     nonce = current_machine().token_hex(8)
-    workplace = workplace_of(output, nonce)
+    workplace = workplace_of(output, nonce + cluster_mark)
     try:
         code = pickled(job)
     except Exception as error:
@@ -192,7 +196,7 @@ def without_output(work: Work, splits: tuple[Split, ...], session: str, secret: 
 
 
 def _signed(code: bytes, settings: JobSettings, secret: ClusterSecret) -> JobFile:
-    encoded = msgspec.json.encode(msgspec.structs.replace(settings, version=version(), uid=user_id()))
+    encoded = msgspec.json.encode(msgspec.structs.replace(settings, version=version(), uid=user_id(), signed_at=current_machine().time()))
     return JobFile(code, encoded, sign(secret, code, encoded))
 
 

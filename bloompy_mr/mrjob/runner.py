@@ -21,7 +21,7 @@ from bloompy_mr.commands.command_group import connection_options, user_option, v
 from bloompy_mr.commands.job_runner import JobRunner, local_options
 from bloompy_mr.errors import JobError, JobFailed
 from bloompy_mr.io.file_systems import FS_SCHEME, TaskFileSystem, files_of, join
-from bloompy_mr.io.output_checks import prepare_output
+from bloompy_mr.io.output_checks import absolute_output, check_output
 from bloompy_mr.io.output_commit import is_part
 from bloompy_mr.jobs.status import JobStatus
 from bloompy_mr.mrjob.job_base_class import MRJobDefinition, ended_lines
@@ -75,7 +75,7 @@ class MRJobRunner:
         outputs = [*(self._step_output(number) for number in range(len(self._steps) - 1)), self._output]
         # Check all output directories first, so that existing output fails the job now, and not after hours of work.
         for output in outputs:
-            prepare_output(output, self._site.fs_secret)
+            check_output(absolute_output(output), self._site.fs_secret)
         inputs = self._prepare_inputs(outputs)
         with self._site.connected() as client:
             for number, (step, output) in enumerate(zip(self._steps, outputs, strict=True)):

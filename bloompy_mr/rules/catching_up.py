@@ -7,7 +7,7 @@ from bloompy_mr.rules.slots import Slots
 
 
 class CatchingUpSlots(Slots):
-    """The program that a TaskTracker runs. It uses only requests that JobTrackers of earlier releases answer, too.
+    """Asks again for what a TaskTracker has missed. It uses only requests that JobTrackers of earlier releases answer, too.
 
     These rules are not part of `Slots`, because the recordings of those releases need that class as it is.
     """

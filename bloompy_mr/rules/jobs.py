@@ -29,7 +29,7 @@ class Jobs(Relations):
 
     # The highest job number given so far.
     last_job = table("-> jobid: int", default=0, durable=True)
-    # The request `reqid` of this client has created this job. A retry of the request gets the same job.
+    # The request `reqid` of this client has created this job. A retry of the request gets the same job. `receipts.py` deletes the row.
     submission = table("client: str, reqid: int -> jobid: int", durable=True)
     # The timer for deleting ended jobs.
     sweep = periodic(5.0)
@@ -38,6 +38,8 @@ class Jobs(Relations):
     forged = scratch("client, reqid")
     # A submission of this tick that is invalid or not permitted, and the reason.
     refused = scratch("client, reqid -> error")
+    # A submission of this tick that may be the copy of a forgotten one. `receipts.py` fills this collection, and replies.
+    outdated_submission = scratch("client, reqid")
     # A valid submission that is not a retry, with the settings that the JobTracker stores in tables.
     wanted = scratch("client, reqid -> output, early, run, fills")
     # A submission in `wanted` whose output directory belongs to the running job `jobid`.
@@ -55,6 +57,8 @@ class Jobs(Relations):
     asked = scratch("jobid")
     # This client may not see this job, and gets the same replies as for an unknown job. `users.py` fills this collection.
     foreign = scratch("client, jobid")
+    # A client asks for the status of its own retired job. `receipts.py` fills this collection, and replies.
+    answered_by_receipt = scratch("client, reqid")
     # A running task of a job in `asked`, and the progress of its most advanced attempt.
     underway = scratch("jobid, taskid -> kind, progress")
     # The sum of the progress in `underway`, for the job's tasks of one kind.
@@ -75,13 +79,16 @@ class Jobs(Relations):
         self.refused <= (row(s, error=error) for s in self.submit
                          for error in [refusal(s in self.forged, s.settings, s.maps, s.reduces, s.hosts)] if error)
         self.wanted <= (row(s, output=x.output, early=x.early, run=x.run, fills=x.fills) for s in self.submit
-                        if s not in self.submission and s not in self.refused for x in [terms_of(s.settings)])
+                        if s not in self.submission and s not in self.refused and s not in self.outdated_submission
+                        for x in [terms_of(s.settings)])
         # Reject a job that would write to the output directory of a running job.
         self.contested <= (row(w, jobid=agg.min(d.jobid)) for w in self.wanted for d in self.destination(output=w.output)
                            if w.output and d in self.active)
         # Number the new jobs. `agg.rank` gives different numbers to the submissions of one tick.
+        # Of several submissions for one output, only the first counts. The others get their rejection when they are resent.
         self.new_job <= (row(w, jobid=max(self.last_job.jobid, self.first_job) + 1 + agg.rank((w.client, w.reqid)))
-                         for w in self.wanted if w not in self.contested)
+                         for w in self.wanted if w not in self.contested
+                         if not any(x.output and (x.client, x.reqid) < (w.client, w.reqid) for x in self.wanted(output=w.output)))
         self.last_job <+- (agg.max(n.jobid) for n in self.new_job)
 
         # Store each new job with its tasks: first the maps, then the reduces, then the commit task.
@@ -104,7 +111,8 @@ class Jobs(Relations):
         # Reply to new jobs, to retries, and to rejected submissions. The tables are durable, so a job is on disk before its reply is sent.
         self.submitted <~ (row(n, error="") for n in new)
         self.submitted <~ (row(s, jobid=self.submission[s].jobid, error="") for s in self.submit)
-        self.submitted <~ (row(s, jobid=0, error=self.refused[s].error) for s in self.submit)
+        # An accepted job stays accepted, even if the JobTracker has restarted with other options that would reject its copy.
+        self.submitted <~ (row(s, jobid=0, error=self.refused[s].error) for s in self.submit if s not in self.submission)
         self.submitted <~ (row(s, jobid=0, error=f"job {c.jobid} is running, and writes to the same directory, {self.wanted[c].output}")
                              for s in self.submit for c in self.contested(s))
 
@@ -160,11 +168,11 @@ class Jobs(Relations):
         self.job_status <~ (row(q, j, self.over[j], states=self.all_states[j].pairs, counters=shown(self.totals[j].pairs),
                                 maps_done=maps, map_progress=(maps + self.work[j.jobid, "map"].progress) / max(j.maps, 1),
                                 reduces_done=reduces, reduce_progress=(reduces + self.work[j.jobid, "reduce"].progress) / max(j.reduces, 1))
-                            for q in self.ask_status if q not in self.foreign for j in self.job(q)
+                            for q in self.ask_status if q not in self.foreign and q not in self.answered_by_receipt for j in self.job(q)
                             for maps, reduces in [(self.finished[j.jobid, "map"].tasks, self.finished[j.jobid, "reduce"].tasks)])
         # A job that does not exist, or that the client may not see, has the status UNKNOWN.
         self.job_status <~ ((q.client, q.jobtracker, q.reqid, q.jobid, "", "UNKNOWN", 0.0, 0.0, "", 0, 0, 0.0, 0, 0, 0.0, (), ())
-                            for q in self.ask_status if q not in self.job or q in self.foreign)
+                            for q in self.ask_status if (q not in self.job or q in self.foreign) and q not in self.answered_by_receipt)
 
     @rule
     def lists(self) -> None:
@@ -201,7 +209,6 @@ class Jobs(Relations):
             self.slowness <- (s for s in self.slowness(jobid=r.jobid))
             self.answered <- (a for a in self.answered(jobid=r.jobid))
             self.counter <- (c for c in self.counter(jobid=r.jobid))
-            self.submission <- (s for s in self.submission(jobid=r.jobid))
 
         # The newest `keep_jobs` jobs keep their name, status and times.
         # Count the newer jobs instead of subtracting job numbers, because a restart can leave a gap in the numbers.

@@ -8,15 +8,17 @@ from __future__ import annotations
 from bloompy import param
 from bloompy_mr.jobs.client_protocol import REQUESTS
 from bloompy_mr.rules.attempts import Attempts
+from bloompy_mr.rules.cleanup import Cleanup
 from bloompy_mr.rules.fcfs import Fcfs
 from bloompy_mr.rules.late import Reasons
+from bloompy_mr.rules.receipts import Receipts
 from bloompy_mr.rules.short_jobs import LateForShortJobs
 from bloompy_mr.rules.signatures import Signatures
 from bloompy_mr.rules.trackers import Trackers
 from bloompy_mr.rules.users import Users
 
 
-class FcfsJobTracker(Users, Signatures, Attempts, Trackers, Fcfs):
+class FcfsJobTracker(Users, Signatures, Receipts, Cleanup, Attempts, Trackers, Fcfs):
     """A JobTracker that serves jobs first come, first served, and starts no speculative attempts."""
 
     # The cluster page gets a view "jobs", which this function computes.
@@ -63,7 +65,7 @@ class JobTracker(FcfsJobTracker, LateForShortJobs, Reasons):
         remember_s: how long the cluster page shows a lost TaskTracker.
         retire_s, keep_jobs: the JobTracker forgets a finished job's tasks after `retire_s`, and forgets the job itself once there are
             `keep_jobs` newer jobs.
-            A submission that clients resend after `retire_s` runs again, so it must cover their `timeout_s` and `restart_s`.
+        keep_receipts: for so many retired jobs, and for a day, the client that submitted a job still gets its final status.
         slow_start: the share of the map tasks that must be done before reduce tasks start.
         commit_slots: how many jobs can publish their output at once on one TaskTracker, in addition to its map and reduce slots.
         ahead_s: if the tasks of a job finish within this time, a slot gets several of them at once. With 0, it gets one at a time.

@@ -16,7 +16,7 @@ from bloompy_mr.client import Client
 from bloompy_mr.data.default_sizes import SPLIT_BYTES
 from bloompy_mr.errors import JobError
 from bloompy_mr.io.file_systems import FS_SCHEME, BlockLocation
-from bloompy_mr.io.output_checks import prepare_output
+from bloompy_mr.io.output_checks import absolute_output, check_output, remove_superseded
 from bloompy_mr.io.splits import LEAST_BYTES, SPLIT_SLACK, InputFile, PlacedSplit, files_in, tasks_of
 from bloompy_mr.jobs.status import JobStatus
 from bloompy_mr.jobs.work_interface import RenamedSideFile
@@ -56,12 +56,14 @@ class StreamingSubmission:
 
         Ctrl-C kills the job. This method raises the same errors as `Client.run`.
         """
-        output = prepare_output(path_of(output), client.fs_secret)
+        output = absolute_output(path_of(output))
+        old_workplaces = check_output(output, client.fs_secret)
         inputs = list(map(path_of, inputs))
         tasks = self._tasks(client, inputs)
         input_uris = ",".join(uri_of(_absolute(path)) for path in inputs)
         variables = variables_of({INPUTS: input_uris[:VARIABLE_CHARACTERS], OUTPUT: uri_of(_absolute(output)), MAPS: len(tasks)})
         jobid = client.submit_work(evolve(self.work, variables={**self.work.variables, **variables}), tasks, output)
+        remove_superseded(old_workplaces, client.jobtracker, output, client.fs_secret)
         try:
             return client.wait(jobid, progress)
         except KeyboardInterrupt:

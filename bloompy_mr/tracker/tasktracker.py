@@ -12,8 +12,9 @@ import logging
 import shutil
 import tempfile
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from types import TracebackType
 from typing import IO, Any, Self
@@ -37,10 +38,11 @@ from bloompy_mr.data.map_output_files import index_path, map_output_path
 from bloompy_mr.data.shuffle_transfer import ShuffleServer
 from bloompy_mr.io.output_commit import JobOutput
 from bloompy_mr.io.temp_directories import own, remove_orphans
+from bloompy_mr.jobs.cleanup_orders import CLEANUP_CODE
 from bloompy_mr.jobs.client_protocol import FINAL, OLDEST_SERVER
 from bloompy_mr.jobs.job_signing import is_signed
-from bloompy_mr.jobs.jobfile import JobSettings, settings_of
-from bloompy_mr.rules.catching_up import CatchingUpSlots
+from bloompy_mr.jobs.jobfile import JobSettings, output_of, settings_of
+from bloompy_mr.rules.cleaning_slots import CleaningSlots
 from bloompy_mr.tracker.attempt_events import AttemptEvent
 from bloompy_mr.tracker.fork_server_launcher import ForkServerProcess
 from bloompy_mr.tracker.tasklogs import Key
@@ -83,10 +85,10 @@ class TaskTracker:
     The end of the `with` block then raises the error.
     """
 
-    program: CatchingUpSlots = set_at_start()
+    program: CleaningSlots = set_at_start()
     disk: DiskWatch = set_at_start()
     pool: WorkerPool = set_at_start()
-    node: Node[CatchingUpSlots] = set_at_start()
+    node: Node[CleaningSlots] = set_at_start()
 
     def __init__(
         self,
@@ -136,6 +138,7 @@ class TaskTracker:
         self._output_locks: dict[int, IO[Any] | None] = {}
         self._attempts: dict[Key, PoolAttempt] = {}  # The attempts that the rules have started and not yet released.
         self._cleanup_threads: list[threading.Thread] = []  # The threads that remove the temporary output of finished jobs.
+        self._ordered_cleanups: set[int] = set()  # The jobs for which such a thread carries out an order of the JobTracker.
         self._seq = itertools.count(1)  # Sequence numbers tell the rules the order of events.
 
     def __enter__(self) -> Self:
@@ -148,7 +151,7 @@ class TaskTracker:
                 raise cannot_listen(self._data_port.listen, error) from error
             data_address = self._data_port.address(shuffle.port)
             stack.callback(shuffle.close)
-            self.program = CatchingUpSlots(
+            self.program = CleaningSlots(
                 jobtracker=self.jobtracker,
                 incarnation=self._machine.token_hex(8),
                 host=self.host,
@@ -231,6 +234,7 @@ class TaskTracker:
         program.commit.on_insert(lambda row: self._send_to_attempt(row, tracker_protocol.Commit()))
         program.release.on_insert(self._release)
         program.forget_job.on_insert(self._forget)
+        program.cleanup_order.on_insert(self._clean_up)
 
     # -- callbacks from the rules to the pool, which run in the node's thread
 
@@ -296,15 +300,39 @@ class TaskTracker:
         shutil.rmtree(self._work_directory / f"job-{row.jobid}", ignore_errors=True)
         if lock_file := self._output_locks.pop(row.jobid, None):
             lock_file.close()
-        if output := self._outputs.pop(row.jobid, None):
-            self._cleanup_threads = [thread for thread in self._cleanup_threads if thread.is_alive()]
-            cleanup_thread = self._machine.thread(_discard_output, output, name=f"output of job {row.jobid}")
-            try:
-                cleanup_thread.start()
-            except RuntimeError as error:  # The system cannot start another thread.
-                _log.warning("%s, which a job used, cannot be removed: %s", output.workplace, error)
-            else:
-                self._cleanup_threads.append(cleanup_thread)
+        output = self._outputs.pop(row.jobid, None)
+        # A JobTracker without a store may accept a resent submission again after a restart. The new job then has the same workplace.
+        if output and output not in self._outputs.values():
+            self._start_cleanup(_discard_output, row.jobid, output)
+
+    def _clean_up(self, row: Any) -> None:
+        """Begin to carry out a `cleanup_order`. The job need not have run here."""
+        if row.jobid in self._ordered_cleanups or not is_signed(self.secret, CLEANUP_CODE, row.settings, row.signature):
+            return
+        self._outputs.pop(row.jobid, None)
+        self._forget(row)
+        self._start_cleanup(partial(self._discard_and_confirm, row.jobid), row.jobid, output_of(row.settings, self.fs_secret))
+
+    def _start_cleanup(self, remove: Callable[[JobOutput], object], jobid: int, output: JobOutput) -> None:
+        """Call `remove(output)` in a new thread."""
+        self._cleanup_threads = [thread for thread in self._cleanup_threads if thread.is_alive()]
+        cleanup_thread = self._machine.thread(remove, output, name=f"output of job {jobid}")
+        try:
+            cleanup_thread.start()
+        except RuntimeError as error:  # The system cannot start another thread.
+            _log.warning("%s, which a job used, cannot be removed: %s", output.workplace, error)
+        else:
+            self._cleanup_threads.append(cleanup_thread)
+
+    def _discard_and_confirm(self, jobid: int, output: JobOutput) -> None:
+        """Remove a job's temporary output, and tell the rules if it is gone. Otherwise the JobTracker repeats its order."""
+        self._ordered_cleanups.add(jobid)
+        try:
+            with suppress(BloomError, OSError):
+                if _discard_output(output) and not output.files.exists(output.workplace) and self.node.state == "running":
+                    self.program.cleaned.insert((jobid,))
+        finally:
+            self._ordered_cleanups.discard(jobid)
 
     # -- events from the pool to the rules, which a separate thread forwards
 
@@ -359,9 +387,11 @@ def _attempt_state(message: tracker_protocol.FromWorker) -> tuple[str, str, floa
     return None
 
 
-def _discard_output(output: JobOutput) -> None:
-    """Remove a job's temporary output, and log a warning if that fails."""
+def _discard_output(output: JobOutput) -> bool:
+    """Remove a job's temporary output. If that fails, log a warning and return False."""
     try:
         output.discard()
     except (BloomError, OSError) as error:
         _log.warning("%s, which a job used, cannot be removed: %s", output.workplace, error)
+        return False
+    return True

@@ -11,7 +11,7 @@ import tempfile
 import time
 from collections import Counter
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from random import Random
 from unittest.mock import patch
@@ -19,6 +19,7 @@ from unittest.mock import patch
 import bloompy_fs
 from bloompy.sim import Faults, SimNode, Simulation
 from bloompy_mr import Job, LocalCluster, count
+from bloompy_mr.errors import UnknownJob
 from bloompy_mr.io.file_systems import TaskFileSystem, files_of
 from tests.stack.searches import Search
 
@@ -123,7 +124,9 @@ def check_output(files: TaskFileSystem, output: str, parts: int) -> None:
     assert sorted(lines) == sorted(f"{word}\t{times}" for word, times in Counter(TEXT.split()).items()), "the output is wrong"
 
 
-def run_and_check(sim: Simulation, cluster: LocalCluster, root: str, reduces: int, others: list[SimNode], aims: tuple[Stage, ...] = STAGES) -> None:
+def run_and_check(
+    sim: Simulation, cluster: LocalCluster, root: str, reduces: int, others: list[SimNode], aims: tuple[Stage, ...] = STAGES
+) -> None:
     """Count the words of the file `in` below `root` under outages, and check all that the job leaves there."""
     files = files_of(root, cluster.fs_secret)
     output = f"{root}/out"
@@ -137,13 +140,6 @@ def run_and_check(sim: Simulation, cluster: LocalCluster, root: str, reduces: in
     job = Job(name="count", map=counter.map, combine=sim.choose((None, add)), reduce=counter.reduce, reduces=reduces)
     jobid = cluster.client.submit(job, f"{root}/in", output, split_bytes=SPLIT_BYTES)
 
-    present_at_end = []
-
-    @sim.always
-    def note_who_sees_the_end() -> None:
-        if not present_at_end and has_ended(sim):
-            present_at_end.extend(tracker.served for tracker in cluster.tasktrackers.values() if tracker.up)
-
     stages = sorted(sim.operations(2, lambda _: sim.choose(aims)), key=aims.index)
     ends = [cause_outage(sim, cluster, stage, [sim["jobtracker"], *others]) for stage in stages]
     sim.run(until=max([sim.now, *ends]))
@@ -155,9 +151,7 @@ def run_and_check(sim: Simulation, cluster: LocalCluster, root: str, reduces: in
     def leftovers() -> list[str]:
         of_trackers = [f"{tracker.host}: {path.name}" for tracker in cluster.trackers for path in tracker.pool.directory.glob("job-*")]
         attempts = [f"{tracker.host}: attempt {key}" for tracker in cluster.trackers for key in tracker.pool.processes]
-        # An attempt that was given up may create the job's workplace again. If its TaskTracker then crashes, nobody knows of that.
-        may_keep_workplace = any(tracker not in cluster.trackers for tracker in present_at_end)
-        workplaces = [] if may_keep_workplace else sorted({*files.names(f"{root}/")} - {"in", "out"})
+        workplaces = sorted({*files.names(f"{root}/")} - {"in", "out"})
         return [*of_trackers, *attempts, *workplaces, *sorted({*files.names(output)} - names)]
 
     deadline = sim.now + 60
@@ -171,23 +165,77 @@ def run_and_check(sim: Simulation, cluster: LocalCluster, root: str, reduces: in
 # -- workloads
 
 
-def a_job_on_local_files(sim: Simulation, aims: tuple[Stage, ...] = STAGES) -> None:
+@contextmanager
+def local_input() -> Iterator[Path]:
+    """Yield a new directory with the file `in`."""
     root = Path(tempfile.gettempdir(), f"bloompy-job-{os.getpid():010}")  # The path is in the trace, so a replay needs the same one.
+    shutil.rmtree(root, ignore_errors=True)
+    root.mkdir()
+    try:
+        (root / "in").write_text(TEXT)
+        yield root
+    finally:
+        shutil.rmtree(root)
+
+
+def a_job_on_local_files(sim: Simulation, aims: tuple[Stage, ...] = STAGES) -> None:
     reduces = sim.integer(1, 3)
 
     def success_means_complete() -> None:
         if os.path.exists(f"{root}/out/_SUCCESS"):
             assert sum(name.startswith("part-") for name in os.listdir(root / "out")) == reduces, "_SUCCESS is there before all parts"
 
-    shutil.rmtree(root, ignore_errors=True)
-    root.mkdir()
-    try:
-        (root / "in").write_text(TEXT)
+    with local_input() as root:
         sim.always(success_means_complete)
         with tiny_buffers(), LocalCluster(3, map_slots=1, reduce_slots=1, sim=sim, **TIMEOUTS) as cluster:
             run_and_check(sim, cluster, str(root), reduces, [], aims)
-    finally:
-        shutil.rmtree(root)
+
+
+def a_job_whose_replies_are_lost(sim: Simulation) -> None:
+    """The client hears nothing from the arrival of its submission until long after the job's retirement."""
+    with (
+        local_input() as root,
+        LocalCluster(2, sim=sim, retire_s=sim.choose((0.0, 2.0)), keep_jobs=sim.choose((0, 100)), **TIMEOUTS) as cluster,
+    ):
+        jobtracker = sim["jobtracker"]
+        requests = sim.link("clients", "jobtracker")
+        replies = sim.link("jobtracker", "clients")
+
+        async def lose_replies(sent_bytes: int) -> None:
+            while requests.sent_bytes < sent_bytes + 1_000:  # Only a submission is that large.
+                await sim.sleep(0.0002)
+            replies.drop = 1.0
+            await sim.sleep(2)
+            requests.drop = sim.choose((0.0, 1.0))
+            await sim.sleep(sim.integer(0, 10))
+            if sim.chance(0.5) and jobtracker.up:
+                jobtracker.power_loss(down_s=0.3)
+            await sim.sleep(12)
+            requests.drop = replies.drop = 0.0
+
+        cluster.client.jobs()
+        sim.spawn(lose_replies(requests.sent_bytes))
+        counter = WordCount()
+        job = Job(map=counter.map, reduce=sim.choose((None, counter.reduce)))
+        status = cluster.client.run(job, root / "in", root / "out", split_bytes=SPLIT_BYTES)
+        assert (status.jobid, status.maps_done, status.counters) == (1, status.maps, {"lines": len(LINES)})
+        sim.run_until(lambda: jobtracker.up)
+        assert [last.jobid for last in jobtracker.last_job] == [1], "the submission has become a second job"
+
+
+def a_job_that_is_killed_during_a_crash(sim: Simulation) -> None:
+    """No TaskTracker that knows the job lives to see its end."""
+    with local_input() as root, LocalCluster(1, sim=sim, retire_s=0.0, keep_jobs=0, **TIMEOUTS) as cluster:
+        jobid = cluster.client.submit(WordCount, root / "in", root / "out", side_files=[str(root / "in")])
+        sim.run(for_s=sim.integer(0, 12) / 10)
+        cluster.kill_tasktracker("tasktracker1")
+        with suppress(UnknownJob):  # Faults may delay the request until the job is forgotten.
+            cluster.client.kill(jobid)
+        if sim.chance(0.5) and sim["jobtracker"].up:
+            sim["jobtracker"].power_loss(down_s=0.3)
+        sim.run(for_s=sim.choose(OUTAGES_S))
+        cluster.start_tasktracker(sim.choose(("tasktracker1", "tasktracker2")))
+        sim.must(lambda: {*os.listdir(root)} <= {"in", "out"}, within_s=60, name="the workplace goes")
 
 
 def a_job_with_outages_in_its_commit(sim: Simulation) -> None:
@@ -202,4 +250,10 @@ def a_job_on_the_file_system(sim: Simulation) -> None:
             run_and_check(sim, cluster, f"fs://{storage.namenode}", sim.integer(1, 3), [sim["namenode"], sim["datanode0"]])
 
 
-SEARCHES = [Search(a_job_on_local_files, FAULTS, 60), Search(a_job_with_outages_in_its_commit, FAULTS, 30), Search(a_job_on_the_file_system, FAULTS, 20)]
+SEARCHES = [
+    Search(a_job_on_local_files, FAULTS, 60),
+    Search(a_job_with_outages_in_its_commit, FAULTS, 30),
+    Search(a_job_on_the_file_system, FAULTS, 20),
+    Search(a_job_whose_replies_are_lost, FAULTS, 10),
+    Search(a_job_that_is_killed_during_a_crash, FAULTS, 10),
+]

@@ -21,7 +21,11 @@ def keep_writing(sim, fs, name):
 
 @pytest.mark.parametrize("partitions", [1, 2])
 def test_writes_fail_only_while_no_member_has_room(partitions):
-    with closing(Simulation(trace=False)) as sim, LocalCluster(1, namenodes=3, partitions=partitions, sim=sim) as cluster, cluster.client() as fs:
+    with (
+        closing(Simulation(trace=False)) as sim,
+        LocalCluster(1, namenodes=3, partitions=partitions, sim=sim) as cluster,
+        cluster.client() as fs,
+    ):
         fs.mkdir("/old")
         filled = []
 

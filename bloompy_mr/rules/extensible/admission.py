@@ -38,6 +38,7 @@ class Admission(Users):
     def screen_submissions(self) -> None:
         # These are the submissions that `jobs.py` and `users.py` do not refuse. Reading `refused` instead would make a cycle.
         self.screened_submission <= (row(s, pairs=pairs, faults=faults) for s in self.submit if s not in self.submission
+                                     if s not in self.outdated_submission
                                      if not refusal(s in self.forged, s.settings, s.maps, s.reduces, s.hosts)
                                      if not ban(self.submitters, s.client, s.settings)
                                      for pairs, faults in [self.typed_job_values(s.settings)])

@@ -9,9 +9,11 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable
 from typing import Any
+from unittest.mock import patch
 
 from attrs import evolve
 
+from bloompy.machine import REAL_MACHINE
 from bloompy_mr.examples.wordcount import make
 from bloompy_mr.io.splits import Split
 from bloompy_mr.jobs import jobfile
@@ -21,7 +23,7 @@ from bloompy_mr.rules.slots import Slots
 
 SECRET = b"secret of the tests"
 KINDS = {"fcfs": FcfsJobTracker, "late": LateJobTracker, "default": JobTracker, "made": make_jobtracker}
-SENT = {"launch": "runs", "commit": "commits", "release": "drops", "forget_job": "forgets"}
+SENT = {"launch": "runs", "commit": "commits", "release": "drops", "forget_job": "forgets", "cleanup_order": "cleans"}
 SILENT = ("job_file", "map_output")
 """What stories ask for by `sent`."""
 
@@ -80,7 +82,7 @@ class Stage:
         for channel, rows in self.last.items():
             for row in sorted(rows):
                 if channel in SENT and row[-1] != "SUCCEEDED":
-                    found[f"{row[0]} {SENT[channel]}"][str(row[1]) if channel == "forget_job" else called(*row[1:4])] = None
+                    found[f"{row[0]} {SENT[channel]}"][str(row[1]) if channel in ("forget_job", "cleanup_order") else called(*row[1:4])] = None
                 elif channel not in (*SENT, *SILENT):
                     found[channel][" ".join(str(value) for value in row[3:] if value != "")] = None
         return ", ".join(f"{who} {' '.join(what)}" for who, what in sorted(found.items())) or "nothing"
@@ -112,12 +114,13 @@ class Stage:
 
     def job(self, maps: str, reduces: str, *more: str, jobtracker: str = "jt", secret: bytes = SECRET) -> None:
         """A job of so many tasks; more: `user=ann`, `priority=1`, `output=/out`, `request=7`, `client=a`, `early=1`, `hosts=h1,h2/h3` (by map), `far=150`
-        (the only map near t1), `maps=3` (as it says)."""
+        (the only map near t1), `maps=3` (as it says), `signed=5` (the time on its client's clock)."""
         given = dict(word.split("=") for word in more)
         splits = tuple(Split(f"/in/{i}", 0, 10) for i in range(int(maps)))
         early = tuple(map(int, given["early"].split(","))) if "early" in given else ()
         output = given["output"] if "output" in given else f"/out/{self.next()}"
-        file = jobfile.make(evolve(make(), reduces=int(reduces)), splits, output, secret, early=early)
+        with patch.object(REAL_MACHINE, "time", lambda: float(given.get("signed", self.now))):
+            file = jobfile.make(evolve(make(), reduces=int(reduces)), splits, output, secret, early=early)
         hosts = tuple(tuple(one.split(",")) for one in given["hosts"].split("/")) if "hosts" in given else ((),) * len(splits)
         hosts = tuple((("elsewhere", "h1")[i == int(given["far"])],) for i in range(len(splits))) if "far" in given else hosts
         request = int(given.get("request", 0)) or self.next()
@@ -149,6 +152,10 @@ class Stage:
     def unfetched(self, tracker: str, map_: str, reduce: str) -> None:
         """A reduce task could not fetch the output of a map."""
         self.jt.fetch_failure.insert(("jt", tracker, *attempt(map_), *attempt(reduce)[1:], self.next()))
+
+    def cleaned(self, tracker: str, job: str) -> None:
+        """A tracker has removed the workplace of a job."""
+        self.jt.cleanup_done.insert(("jt", tracker, int(job)))
 
     def second(self, tracker: str, name: str, kind: str = "map") -> None:
         """As a speculative policy would: another attempt of a running task."""
@@ -189,7 +196,7 @@ class Stage:
 
     def tables(self) -> str:
         """Those that hold something of jobs."""
-        kept = {"last_job", "tracker", "last_seen", "silent"}
+        kept = {"last_job", "tracker", "last_seen", "silent", "receipt_horizon"}
         names = [one.name for one in type(self.jt).program_ir.collections if one.kind == "table" and one.name not in kept]
         return " ".join(name for name in names if len(getattr(self.jt, name))) or "nothing"
 

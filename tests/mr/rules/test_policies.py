@@ -135,7 +135,6 @@ def test_all_jobs_succeed_with_any_scheduling(seeds: Seeds) -> None:
 def all_jobs_succeed(choice: Choice, sim: Simulation) -> None:
     lag = {"speculative_lag_s": 2.0} if choice[2] in ("native", "late-published") else {}
     scheduling = dict(zip(("policy", "locality_wait_s", "speculation"), choice, strict=True)) | TERMS[choice[0]] | lag
-    # `retire_s` outlasts the faults. Otherwise a client that has lost all replies could submit a retired job again.
     cluster = start_cluster(sim, (5, 1, 1), heartbeat_s=1.0, expiry_s=4.0, max_attempts=20, retire_s=45.0, **scheduling)
     jt = sim["jobtracker"]
     if choice[0] == "capacity":

@@ -27,6 +27,7 @@ from bloompy.ui.cluster.site import cluster_site
 from bloompy_mr import Client, Flow, Job, TaskTracker, files
 from bloompy_mr.commands import mr
 from bloompy_mr.examples import wordcount
+from bloompy_mr.jobs import jobfile
 from bloompy_mr.node import jobtracker_node
 from bloompy_mr.policies import Fcfs, jobtracker_class, make_jobtracker
 from bloompy_mr.rules.messages import Messages
@@ -59,6 +60,30 @@ def with_standbys(scheduling: tuple[str, float, str]) -> Any:
 def start_cluster(sim: Simulation, scheduling: tuple[str, float, str] = SCHEDULING[0]) -> tuple[Any, list[Workers], Any]:
     """Return the JobTracker's group, the workers of the TaskTrackers, and a client."""
     return sim.add(with_standbys(scheduling), "jt", secret=SECRET), add_trackers(sim), sim.add(Messages, "client")
+
+
+@pytest.mark.slow
+def test_a_standby_takes_over_from_a_full_leader_and_knows_its_retired_jobs() -> None:
+    with closing(Simulation(trace=False)) as sim:
+        group = sim.add(with_standbys(SCHEDULING[0]), "jt", secret=SECRET, retire_s=0.0, keep_jobs=0)
+        client = sim.add(Messages, "client")
+        file = jobfile.make(Job(map=divmod), (), "", SECRET)
+
+        def submit(reqid: int) -> int:
+            request = ("jt", "client", reqid, "empty", "ann", 0, 0, 0, (), file.code, file.settings, file.signature)
+            reply = client.call("submit", request, reply="submitted", timeout_s=20)
+            sim.run_until(reply.done)
+            return int(reply.result().jobid)
+
+        assert submit(1) == 1
+        sim.run(for_s=6)
+        assert not group.job
+        full = group.leader
+        full.disk.free_bytes = 0
+        assert submit(2) == 2
+        sim.run(for_s=3)
+        assert group.leader not in (None, full)
+        assert submit(1) == 1
 
 
 def repeated_tasks(jobtracker: Any, lives: list[Workers]) -> set[tuple[int, int]]:
