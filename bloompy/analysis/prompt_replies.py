@@ -1,31 +1,95 @@
 """Finds out whether a program answers a request in the tick that reads it, or never. Such replies are *prompt*.
 
 A caller who has given up on a request needs to know this: if the replies are not prompt, one may still come, and look like the reply to
-its next request. The analysis is cautious. It may miss that replies are prompt, but it never takes late ones for prompt.
+its next request. So the analysis says "prompt" only if nothing in the node can answer later: no rule, no callback, no thread that
+reads a table, and no worker that polls for the request and reports back.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Sequence
 
-from bloompy.analysis.dependencies import references
+from bloompy.analysis.dependencies import expressions
+from bloompy.analysis.request_flow import reads_of, rules_downstream
 from bloompy.ir.equality_condition_classes import EquivalenceClasses, column_of, equalities
-from bloompy.ir.nodes import Expression, Field, Lookup, Program, Python, Rule, Scan
+from bloompy.ir.nodes import Expression, Field, Get, Iterate, Lookup, Program, Python, RowVariable, Rule, Scan, Variable
+from bloompy.ir.walk import parts, target_names
 
 _LASTS_ONE_TICK = ("scratch", "temporary", "input", "output")
 
 
-def replies_are_prompt(program: Program, request: str, reply: str, matched: Iterable[str]) -> bool:
+def replies_are_prompt(program: Program, request: str, reply: str, matched: Sequence[str], watched: frozenset[str] = frozenset()) -> bool:
     """Return whether a reply to a row of `request` can only come in the tick that reads the row.
 
     Args:
         program: the program that gets the request.
         request, reply: the names of two collections.
         matched: the columns of `reply` that say to which request a row belongs.
+        watched: the collections that have `on_insert` callbacks.
     """
+    if not rules_answer_at_once(program, request, reply, matched):
+        return False
+    reply_rules = [rule for rule in program.rules if rule.head == reply]
+    own_copies = _Copies(program, {request})
+    client = program.schemas[reply].address
+    positions = [program.schemas[reply].index[name] for name in matched]
+    own_rules = [rule for rule in reply_rules if all(own_copies.fills(rule, position) for position in positions)]
+    if not own_rules:
+        return False
+    # A lookup drops the row if its key is missing. The other rules answer whenever their body holds.
+    answered = [set(rule.query.body) for rule in own_rules if not any(isinstance(node, Lookup) for node in expressions(rule.query))]
+    if any(len(body) == 1 and isinstance(scan, Scan) and scan.collection == request for body in answered for scan in body):
+        return True
+    # Some requests may get no reply in their tick. These rules handle them, and must not show them to anybody who could answer.
+    candidates = [rule for rule in program.rules if not any(body <= set(rule.query.body) for body in answered) and rule.head != reply]
+    leftovers = list(rules_downstream(program, request, candidates))
+    reached = {rule.head for rule in leftovers}
+    if any(name == request or not reached.isdisjoint((name, program.by_name[name].of)) for name in watched):
+        return False
+    if len(own_rules) < len(reply_rules) and any(
+        program.by_name[name].kind == "channel" and _reads_state(program, name) for name in reached
+    ):
+        return False
+    address = None if client is None else program.schemas[request].index.get(program.schemas[reply].names[client])
+    return address is None or not _keeps_column(program, leftovers, (request, address))
+
+
+def _reads_state(program: Program, channel: str) -> bool:
+    """Return whether a channel may carry more than what has just arrived, such as the stored requests for a worker."""
+    return any(program.by_name[name].kind != "channel" for rule in program.rules if rule.head == channel for name in reads_of(rule))
+
+
+def _keeps_column(program: Program, rules: list[Rule], column: tuple[str, int]) -> bool:
+    """Return whether some rules can store the value of a column in a table. A column is the name of a collection and a position."""
+    columns = {column}
+    heads = [(rule, position, value) for rule in rules if rule.operator != "<-" for position, value in enumerate(rule.query.head)]
+    while added := {(rule.head, position) for rule, position, value in heads if _may_contain(value, rule, columns)} - columns:
+        columns |= added
+    return any(program.by_name[name].kind == "table" for name, _ in columns)
+
+
+def _may_contain(value: Expression, rule: Rule, columns: set[tuple[str, int]]) -> bool:
+    """Return whether an expression of a rule may contain the value of one of these columns."""
+    match value:
+        case Field(RowVariable(_, collection), _, position):
+            return (collection, position) in columns
+        case RowVariable(_, collection) | Lookup(collection) | Get(collection) if any(name == collection for name, _ in columns):
+            return True
+        case Variable(name):
+            for clause in rule.query.body:
+                if isinstance(clause, Scan | Iterate) and name in target_names(clause.target):
+                    if isinstance(clause, Iterate) or (index := column_of(value, clause)) is None:
+                        return True
+                    return (clause.collection, index) in columns
+    return any(_may_contain(part, rule, columns) for part in parts(value))
+
+
+def rules_answer_at_once(program: Program, request: str, reply: str, matched: Sequence[str]) -> bool:
+    """Return whether each reply answers a row that has just arrived, and the rules pass no request on. That is a part of the proof."""
     if request not in program.by_name or reply not in program.by_name:
         return False
-    copies = _Copies(program, request)
+    # Several channels may share a reply, as `put` and `get` do.
+    copies = _Copies(program, {request, *(declared.name for declared in program.collections if declared.kind == "channel")})
     positions = [program.schemas[reply].index.get(name) for name in matched]
     reply_rules = [rule for rule in program.rules if rule.head == reply]
     is_derived_at_once = program.by_name[reply].kind != "table" and all(rule.operator in ("<=", "<~") for rule in reply_rules)
@@ -37,7 +101,7 @@ def replies_are_prompt(program: Program, request: str, reply: str, matched: Iter
     # A request may also name the node that gets it next. So a channel must call its address as the reply does.
     reply_schema = program.schemas[reply]
     client = reply_schema.names[reply_schema.address or 0] if program.by_name[reply].kind == "channel" else None
-    for rule in _rules_downstream(program, request):
+    for rule in rules_downstream(program, request, program.rules):
         head = program.by_name[rule.head]
         address = head.schema.address or 0
         if head.kind == "channel" and not (head.schema.names[address] == client and copies.fills(rule, address)):
@@ -45,24 +109,10 @@ def replies_are_prompt(program: Program, request: str, reply: str, matched: Iter
     return True
 
 
-def _rules_downstream(program: Program, collection: str) -> Iterator[Rule]:
-    """Yield the rules that read a collection, or anything that follows from it."""
-    reached = {collection}
-    rules = [(rule, {read.collection for read in references(rule, {})}) for rule in program.rules if rule.head]
-    while readers := [rule for rule, read in rules if not reached.isdisjoint(read)]:
-        yield from readers
-        rules = [(rule, read) for rule, read in rules if reached.isdisjoint(read)]
-        reached |= {rule.head for rule in readers}
-        reached |= {declared.name for declared in program.collections if declared.of in reached}
-
-
 class _Copies:
-    """Knows which columns only have values from the requests of the current tick.
+    """Knows which columns only have values that have arrived in the current tick, in one of the collections `requests`."""
 
-    Several channels may share a reply, as `put` and `get` do. So each channel on which the program never sends counts as a request.
-    """
-
-    def __init__(self, program: Program, request: str) -> None:
+    def __init__(self, program: Program, requests: set[str]) -> None:
         self._program = program
         rules_by_head: dict[str, list[Rule]] = {}
         for rule in program.rules:
@@ -73,7 +123,7 @@ class _Copies:
             columns = {(collection.name, position) for position in range(collection.schema.width)}
             rules = rules_by_head.get(collection.name, [])
             if not rules:
-                if collection.kind == "channel" or (collection.name == request and collection.kind != "table"):
+                if collection.name in requests and collection.kind != "table":
                     self._columns |= columns
             elif collection.kind in _LASTS_ONE_TICK and all(rule.operator in ("<=", "=") for rule in rules):
                 candidates |= columns

@@ -786,6 +786,10 @@ class Machine:
         """Use the callbacks of another machine from now on, also those that it gets later. The replicas in a simulation do this."""
         self._listeners = other._listeners
 
+    def watched_collections(self) -> frozenset[str]:
+        """Return the names of the collections for which a callback is registered."""
+        return frozenset(self._listeners)
+
     def listens_to(self, collection: str) -> bool:
         """Return whether a callback is registered for this collection."""
         return collection in self._listeners

@@ -207,7 +207,7 @@ class AmbiguousReply(CallTimeout):
     """The reply to a `call` cannot be told from the reply to another call, because both have the same values in the matched columns.
 
     Give the request and the reply a key column such as `no`, with another value in each call. If one reply answers several requests,
-    `send` all but one of them. The message says whether the request was sent.
+    pass `share_reply=True` to their calls. The message says whether the request was sent.
 
     Example:
         from bloompy.sim import Simulation
@@ -218,11 +218,19 @@ class AmbiguousReply(CallTimeout):
 
         sim = Simulation(allow="undeliverable")
         client = sim.add(Client, "c")
-        client.call("pay", ("slow", "c", 1), reply="paid", timeout_s=5)
+        client.call("pay", ("slow", "c", 1), reply="paid", timeout_s=5, share_reply=False)
         client.call_sync("pay", ("slow", "c", 2), reply="paid", timeout_s=1)
     """
 
     code = "BLM414"
+
+
+class GuessedReply(RuntimeWarning):
+    """The replies to two calls look the same, and bloompy has guessed which call a reply belongs to. The message says how.
+
+    Give the request and the reply a key column such as `no`, with another value in each call. Or pass `share_reply` to the calls.
+    If you turn this warning into an error, the later call raises it, and its request is not sent.
+    """
 
 
 class TooFewOpenFiles(BloomError, OSError):

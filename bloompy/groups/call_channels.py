@@ -10,14 +10,26 @@ PROBE = "call:probe"
 """A caller misses the reply to a request, and asks whether it can still come. `matched` names the correlation columns of the reply."""
 PROBED = "call:probed"
 """The receiver has read all earlier input, and sent its replies. With `is_prompt`, its rules never answer in a later tick."""
+VERDICT = "call:verdict"
+"""The immediate answer to a probe whose number is at least `FIRST_QUESTION`. `runtime/reply_verdicts.py` explains the columns."""
+FIRST_QUESTION = 2**40
+"""Release 0.3.0 never uses such a number, and answers it with `PROBED`. So neither side gets a channel that it does not know."""
 UNSENT = "call:unsent"
 """A node could not send a row of `reply`. `digests` has (name, hash of the value) for its small columns, to find the call."""
 
-_TYPES: dict[str, Any] = {"str": str, "int": int, "bool": bool, "Texts": tuple[str, ...], "Digests": tuple[tuple[str, int], ...]}
+_TYPES: dict[str, Any] = {
+    "str": str,
+    "int": int,
+    "bool": bool,
+    "Guess": bool | None,
+    "Texts": tuple[str, ...],
+    "Digests": tuple[tuple[str, int], ...],
+}
 
 CALL_CHANNELS = {
     PROBE: parse_schema("@server: str, client: str, number: int, request: str, reply: str, matched: Texts", _TYPES.__getitem__),
     PROBED: parse_schema("@client: str, number: int, is_prompt: bool", _TYPES.__getitem__),
+    VERDICT: parse_schema("@client: str, number: int, is_prompt: bool, is_shared: Guess, partners: Texts", _TYPES.__getitem__),
     UNSENT: parse_schema("@client: str, reply: str, digests: Digests, reason: str", _TYPES.__getitem__),
 }
 """The schemas of the channels, by name."""

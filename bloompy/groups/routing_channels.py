@@ -83,7 +83,7 @@ class CallForm(NamedTuple):
     matched: tuple[tuple[int, int], ...]
 
 
-class Ticket(msgspec.Struct, array_like=True):
+class Ticket(msgspec.Struct, array_like=True, omit_defaults=True):
     """Identifies the calls in one frame, which has one row of `form.request` for each.
 
     Attributes:
@@ -91,6 +91,8 @@ class Ticket(msgspec.Struct, array_like=True):
         is_repeated: whether the calls have been sent before.
         callers: the caller of each call. A caller is a random number, and has one call at a time.
         numbers: the number of each call. A caller's numbers grow.
+        share_reply: whether the calls share their reply with the client's other calls that wait for it. With None, the rules decide.
+            Releases before 0.4.0 neither send nor read this field.
     """
 
     form: CallForm
@@ -98,6 +100,7 @@ class Ticket(msgspec.Struct, array_like=True):
     is_repeated: bool
     callers: list[Number]
     numbers: list[Number]
+    share_reply: bool | None = None
 
 
 class Receipt(msgspec.Struct, array_like=True):

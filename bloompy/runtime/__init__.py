@@ -8,7 +8,7 @@ Where to begin:
   Its base class in `node_lifecycle.py` starts and stops it, from any thread or task.
 - `clients/`: clients, which exchange messages with nodes but run no rules.
 - `reply_matching.py` finds the reply to a call. `call_lines.py` lets calls take turns if their replies look the same, with the probes of
-  `call_notices.py`.
+  `call_notices.py`. `call_sharing.py` decides which calls share a reply instead, from the verdicts of `reply_verdicts.py`.
 - `not_running.py`: what callers get from a node, client or cluster that has not started, or has ended.
 - `group_routing.py`, `member_gate.py` and `member_start.py`: how rows reach a group, and what its members do differently.
   `group_calls.py` lets a call to replicas take effect once. `bulk_repeats.py` keeps it from repeating large requests too early.

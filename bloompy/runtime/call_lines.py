@@ -1,33 +1,37 @@
 """Lets calls take turns if their replies would look the same, so that no call ends with the reply to another one.
 
-The calls that wait for the same values in the same correlation columns form a *line*. Only one request of a line is in flight at a time,
-perhaps in several equal copies. Other requests wait unsent. Most lines have a single call, because most requests have an id.
+The calls that wait for the same values in the same correlation columns form a *line*. Most lines have a single call, because most requests
+have a number. Otherwise only those requests of a line are in flight together that share their reply: equal ones, and those for which
+`call_sharing.py` says so. The others wait unsent. They also wait for the lines that overlap with theirs, as `line_index.py` defines it.
 
 A call that ends without its reply leaves an *overdue* reply behind. A retry may take that reply, but another request must not. So another
 request waits until one of these happens:
 
 - The overdue reply arrives.
-- The receiver answers a *probe*: it has read all earlier input, and its rules answer at once or never.
-- The reply is `LATE_S` overdue, and the receiver has read all earlier input. The reply is then probably lost, and we log a warning.
+- The receiver answers a *probe*: it has read all earlier input, and it answers at once or never.
+- The reply is `LATE_S` overdue, and the receiver has read all earlier input. The reply is then probably lost, and we warn.
 
 A request with the same key as the ended one, but other values in its further columns, may be a retry or a new request. A retry must not
-time out unsent. So it waits for at most half of its timeout, and then leaves as a retry, with a warning.
-If it is inserted into a program that answers later, it leaves at once: a further column may name the server to ask.
+time out unsent. So it leaves with a warning after half of its timeout, unless the same receiver has not even read the earlier request.
 """
 
 from __future__ import annotations
 
-import logging
 import math
-from functools import partial
+from contextlib import suppress
+from functools import cached_property, partial
 from itertools import count
 from typing import Any, NamedTuple, Protocol
 
-from attrs import Factory, define
+from attrs import Factory, define, field
 
+from bloompy.errors import GuessedReply
 from bloompy.interfaces import Clock, Timer
 from bloompy.ir.program import Program
-from bloompy.runtime.pending_call import PendingCall, ReplyColumns, ReplyKey, short_repr
+from bloompy.runtime.call_sharing import MAY_STILL_COME, TAKEN_FOR_RETRY, CallSharing, Plan
+from bloompy.runtime.line_index import LineIndex
+from bloompy.runtime.pending_call import PendingCall, ReplyKey, RequestSummary, short_repr
+from bloompy.runtime.reply_verdicts import Verdict
 from bloompy.schema import PlainRow
 
 LATE_S = 8.0
@@ -37,38 +41,12 @@ FORGET_S = 120.0
 PROBE_S = 0.1
 """The first pause between two probes. Later ones double, up to `_LONGEST_PROBE_S`."""
 _LONGEST_PROBE_S = 1.0
+_VERDICT_S = 0.01
+"""The first pause before a call looks again for a missing verdict. The handshake may show that the receiver is too old to send one."""
 _ROUNDING_S = 0.001
 """Rounding can make a timer fire this much too early."""
 MAX_IDLE_LINES = 10_000
 """We remember the overdue replies of this many lines in which no call waits."""
-
-REMEDY = (
-    "give the request and the reply a key column such as `no`, with another value in each call; "
-    "if one reply answers several requests, `send` all but one of them"
-)
-_MAY_STILL_COME = f"if that reply still comes, the next call takes it for its own: {REMEDY}"
-_TAKEN_FOR_RETRY = f"the next call has the same key but other values, and counts as its retry. If it is a new request, {REMEDY}"
-
-_LOG = logging.getLogger("bloompy.client")
-
-
-class EndedRequest(NamedTuple):
-    """What we keep of the request of a call that has ended. The row itself may be large.
-
-    Attributes:
-        collection, columns: the name of the request's collection, and the correlation columns of its reply.
-        address, partition: where it went. The address is None for an inserted row.
-        key, content: the hash and the beginning of its key, and of all its values. Both leave out the address.
-        text: the request, for people.
-    """
-
-    collection: str
-    columns: ReplyColumns
-    address: Any
-    partition: int
-    key: tuple[int, str]
-    content: tuple[int, str]
-    text: str
 
 
 class Prober(Protocol):
@@ -77,10 +55,10 @@ class Prober(Protocol):
     def partition_of(self, call: PendingCall) -> int:
         """Return the index of the partition that gets a request, or 0 if it goes to no group."""
 
-    def is_prompt_here(self, request: EndedRequest) -> bool:
-        """Return whether this node's own rules answer a request in the tick that reads it, or never."""
+    def verdict_on(self, request: RequestSummary) -> Verdict | None:
+        """Return how the receiver of a request answers it. If that is not known yet, return None, and later call `note_verdict`."""
 
-    def probe(self, request: EndedRequest, number: int) -> bool:
+    def probe(self, request: RequestSummary, number: int) -> bool:
         """Send a probe, whose answer goes to `CallLines.take_probe_answer`. Return False if the receiver cannot answer probes."""
 
 
@@ -99,7 +77,7 @@ class _Overdue:
         pause_s: how long to wait for the answer to the next probe.
     """
 
-    request: EndedRequest
+    request: RequestSummary
     first_call: int
     replies: int
     since: float
@@ -109,21 +87,37 @@ class _Overdue:
     pause_s: float = PROBE_S
 
 
+class _Place(NamedTuple):
+    """The place of a call that waits unsent.
+
+    Attributes:
+        number: later calls have greater ones, in all lines.
+        since: when the call began.
+        may_be_retry: whether it has the key of the request whose reply was overdue then.
+    """
+
+    number: int
+    since: float
+    may_be_retry: bool
+
+
 @define(eq=False)
 class CallLine:
     """The calls that wait for the same values in the same columns.
 
     Attributes:
+        key: those columns and values.
         sent: the calls in flight.
-        queued: the calls whose turn has not come, in order. Each has the time at which it leaves as a retry, or infinity.
+        queued: the calls whose turn has not come, in order.
         overdue: the replies that ended calls may still get.
         foreign: the rows that a group has named as the replies to ended calls, each with the number of its call.
             They stay until the client's tick has read them.
         timer: looks again whether the first queued call may leave.
     """
 
+    key: ReplyKey = field(repr=False)
     sent: list[PendingCall] = Factory(list)
-    queued: dict[PendingCall, float] | None = None
+    queued: dict[PendingCall, _Place] | None = None
     overdue: _Overdue | None = None
     foreign: tuple[tuple[PlainRow, int], ...] = ()
     timer: Timer | None = None
@@ -133,7 +127,7 @@ class CallLines:
     """All lines of a node or client. Each call must `join`, and later `leave`.
 
     Attributes:
-        by_columns: the lines, by their correlation columns and then by the values in these columns.
+        index: the lines.
         clock, prober: must be set before the first call.
     """
 
@@ -141,84 +135,121 @@ class CallLines:
     prober: Prober
 
     def __init__(self, program: Program) -> None:
-        self.by_columns: dict[ReplyColumns, dict[tuple[Any, ...], CallLine]] = {}
+        self.index: LineIndex[CallLine] = LineIndex()
         self._program = program
-        self._idle: dict[CallLine, tuple[ReplyKey, float]] = {}  # the lines without calls, and since when; oldest first
+        self._idle: dict[CallLine, float] = {}  # the lines without calls, and since when; oldest first
         self._probed: dict[int, CallLine] = {}  # by the number of their probes
+        self._undecided: dict[CallLine, tuple[RequestSummary, RequestSummary]] = {}  # two requests whose plan needs a verdict
         self._numbers = count(1)
-        self._warned: set[tuple[str, str]] = set()  # (request, reply)
+        self._places = count()
+
+    @cached_property
+    def _sharing(self) -> CallSharing:
+        return CallSharing(self._program, self.prober.verdict_on)
 
     def all(self) -> list[CallLine]:
         """Return all lines."""
-        return [line for lines in self.by_columns.values() for line in lines.values()]
+        return [line for lines in self.index.by_columns.values() for line in lines.values()]
 
     def obstacle(self, call: PendingCall) -> str:
         """Describe the request for whose reply a queued call waits. Return "" if the call is not queued."""
-        line = self.by_columns.get(call.columns, {}).get(call.values)
+        line = self.index.get((call.columns, call.values))
         if line is None or call not in (line.queued or ()):
             return ""
-        if line.sent:
-            return self._summary_of(line.sent[0]).text
-        return "an earlier request" if line.overdue is None else line.overdue.request.text
+        requests = filter(None, map(self._unanswered_in, self._rivals_of(line)))
+        return next((request.text for request in requests), "an earlier request")
 
-    def _summary_of(self, call: PendingCall) -> EndedRequest:
+    def _rivals_of(self, line: CallLine) -> list[CallLine]:
+        """Return the lines whose replies could end a call of this line, beginning with itself."""
+        return [line, *self.index.overlapping(line.key)]
+
+    def _unanswered_in(self, line: CallLine) -> RequestSummary | None:
+        if line.sent:
+            return self._summary_of(line.sent[0])
+        return None if line.overdue is None else line.overdue.request
+
+    def _summary_of(self, call: PendingCall) -> RequestSummary:
         declared = self._program.by_name[call.request]
         position = declared.schema.address if declared.kind == "channel" else None
         address = None if position is None else call.row[position]
         key = _fingerprint([call.row[at] for at in declared.schema.key_indexes if at != position])
         content = _fingerprint([value for at, value in enumerate(call.row) if at != position])
         text = f"{call.request!r} {short_repr(call.row)}"
-        return EndedRequest(call.request, call.columns, address, self.prober.partition_of(call), key, content, text)
+        return RequestSummary(call.request, call.columns, address, self.prober.partition_of(call), key, content, text, call.share_reply)
 
     # -- calls
 
     def join(self, call: PendingCall, timeout_s: float) -> bool:
         """Add a call to its line. Return whether it may be sent now. Otherwise we send it when its turn has come."""
-        lines = self.by_columns.setdefault(call.columns, {})
-        line = lines.get(call.values)
+        call.timeout_s = timeout_s
+        key = call.columns, call.values
+        line = self.index.get(key)
         if line is None:
-            lines[call.values] = CallLine([call])
-            return True
+            line = CallLine(key)
+            self.index.add(key, line)
+            if not (self.index.common and self.index.overlapping(key)):
+                line.sent.append(call)
+                return True
         self._idle.pop(line, None)
-        if self._may_share_reply(line, call):
+        request = self._summary_of(call)
+        is_first = not line.queued
+        may_be_retry = is_first and not line.sent and line.overdue is not None and line.overdue.request.has_same_key(request)
+        # The call takes its place first, so that `leave` cleans up if a warning is an error.
+        line.queued = line.queued or {}
+        line.queued[call] = _Place(next(self._places), self.clock.now(), may_be_retry and call.share_reply is not False)
+        if not is_first:
+            return False
+        if not self._is_behind_others(line, call) and all(self._may_share_reply(rival, call, request) for rival in self._rivals_of(line)):
+            del line.queued[call]
             line.sent.append(call)
             return True
-        if line.queued:
-            line.queued[call] = math.inf
-        else:
-            is_retry = not line.sent and line.overdue is not None and _has_same_key(line.overdue.request, self._summary_of(call))
-            line.queued = {call: self.clock.now() + timeout_s / 2 if is_retry else math.inf}
-            self._look_soon(line)
+        self._look_soon(line)
         return False
 
-    def _may_share_reply(self, line: CallLine, call: PendingCall) -> bool:
-        # A row of a table is a fact about its key, whichever request has caused it. And it appears only once.
-        if self._program.by_name[call.columns[0]].kind == "table":
-            return True
-        if line.queued:
-            return False
-        if line.sent:
-            return _is_same_request(line.sent[0], call) or self._is_inserted_retry(self._summary_of(line.sent[0]), self._summary_of(call))
-        if line.overdue is None:
+    def _is_behind_others(self, line: CallLine, call: PendingCall) -> bool:
+        """Return whether an earlier call waits unsent in an overlapping line. It could starve if later calls passed it."""
+        assert line.queued is not None
+        places = [next(iter(other.queued.values())) for other in self.index.overlapping(line.key) if other.queued]
+        return any(place.number < line.queued[call].number for place in places)
+
+    def _may_share_reply(self, line: CallLine, call: PendingCall, request: RequestSummary) -> bool:
+        """Return whether a new call may take the reply that a line still expects, if it expects any."""
+        if (earlier := self._unanswered_in(line)) is None:
             return True
         # A retry may go to another server.
-        request = self._summary_of(call)
-        return _has_same_content(line.overdue.request, request) or self._is_inserted_retry(line.overdue.request, request)
+        is_repeated = _is_copy(line.sent[0], call) if line.sent else earlier.has_same_content(request)
+        return is_repeated or self._sharing.is_inserted_retry(earlier, request) or self._plan(line, earlier, call) is Plan.SHARE
 
-    def _is_inserted_retry(self, earlier: EndedRequest, request: EndedRequest) -> bool:
-        is_retry = request.address is None and _has_same_key(earlier, request) and not self.prober.is_prompt_here(request)
-        if is_retry:
-            self._warn(request, _TAKEN_FOR_RETRY)
-        return is_retry
+    def _plan(self, line: CallLine, earlier: RequestSummary, call: PendingCall) -> Plan:
+        """Return what a call does about the unanswered request of a line."""
+        request = self._summary_of(call)
+        plan = self._sharing.plan(earlier, request)
+        if plan is Plan.SHARE:
+            _mark_as_shared(line, call)
+        elif plan is Plan.UNDECIDED:
+            self._undecided[line] = earlier, request
+            if len(self._undecided) > MAX_IDLE_LINES:
+                del self._undecided[next(iter(self._undecided))]
+        return plan
+
+    def note_verdict(self) -> None:
+        """Take note that a receiver has sent a verdict, for which calls may wait."""
+        for line, (earlier, later) in list(self._undecided.items()):
+            # The later call may have had its turn meanwhile. If that was a guess, `plan` still warns of it.
+            with suppress(GuessedReply):
+                if self._sharing.plan(earlier, later) is Plan.UNDECIDED:
+                    continue
+            del self._undecided[line]
+            self._look_soon(line)
 
     def leave(self, call: PendingCall) -> None:
         """Remove a call that has ended, with or without its reply."""
-        lines = self.by_columns.get(call.columns, {})
-        line = lines.get(call.values)
+        line = self.index.get((call.columns, call.values))
         if line is None:
             return
-        if call.is_settled and line.sent == [call] and not (line.queued or line.overdue or line.foreign or call.own_reply):
-            del lines[call.values]  # This is the usual case, and only saves time.
+        is_alone = line.sent == [call] and not (line.queued or line.overdue or line.foreign or self.index.common)
+        if is_alone and call.is_settled and not call.own_reply:
+            self.index.remove(line.key)  # This is the usual case, and only saves time.
             return
         if call in line.sent:
             line.sent.remove(call)
@@ -226,38 +257,41 @@ class CallLines:
                 line.foreign += ((call.own_reply, call.number),)
             elif not call.is_settled:
                 self._add_overdue(line, call)
-            if line.queued and not line.sent:
-                self._look_soon(line)
+            self._look_soon(line)
         elif line.queued and call in line.queued:
             del line.queued[call]
+            if line.sent or self.index.common:  # The next call may share the reply, or wait in another line.
+                self._look_soon(line)
         else:
             return
         if line.sent or line.queued:
             return
         if line.overdue is None and not line.foreign:
-            del lines[call.values]
+            self._stop_looking(line)
+            self.index.remove(line.key)
         else:
-            self._put_aside(line, (call.columns, call.values))
+            self._put_aside(line)
 
-    def _put_aside(self, line: CallLine, key: ReplyKey) -> None:
+    def _put_aside(self, line: CallLine) -> None:
         """Keep a line without calls for a while, and drop the oldest such lines. No timer does that, since a simulation would await it."""
         self._stop_looking(line)
         now = self.clock.now()
         self._idle.pop(line, None)
-        self._idle[line] = key, now
+        self._idle[line] = now
         while self._idle:
-            oldest, ((columns, values), since) = next(iter(self._idle.items()))
+            oldest, since = next(iter(self._idle.items()))
             if len(self._idle) <= MAX_IDLE_LINES and now - since < FORGET_S:
                 break
             del self._idle[oldest]
-            del self.by_columns[columns][values]
+            self.index.remove(oldest.key)
 
     def close(self) -> None:
         """Drop all lines, and send nothing more."""
         for line in self.all():
             self._stop_looking(line)
             line.queued = None
-        self.by_columns.clear()
+        self.index = LineIndex()
+        self._undecided.clear()
         self._idle.clear()
 
     # -- replies
@@ -284,20 +318,22 @@ class CallLines:
             call.is_settled = True
         # Equal requests share a reply, but each of them may get one.
         for call in takers[1:]:
-            self._add_overdue(line, call)
+            if not call.is_shared:
+                self._add_overdue(line, call)
         return takers
 
     def name_reply(self, key: ReplyKey, number: int, row: PlainRow) -> None:
         """Take note that a group has named a row as the reply to the call with this number. No other call will get that row."""
-        columns, values = key
-        line = self.by_columns.setdefault(columns, {}).setdefault(values, CallLine())
+        if (line := self.index.get(key)) is None:
+            line = CallLine(key)
+            self.index.add(key, line)
         for call in line.sent:
             if call.number == number:
                 call.own_reply = row
                 return
         line.foreign += ((row, number),)
         if not (line.sent or line.queued):
-            self._put_aside(line, key)
+            self._put_aside(line)
 
     def _add_overdue(self, line: CallLine, call: PendingCall) -> None:
         self._stop_looking(line)
@@ -324,8 +360,9 @@ class CallLines:
 
     def _look_soon(self, line: CallLine) -> None:
         # Not at once: the rows that have arrived together with this one are older than the next request.
-        if line.queued:
-            self.clock.call_soon(partial(self._look, line))
+        for rival in self._rivals_of(line):
+            if rival.queued:
+                self.clock.call_soon(partial(self._look, rival))
 
     def _stop_looking(self, line: CallLine) -> None:
         if line.timer is not None:
@@ -335,28 +372,85 @@ class CallLines:
             self._probed.pop(line.overdue.number, None)
 
     def _look(self, line: CallLine) -> None:
-        """Send the first queued request of a line if its turn has come. Otherwise set a timer, unless a call is in flight."""
+        """Send the queued requests of a line whose turn has come. Set a timer if the turn of the next can come without any reply."""
         self._stop_looking(line)
-        first = next((call for call in line.queued or () if not call.answer.done()), None)
-        if first is None or line.queued is None or line.sent:
-            return
-        overdue = line.overdue
-        if overdue is not None and (request := self._summary_of(first)) != overdue.request:
-            now = self.clock.now()
-            if (wait_s := self._wait_for(line, overdue, request.address)) <= 0:
-                line.overdue = None
-            elif now < line.queued[first] - _ROUNDING_S:
-                line.timer = self.clock.call_at(min(now + wait_s, line.queued[first]), partial(self._look, line))
-                return
-            else:
-                self._warn(request, _TAKEN_FOR_RETRY)
-        self._send(line, first)
+        while line.queued and (call := next((call for call in line.queued if not call.answer.done()), None)) is not None:
+            try:
+                if (wait_s := self._wait_for_turn(line, call, line.queued[call])) > 0:
+                    if wait_s < math.inf:
+                        line.timer = self.clock.call_at(self.clock.now() + wait_s, partial(self._look, line))
+                    return
+                del line.queued[call]
+                line.sent.append(call)
+                call.send(call)
+            except Exception as error:  # The caller would have got this error if its request had left at once.
+                call.fail(error)
+            if self.index.common:
+                self._look_soon(line)
 
-    def _wait_for(self, line: CallLine, overdue: _Overdue, address: Any) -> float:
-        """Return how long a request to this address must wait for an overdue reply before we look again. Probe if that can help."""
-        age_s = self.clock.now() - overdue.since
-        if overdue.is_prompt:
+    def _wait_for_turn(self, line: CallLine, call: PendingCall, place: _Place) -> float:
+        """Return how long the first queued call of a line must wait before we look again, or 0 if it may leave."""
+        if self._is_behind_others(line, call):
+            return math.inf
+        waits_s = [self._wait_for_line(rival, call, place) for rival in self._rivals_of(line)]
+        return min(filter(None, waits_s), default=0.0)
+
+    def _wait_for_line(self, line: CallLine, call: PendingCall, place: _Place) -> float:
+        """Do the work of `_wait_for_turn` for one of the lines whose reply the call could take."""
+        earlier = self._unanswered_in(line)
+        if earlier is None or (_is_copy(line.sent[0], call) if line.sent else earlier == self._summary_of(call)):
             return 0.0
+        plan = self._plan(line, earlier, call)
+        if plan is Plan.SHARE:
+            return 0.0
+        wait_s = math.inf
+        if not line.sent and line.overdue is not None:
+            wait_s = self._wait_after_timeout(line, line.overdue, call, place)
+        elif plan is Plan.SHARE_IF_STUCK:
+            wait_s = self._wait_until_stuck(line, call)
+        if plan is Plan.UNDECIDED:
+            return min(wait_s, max(self.clock.now() - place.since, _VERDICT_S), _LONGEST_PROBE_S)
+        return wait_s
+
+    def _wait_until_stuck(self, line: CallLine, call: PendingCall) -> float:
+        """Return how long the request in flight may still take. If each request took longer, a call that took its turn would time out."""
+        first = line.sent[0]
+        if first.blocks_since is None:
+            first.blocks_since = self.clock.now()
+        wait_s = first.blocks_since + min(first.timeout_s, call.timeout_s) / 2 - self.clock.now()
+        if wait_s > _ROUNDING_S:
+            return wait_s
+        _mark_as_shared(line, call)
+        return 0.0
+
+    def _wait_after_timeout(self, line: CallLine, overdue: _Overdue, call: PendingCall, place: _Place) -> float:
+        """Return how long a call must wait for an overdue reply before we look again."""
+        request = self._summary_of(call)
+        is_proved = False
+        if overdue.is_prompt:
+            # Release 0.3.0 also says "prompt" of a broker. So we need the verdict, which shows the release.
+            if (verdict := self.prober.verdict_on(overdue.request)) is None and self.clock.now() - overdue.since < LATE_S:
+                return PROBE_S
+            is_proved = verdict is not None and (verdict.is_prompt or not verdict.is_of_earlier_release)
+        if is_proved or (wait_s := self._wait_for_reply(line, overdue, request.address)) <= 0:
+            self._probed.pop(overdue.number, None)
+            line.overdue = None
+            return 0.0
+        # A receiver that has not even read the earlier request would answer that one first.
+        is_stalled = not overdue.is_read and request.address == overdue.request.address
+        is_retry = place.may_be_retry and overdue.request.has_same_key(request)
+        if is_stalled or not (is_retry or overdue.is_prompt):
+            return wait_s
+        if (patience_s := place.since + call.timeout_s / 2 - self.clock.now()) > _ROUNDING_S:
+            return min(wait_s, patience_s)
+        self._sharing.warn_of_missing_reply(overdue.request, TAKEN_FOR_RETRY if is_retry else MAY_STILL_COME)
+        if overdue.is_prompt:
+            line.overdue = None
+        return 0.0
+
+    def _wait_for_reply(self, line: CallLine, overdue: _Overdue, address: Any) -> float:
+        """Return how long a new request to this address must wait for a reply that may still come. Probe if that can help."""
+        age_s = self.clock.now() - overdue.since
         if age_s < 0:  # The clock was set back.
             overdue.since += age_s
             age_s = 0.0
@@ -369,44 +463,21 @@ class CallLines:
                 return pause_s
         if age_s < LATE_S - _ROUNDING_S:
             return LATE_S - age_s
-        self._warn(overdue.request, _MAY_STILL_COME)
+        self._sharing.warn_of_missing_reply(overdue.request, MAY_STILL_COME)
         return 0.0
 
-    def _warn(self, request: EndedRequest, consequence: str) -> None:
-        reply, _ = request.columns
-        if (request.collection, reply) not in self._warned:
-            self._warned.add((request.collection, reply))
-            _LOG.warning("a call of %r has got no reply in %r; %s", request.collection, reply, consequence)
 
-    def _send(self, line: CallLine, first: PendingCall) -> None:
-        """Send the first queued call, and the equal ones right behind it."""
-        assert line.queued is not None
-        for call in line.queued:
-            if not call.answer.done():
-                if not _is_same_request(call, first):
-                    break
-                line.sent.append(call)
-        for call in line.sent:
-            del line.queued[call]
-        for call in list(line.sent):
-            try:
-                call.send(call)
-            except Exception as error:  # The caller would have got this error if its request had left at once.
-                call.fail(error)
+def _is_copy(earlier: PendingCall, later: PendingCall) -> bool:
+    """Return whether two calls have the same request, and neither insists on a reply of its own."""
+    return earlier.request == later.request and earlier.row == later.row and False not in (earlier.share_reply, later.share_reply)
 
 
-def _is_same_request(one: PendingCall, other: PendingCall) -> bool:
-    return one.request == other.request and one.row == other.row
+def _mark_as_shared(line: CallLine, call: PendingCall) -> None:
+    call.is_shared = True
+    if line.sent:
+        line.sent[0].is_shared = True
 
 
 def _fingerprint(values: list[Any]) -> tuple[int, str]:
     # The hash alone would not do: that of -1 equals that of -2.
     return hash(tuple(values)), short_repr(values)
-
-
-def _has_same_key(one: EndedRequest, other: EndedRequest) -> bool:
-    return one.collection == other.collection and one.key == other.key
-
-
-def _has_same_content(one: EndedRequest, other: EndedRequest) -> bool:
-    return one.collection == other.collection and one.content == other.content

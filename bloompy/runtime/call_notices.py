@@ -1,20 +1,21 @@
-"""`CallNotices`, which sends and takes the rows of `groups/call_channels.py`: probes for overdue replies, and news of unsendable ones."""
+"""`CallNotices`, which sends and takes the rows of `groups/call_channels.py`: probes, verdicts, and news of unsendable replies."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import suppress
-from functools import cached_property, lru_cache, partial
+from functools import cached_property, partial
 from typing import Any, NamedTuple
 
 from bloompy.base.human_readable_text import printable
 from bloompy.errors import RequestFailed, UsageError
-from bloompy.groups.call_channels import PROBE, PROBED, UNSENT
+from bloompy.groups.call_channels import FIRST_QUESTION, PROBE, PROBED, UNSENT, VERDICT
 from bloompy.ir.program import Program
-from bloompy.runtime.call_lines import EndedRequest
 from bloompy.runtime.outbox import Outbox
-from bloompy.runtime.pending_call import PendingCall
+from bloompy.runtime.pending_call import PendingCall, RequestSummary
 from bloompy.runtime.reply_matching import PendingCalls
+from bloompy.runtime.reply_verdicts import OwnVerdicts, Verdict
+from bloompy.runtime.verdict_questions import VerdictQuestions
 from bloompy.schema import PlainRow
 
 _MAX_HASHED_LENGTH = 10_000
@@ -42,53 +43,54 @@ class CallNotices:
     """Serves the calls of one node or client, and the calls of others to it. It is the `Prober` of its `CallLines`.
 
     Args:
-        program, calls, outbox: those of the node or client.
+        program, verdicts, calls, outbox: those of the node or client.
         after_input: calls a function as soon as the results of all input so far have left.
 
     Attributes:
         on_unsent_reply: gets each row that a server could not send, for a client that matches replies by itself.
     """
 
-    def __init__(self, program: Program, calls: PendingCalls, outbox: Outbox, after_input: Callable[[Callable[[], None]], object]) -> None:
+    def __init__(
+        self,
+        program: Program,
+        verdicts: OwnVerdicts,
+        calls: PendingCalls,
+        outbox: Outbox,
+        after_input: Callable[[Callable[[], None]], object],
+    ) -> None:
         self.on_unsent_reply: Callable[[UnsentReply], object] = lambda unsent: None
         self._program = program
+        self._verdicts = verdicts
         self._calls = calls
         self._outbox = outbox
         self._after_input = after_input
 
     @cached_property
-    def _is_prompt(self) -> Callable[[str, str, tuple[str, ...]], bool]:
-        """`_analyse` with a cache. Most nodes never need it."""
-        return lru_cache(maxsize=100)(self._analyse)
-
-    def _analyse(self, request: str, reply: str, matched: tuple[str, ...]) -> bool:
-        if not self._program.rules:
-            return False
-        from bloompy.analysis.prompt_replies import replies_are_prompt  # imported late, because a client has no rules
-
-        return replies_are_prompt(self._program, request, reply, matched)
+    def _questions(self) -> VerdictQuestions:
+        return VerdictQuestions(self._verdicts, self._outbox)
 
     def partition_of(self, call: PendingCall) -> int:
         """Return the index of the partition that gets a request, or 0 if it goes to no group."""
         return self._outbox.partition_of(call)
 
-    def _matched_names(self, request: EndedRequest) -> tuple[str, ...]:
+    def _form_of(self, request: RequestSummary) -> tuple[str, str, tuple[str, ...]]:
+        """Return the names of a request's collection, of its reply's, and of the correlation columns."""
         reply, positions = request.columns
-        return tuple(self._program.schemas[reply].names[position] for position in positions)
+        return request.collection, reply, tuple(self._program.schemas[reply].names[position] for position in positions)
 
-    def is_prompt_here(self, request: EndedRequest) -> bool:
-        """Return whether this node's own rules answer a request in the tick that reads it, or never."""
-        return self._is_prompt(request.collection, request.columns[0], self._matched_names(request))
+    def verdict_on(self, request: RequestSummary) -> Verdict | None:
+        """Return how the receiver of a request answers it. If that is not known yet, ask the receiver, and return None."""
+        return self._questions.verdict_at(request.address, request.partition, self._form_of(request), self._calls.lines.clock.now())
 
-    def probe(self, request: EndedRequest, number: int) -> bool:
+    def probe(self, request: RequestSummary, number: int) -> bool:
         """Ask the receiver of a request whether its reply can still come. Return False if it runs a release that cannot answer."""
         server = self._outbox.member_at(request.address, request.partition)
         if server is None:
-            self._after_input(partial(self._calls.lines.take_probe_answer, number, self.is_prompt_here(request)))
+            self._after_input(partial(self._calls.lines.take_probe_answer, number, self._verdicts.on(*self._form_of(request)).is_prompt))
         elif self._outbox.runs_earlier_release(server):
             return False
         else:
-            self._send(PROBE, (server, self._outbox.me, number, request.collection, request.columns[0], self._matched_names(request)))
+            self._send(PROBE, (server, self._outbox.me, number, *self._form_of(request)))
         return True
 
     def report_unsendable(self, channel: str, row: PlainRow, error: Exception) -> None:
@@ -108,13 +110,28 @@ class CallNotices:
         for row in rows:
             if channel == PROBE:
                 _, client, number, request, reply, matched = row
-                self._after_input(partial(self._send, PROBED, (client, number, self._is_prompt(request, reply, matched))))
+                verdict = self._verdicts.on(request, reply, matched)
+                if number >= FIRST_QUESTION:
+                    self._send(VERDICT, (client, number, verdict.is_prompt, verdict.is_shared, verdict.partners))
+                else:
+                    self._after_input(partial(self._send, PROBED, (client, number, verdict.is_prompt)))
+            elif channel == VERDICT:
+                _, number, is_prompt, is_shared, partners = row
+                self._take_verdict(number, Verdict(is_prompt, is_shared, partners))
             elif channel == PROBED:
                 _, number, is_prompt = row
-                self._after_input(partial(self._calls.lines.take_probe_answer, number, is_prompt))
+                if number >= FIRST_QUESTION:
+                    self._take_verdict(number, None)
+                else:
+                    self._after_input(partial(self._calls.lines.take_probe_answer, number, is_prompt))
             else:
                 _, reply, digests, reason = row
                 self._fail_calls(UnsentReply(reply, dict(digests), reason))
+
+    def _take_verdict(self, number: int, verdict: Verdict | None) -> None:
+        self._questions.take_answer(number, verdict)
+        # A reply that has already arrived is older than the calls that leave now, so the tick must read it first.
+        self._after_input(self._calls.lines.note_verdict)
 
     def _fail_calls(self, unsent: UnsentReply) -> None:
         for call in self._calls.in_flight():

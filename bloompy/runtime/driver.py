@@ -85,6 +85,7 @@ from bloompy.runtime.outbox import Outbox
 from bloompy.runtime.pending_asks import PendingAsks
 from bloompy.runtime.pending_call import PendingCall, ReplyFuture
 from bloompy.runtime.reply_matching import PendingCalls
+from bloompy.runtime.reply_verdicts import OwnVerdicts
 from bloompy.runtime.tick_coalescing import TickCoalescer
 
 if TYPE_CHECKING:
@@ -132,6 +133,7 @@ class Driver:
         mailbox: received messages that wait for a tick.
         outbox: messages that wait to be sent.
         calls: the callers that wait in `Node.call`.
+        verdicts: how this node answers calls.
         pending_asks: the callers that wait in `Node.ask`.
         monitor: the monitor of a live node; None in a simulation.
         replies: for each reply channel, a function that measures the latency of requests. It is called with (rows, tick number) when the
@@ -154,7 +156,7 @@ class Driver:
         "_periodic", "_stall_error", "_stdio", "_store", "_tick_needs_sync", "_tick_sent", "_tick_wrote", "_transport", "_transport_paused",
         "_turn_scheduled", "_turn_timer", "_undelayed_tables", "_unreleased_ticks", "_unstored_error", "before_turn", "calls", "counters",
         "follower", "gate", "hurries_calls", "leaving", "machine", "mailbox", "monitor", "outbox", "pending_asks", "recorder", "replies",
-        "run_callback", "stopped", "times_ticks",
+        "run_callback", "stopped", "times_ticks", "verdicts",
     )  # fmt: skip
 
     def __init__(
@@ -179,7 +181,8 @@ class Driver:
         self.monitor: SelfMonitor | None = None
         self.replies: dict[str, Callable[[list[PlainRow], int], None]] = {}
         self.outbox = Outbox(machine.program, machine.member, transport, codec, counters, self.mailbox.put, self._unsent, recorder, clock)
-        self._notices = CallNotices(machine.program, self.calls, self.outbox, self.after_input)
+        self.verdicts = OwnVerdicts(machine.program, machine.watched_collections)
+        self._notices = CallNotices(machine.program, self.verdicts, self.calls, self.outbox, self.after_input)
         self.calls.connect(self.outbox, clock, self._notices)
         self.hurries_calls = False
         self.follower: TickFollower | None = None
@@ -791,7 +794,7 @@ class Driver:
         if self.pending_asks.answered:
             self.pending_asks.release()
         for tick in ticks:
-            if self.calls.lines.by_columns:  # Most nodes never make a call.
+            if self.calls.lines.index.by_columns:  # Most nodes never make a call.
                 self.calls.resolve(tick)
             # `notify` lists the new rows of the tick, which is slow. If all callbacks listen to timers or dead letters, we call it only
             # after such input.

@@ -27,7 +27,7 @@ from bloompy.groups.call_channels import PROBE
 from bloompy.groups.routing_channels import AMBIGUOUS, ANSWERED, FAILED, RECEIPT, SEALED, TICKET, UNFIT, CallForm, Receipt, Route, Ticket
 from bloompy.interfaces import Clock, Timer, Unsendable
 from bloompy.runtime.bulk_repeats import BULK_BYTES, BulkProbes
-from bloompy.runtime.call_lines import REMEDY
+from bloompy.runtime.call_sharing import REMEDY
 from bloompy.runtime.group_routing import GroupRouter, RowsByAddress
 from bloompy.runtime.pending_call import PendingCall, ReplyKey
 from bloompy.schema import PlainRow, Schema
@@ -228,7 +228,8 @@ class GroupCalls:
                     continue
                 call.partition = partition
                 call.since = partition.step
-            shared = (partition, pending.request, pending.columns[0], call.since, call.member, call.goes_alone and call.number)
+            alone = call.goes_alone and call.number
+            shared = (partition, pending.request, pending.columns[0], call.since, call.member, alone, pending.is_shared)
             frames.setdefault(shared, []).append(call)
         if self._timer is None:
             self._timer = self.clock.call_at(now + REPEAT_S, self._repeat)
@@ -245,6 +246,7 @@ class GroupCalls:
         member = first.router.chosen_in(first.partition.index)
         form = self._form_of(first.pending)
         ticket = Ticket(form, first.since, bool(first.member), [call.caller for call in calls], [call.number for call in calls])
+        ticket.share_reply = first.pending.is_shared
         frame = {form.request: [call.pending.row for call in calls], TICKET: [(member, self._me, _encode_ticket(ticket))]}
         error = self._outbox.transmit_together(member, frame)
         if error is None:

@@ -39,7 +39,7 @@ from bloompy.runtime.batch_option import Batching, limits_for_batching
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.driver import Driver
 from bloompy.runtime.node_lifecycle import NodeLifecycle
-from bloompy.runtime.node_requests import ask_node, call_node, checked_messages, send_from_node
+from bloompy.runtime.node_requests import ask_node, call_node, checked_messages, send_from_node, sharing_option
 from bloompy.runtime.observing.health import Health
 from bloompy.runtime.observing.incident_triggers import IncidentTriggers, make_room
 from bloompy.runtime.observing.introspection import Introspection
@@ -278,7 +278,7 @@ class Node(NodeLifecycle, Generic[P]):
             self._check_process()
             self._call_soon_threadsafe(partial(send_from_node, driver, channel, messages))
 
-    async def call(self, request: str, row: Any, *, reply: str, timeout_s: float = 10.0) -> Any:
+    async def call(self, request: str, row: Any, *, reply: str, timeout_s: float = 10.0, share_reply: bool | None = None) -> Any:
         """Send a request, and wait for the reply.
 
         Args:
@@ -286,8 +286,11 @@ class Node(NodeLifecycle, Generic[P]):
                 An input, scratch or table of this node gets the row in the next tick.
             row: the request. If the channel has a column for the client's address, give `node.address` there.
             reply: the name of the collection in which the reply will appear. The reply is the first new row that matches the request in the
-                request's key columns. Columns are matched by name. Different requests that would get the same reply take turns.
+                request's key columns. Columns are matched by name. Give each request a number of its own in such a column.
             timeout_s: how many seconds to wait.
+            share_reply: what this call does if one row could answer both it and another call. With True, they leave together and share
+                the first reply, as at a barrier. With False, they take turns. With None, the receiver's rules decide, and you get a
+                `GuessedReply` warning if that is a guess.
 
         Returns:
             the reply, a row with named columns.
@@ -303,12 +306,14 @@ class Node(NodeLifecycle, Generic[P]):
         driver = self._running()
         if not self._is_in_own_loop():
             self._check_process()
-            return await self._in_own_loop(self.call(request, row, reply=reply, timeout_s=timeout_s))
-        return await call_node(driver, request, row, reply, timeout_s)
+            return await self._in_own_loop(self.call(request, row, reply=reply, timeout_s=timeout_s, **sharing_option(share_reply)))
+        return await call_node(driver, request, row, reply, timeout_s, share_reply)
 
-    def call_sync(self, request: str, row: Any, *, reply: str, timeout_s: float = 10.0) -> Any:
+    def call_sync(self, request: str, row: Any, *, reply: str, timeout_s: float = 10.0, share_reply: bool | None = None) -> Any:
         """Do the same as `call`, for a node that you started with plain `with`. This blocks, so do not use it in the node's own thread."""
-        return self._wait_for_own_loop("call", lambda: self.call(request, row, reply=reply, timeout_s=timeout_s))
+        return self._wait_for_own_loop(
+            "call", lambda: self.call(request, row, reply=reply, timeout_s=timeout_s, **sharing_option(share_reply))
+        )
 
     async def ask(self, view: str, /, **columns: Any) -> frozenset[Any]:
         """Return all rows of a view that have these column values: `await node.ask("may", who="ann", thing="page 7")`.

@@ -30,12 +30,17 @@ def send_from_node(driver: Driver, channel: str, messages: list[PlainRow]) -> No
         driver.wake()
 
 
-async def call_node(driver: Driver, request: str, row: Any, reply: str, timeout_s: float) -> Any:
+async def call_node(driver: Driver, request: str, row: Any, reply: str, timeout_s: float, share_reply: bool | None = None) -> Any:
     """Send or insert a request, and return its reply."""
     if isinstance(timeout_s, bool) or not isinstance(timeout_s, int | float) or not timeout_s >= 0:
         raise UsageError(f"timeout_s={timeout_s!r}", hint="give seconds")
     plain_row = driver.calls.collection(request).schema.check(request, row)
-    return await driver.calls.reply_to(request, plain_row, reply, timeout_s, driver.begin_call)
+    return await driver.calls.reply_to(request, plain_row, reply, timeout_s, driver.begin_call, share_reply)
+
+
+def sharing_option(share_reply: bool | None) -> dict[str, bool]:
+    """Return `share_reply` as a keyword argument, unless it is the default. A user's subclass may override `call` without that argument."""
+    return {} if share_reply is None else {"share_reply": share_reply}
 
 
 async def ask_node(driver: Driver, view: str, columns: Mapping[str, Any]) -> frozenset[Any]:

@@ -19,6 +19,7 @@ if TYPE_CHECKING:  # clients use an outbox too, and should not have to import th
     from bloompy.runtime.group_calls import GroupCalls
     from bloompy.runtime.group_routing import GroupRouter, RowsByAddress
     from bloompy.runtime.pending_call import PendingCall, ReplyKey
+    from bloompy.runtime.reply_verdicts import OwnVerdicts
 
 _MAX_ROUTERS = 1_000
 """An outbox remembers the routes to at most this many groups."""
@@ -41,6 +42,7 @@ class Outbox:
     Attributes:
         local_receivers: the receivers in the same event loop, which need no frames. Maps each address to a function that takes the rows.
         layout_of: returns the members of a group, or None for the address of a single node.
+        verdicts_at: returns the verdicts of the node or group at an address. It is None unless the transport knows them without asking.
         routers: the router for each group to which rows have gone, by the group's address.
         name_reply: gets the key and the number of a call, and the row that a group has named as its reply.
         last_frame_bytes: the size of the last frame from `transmit_together`.
@@ -69,6 +71,7 @@ class Outbox:
         self._clock = clock
         # The addresses of a simulation are names, so its transport says which of them are groups.
         self.layout_of: Callable[[str], Layout | None] = getattr(transport, "layout_of", layout_of)
+        self.verdicts_at: Callable[[str], OwnVerdicts | None] | None = getattr(transport, "verdicts_at", None)
         self.routers: dict[str, GroupRouter] = {}
         self._group_calls: GroupCalls | None = None  # created by the first call to a replicated group
         self.name_reply: Callable[[ReplyKey, int, PlainRow], None] = lambda key, number, row: None
@@ -152,6 +155,12 @@ class Outbox:
         """Return whether a node is known to run a release that lacks the channels of `call_channels.py`."""
         runs_earlier_release = getattr(self._transport, "runs_earlier_release", None)
         return runs_earlier_release is not None and bool(runs_earlier_release(address))
+
+    def may_probe(self, address: str) -> bool:
+        """Return whether a probe can do no harm. A server before 0.3.0 would hang up on a user, so a user first waits for its greeting."""
+        greeting_of = getattr(self._transport, "greeting_of", None)
+        is_user = bool(self._me.rpartition("@")[0])
+        return not self.is_closed and not (is_user and greeting_of is not None and greeting_of(address) is None)
 
     def may_notify(self, address: object) -> bool:
         """Return whether a row to this address may be the reply to a call there, and the caller would take a notice from this node."""

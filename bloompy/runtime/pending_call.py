@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, Protocol, TypeAlias
+from typing import Any, NamedTuple, Protocol, TypeAlias
 
 from attrs import define
 
@@ -51,6 +51,10 @@ class PendingCall:
         positions: the positions of the correlation columns in the request.
         begun: how many unmatched rows and rejected messages had arrived before this call began.
         send: sends or inserts the request.
+        share_reply: the argument of `call`.
+        is_shared: the same at first. It becomes True when the call shares its reply with a different request.
+        timeout_s: how long the caller waits.
+        blocks_since: since when another call waits for this one's reply, to see whether it comes.
         is_held: whether the request cannot have run yet, so that no row is its reply.
         is_settled: whether the reply has come, or certainly never will.
         own_reply: the row that a group has named as the reply, until the client's tick has read it.
@@ -66,6 +70,10 @@ class PendingCall:
     positions: tuple[int, ...]
     begun: int
     send: Callable[[PendingCall], object]
+    share_reply: bool | None = None
+    is_shared: bool | None = None
+    timeout_s: float = 0.0
+    blocks_since: float | None = None
     is_held: bool = False
     is_settled: bool = False
     own_reply: PlainRow | None = None
@@ -77,6 +85,35 @@ class PendingCall:
         self.is_settled = True
         if not self.answer.done():
             self.answer.set_exception(error)
+
+
+class RequestSummary(NamedTuple):
+    """What we compare of two requests, and keep of a call that has ended. The row itself may be large.
+
+    Attributes:
+        collection, columns: the name of the request's collection, and the correlation columns of its reply.
+        address, partition: where it goes. The address is None for an inserted row.
+        key, content: the hash and the beginning of its key, and of all its values. Both leave out the address.
+        text: the request, for people.
+        share_reply: the argument of its `call`.
+    """
+
+    collection: str
+    columns: ReplyColumns
+    address: Any
+    partition: int
+    key: tuple[int, str]
+    content: tuple[int, str]
+    text: str
+    share_reply: bool | None
+
+    def has_same_key(self, other: RequestSummary) -> bool:
+        """Return whether two requests have the same key, wherever they go."""
+        return self.collection == other.collection and self.key == other.key
+
+    def has_same_content(self, other: RequestSummary) -> bool:
+        """Return whether two requests have the same values, wherever they go."""
+        return self.collection == other.collection and self.content == other.content
 
 
 def short_repr(value: Any) -> str:

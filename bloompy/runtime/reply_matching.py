@@ -2,7 +2,7 @@
 
 Requests have no separate ids. A *correlation column* is a key column of the request whose name also occurs in the reply collection.
 A row is the reply to a request if both have the same values in all correlation columns.
-If that holds for several requests, `call_lines.py` lets them take turns.
+If that holds for several requests, `call_lines.py` lets them take turns, or share the reply.
 """
 
 from __future__ import annotations
@@ -18,7 +18,8 @@ from bloompy.base.human_readable_text import printable
 from bloompy.errors import AmbiguousReply, CallTimeout, NoMajority, UsageError
 from bloompy.interfaces import Clock
 from bloompy.ir.program import Collection, Program
-from bloompy.runtime.call_lines import REMEDY, CallLines, Prober
+from bloompy.runtime.call_lines import CallLines, Prober
+from bloompy.runtime.call_sharing import REMEDY
 from bloompy.runtime.outbox import Outbox
 from bloompy.runtime.pending_call import PendingCall, ReplyColumns, ReplyFuture, short_repr
 from bloompy.schema import PlainRow
@@ -90,7 +91,15 @@ class PendingCalls:
         """Return whether any call is waiting."""
         return bool(self._unanswered)
 
-    async def reply_to(self, request: str, row: PlainRow, reply: str, timeout_s: float, send: Callable[[PendingCall], object]) -> Any:
+    async def reply_to(
+        self,
+        request: str,
+        row: PlainRow,
+        reply: str,
+        timeout_s: float,
+        send: Callable[[PendingCall], object],
+        share_reply: bool | None = None,
+    ) -> Any:
         """Register a call, send its request by calling `send` when its turn has come, and return the reply.
 
         Raises:
@@ -98,7 +107,7 @@ class PendingCalls:
             Exception: any error of `expect` or `send`, or the error that made the request fail.
         """
         loop = asyncio.get_running_loop()
-        call = self.expect(request, row, reply, loop.create_future(), send)
+        call = self.expect(request, row, reply, loop.create_future(), send, share_reply)
         deadline = loop.time() + timeout_s
         deadlines = self._deadlines.get(timeout_s)
         if deadlines is None:
@@ -129,27 +138,38 @@ class PendingCalls:
                 call.answer.set_exception(self.late(call, timeout_s))
         del self._deadlines[timeout_s]
 
-    def expect(self, request: str, row: PlainRow, reply: str, answer: ReplyFuture, send: Callable[[PendingCall], object]) -> PendingCall:
+    def expect(
+        self,
+        request: str,
+        row: PlainRow,
+        reply: str,
+        answer: ReplyFuture,
+        send: Callable[[PendingCall], object],
+        share_reply: bool | None = None,
+    ) -> PendingCall:
         """Make a call. The future `answer` will get the row of `reply` that has the key values of the request `row`.
 
         Raises:
-            UsageError: if a collection does not exist, or `reply` has none of the key columns of `request`.
+            UsageError: if a collection does not exist, `reply` has none of the key columns of `request`, or `share_reply` is not a bool.
         """
+        if share_reply is not None and type(share_reply) is not bool:
+            hint = "give True if one reply answers several calls, False if each call gets its own, or leave the argument out"
+            raise UsageError(f"a call of {request!r} has share_reply={short_repr(share_reply)}", hint=hint)
         columns, positions = self.correlation(request, reply)
         values = tuple([row[i] for i in positions])
-        return PendingCall(request, row, columns, values, answer, positions, self._unmatched_count, send)
+        return PendingCall(request, row, columns, values, answer, positions, self._unmatched_count, send, share_reply, share_reply)
 
     def begin(self, call: PendingCall, timeout_s: float) -> None:
         """Send the request of a call, now or when no other request can get the same reply. Raise any error of sending it now."""
-        is_its_turn = self.lines.join(call, timeout_s)
-        self._unanswered[call] = None
-        if is_its_turn:
-            try:
+        try:
+            is_its_turn = self.lines.join(call, timeout_s)
+            self._unanswered[call] = None
+            if is_its_turn:
                 call.send(call)
-            except Exception:  # Nothing was sent, so the next call must not wait for a reply.
-                call.is_settled = True
-                self.forget(call)
-                raise
+        except Exception:  # Nothing was sent, so the next call must not wait for a reply.
+            call.is_settled = True
+            self.forget(call)
+            raise
 
     def forget(self, call: PendingCall) -> None:
         """Remove a call, whether or not it was answered."""
@@ -162,7 +182,7 @@ class PendingCalls:
     def resolve(self, tick: HasInsertedRows) -> None:
         """Complete the calls whose replies are among the new rows."""
         answered = []
-        for columns, lines in self.lines.by_columns.items():
+        for columns, lines in self.lines.index.by_columns.items():
             if lines:
                 reply, indexes = columns
                 make_row = self._program.by_name[reply].schema.row.make

@@ -230,7 +230,7 @@ class SimNode:
 
     # -- requests
 
-    def call(self, request: str, row: Any, *, reply: str, timeout_s: float = 10.0) -> Answer:
+    def call(self, request: str, row: Any, *, reply: str, timeout_s: float = 10.0, share_reply: bool | None = None) -> Answer:
         """Send a request and return its future reply, as `Node.call` does. If `request` is not a channel, insert the row instead.
 
         Args:
@@ -238,6 +238,7 @@ class SimNode:
             row: the request.
             reply: the name of the collection in which the reply appears.
             timeout_s: how long to wait for the reply, in virtual seconds.
+            share_reply: whether calls whose replies look the same share one, or take turns. By default, the receiver's rules decide.
 
         Returns:
             the answer. A client that runs with `Simulation.spawn` can await it. A test can read it later with `.result()`.
@@ -249,7 +250,7 @@ class SimNode:
         collection = calls.collection(request)
         plain = collection.schema.check(request, row)
         answer = Answer()
-        call = calls.expect(request, plain, reply, answer, host.front.begin_call)
+        call = calls.expect(request, plain, reply, answer, host.front.begin_call, share_reply)
         if sim.notes.is_on:
             sim.notes.node("operation", host, f"{request}{shown(plain)}")
         calls.begin(call, timeout_s)
@@ -265,9 +266,9 @@ class SimNode:
         return answer
 
     @_MethodUnlessCollection
-    def call_sync(self, request: str, row: Any, *, reply: str, timeout_s: float = 10.0) -> Any:
+    def call_sync(self, request: str, row: Any, *, reply: str, timeout_s: float = 10.0, share_reply: bool | None = None) -> Any:
         """Do the same as `call`, but run the simulation until the reply has come, and return it."""
-        return self._wait_for(self.call(request, row, reply=reply, timeout_s=timeout_s), limit_s=timeout_s + 1)
+        return self._wait_for(self.call(request, row, reply=reply, timeout_s=timeout_s, share_reply=share_reply), limit_s=timeout_s + 1)
 
     @_MethodUnlessCollection
     def send(self, channel: str, *rows: Any) -> None:

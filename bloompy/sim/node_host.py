@@ -34,6 +34,7 @@ from bloompy.runtime.counters import Counters
 from bloompy.runtime.driver import Driver
 from bloompy.runtime.erasure_and_full_disk import StoreMaintenance
 from bloompy.runtime.observing.tick_rates import UnwatchedPace
+from bloompy.runtime.reply_verdicts import OwnVerdicts
 from bloompy.schema import Schema
 from bloompy.sim.clock import Call, MonotonicNodeClock, NodeClock
 from bloompy.sim.coroutines.asyncio_loop import SimulatedLoop, node_stopped
@@ -256,6 +257,12 @@ class SimHost:
             self.driver.resume_after_tick(start.mailbox)
         self.driver.wake()
         self.on_start()
+
+    def verdicts_at(self, address: str) -> OwnVerdicts | None:
+        """Return how the node or group at an address answers calls, or None if nothing has run there."""
+        members = self.sim.layouts[address][0] if address in self.sim.layouts else (address,)
+        hosts = [host for host in map(self.sim.hosts.get, members) if host is not None and hasattr(host, "front")]
+        return max(hosts, key=lambda host: host.up).front.verdicts if hosts else None
 
     def seed_of_start(self, incarnation: int) -> int:
         """Return the seed of an incarnation. Each has another, so that a restart does not repeat the same random numbers."""

@@ -9,6 +9,7 @@ from bloompy.base.limits import Limits
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.interfaces import Letters, Receiver, Refuse, Unsendable
 from bloompy.ir.nodes import Program
+from bloompy.runtime.reply_verdicts import OwnVerdicts
 from bloompy.sim.slow_transfers import SlowTransfers
 from bloompy.transports.frame_codec import FrameCodec
 
@@ -27,6 +28,9 @@ class TransportHost(Protocol):
 
     def slow_transfers(self) -> SlowTransfers:
         """Return a new follower of the queues of this node's links."""
+
+    def verdicts_at(self, address: str) -> OwnVerdicts | None:
+        """Return how the node or group at an address answers calls, or None if nothing has run there."""
 
 
 class CachingFrameCodec(FrameCodec):
@@ -98,6 +102,10 @@ class SimTransport:
     def seed(self) -> str:
         """The seed from which the outbox draws the numbers of its calls. It differs for each start of each node."""
         return f"{self._node.address} {self._node.incarnation}"
+
+    def verdicts_at(self, address: str) -> OwnVerdicts | None:
+        """Return how a node or group answers calls. A real caller asks for that, but more frames would change the runs of saved tokens."""
+        return self._node.verdicts_at(address)
 
     async def open(self) -> str:
         """Return the address of the node. There is no socket to open."""

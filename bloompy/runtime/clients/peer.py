@@ -22,6 +22,7 @@ from bloompy.runtime.observing.activity import client_answer
 from bloompy.runtime.outbox import Outbox
 from bloompy.runtime.pending_call import PendingCall
 from bloompy.runtime.reply_matching import IDLE_TIMERS, PendingCalls
+from bloompy.runtime.reply_verdicts import OwnVerdicts
 from bloompy.schema import parse_schema
 from bloompy.schema.column_matching import column_order, keeps_positions, marked_names
 from bloompy.transports.frame_codec import FrameCodec
@@ -89,7 +90,7 @@ class ProtocolPeer:
         self._outbox = Outbox(
             self._program, self.address, self._transport, self._codec, self.counters, self._deliver_soon, self._report_unsendable
         )
-        self._notices = CallNotices(self._program, self._calls, self._outbox, self._loop.call_soon)
+        self._notices = CallNotices(self._program, OwnVerdicts(self._program), self._calls, self._outbox, self._loop.call_soon)
         self._calls.connect(self._outbox, LoopClock(self.counters.clock), self._notices)
         if hasattr(self._transport, "on_hang_up"):
             self._transport.on_hang_up = partial(self._hung_up, self._transport.on_hang_up)
@@ -132,8 +133,10 @@ class ProtocolPeer:
             self._flush_scheduled = True
             self._loop.call_soon(self._flush)
 
-    async def call(self, request: str, row: Any, *, reply: str, timeout_s: float) -> Any:
+    async def call(self, request: str, row: Any, *, reply: str, timeout_s: float, share_reply: bool | None = None) -> Any:
         """Send a row, and wait for its reply. The reply is the first row in the channel `reply` that has the request's key values.
+
+        The arguments are those of `Node.call`.
 
         Returns:
             the reply, with named columns.
@@ -144,7 +147,7 @@ class ProtocolPeer:
         """
         self._running()
         plain_row = self._calls.collection(request).schema.check(request, row)
-        return await self._calls.reply_to(request, plain_row, reply, timeout_s, self._begin_call)
+        return await self._calls.reply_to(request, plain_row, reply, timeout_s, self._begin_call, share_reply)
 
     @property
     def is_running(self) -> bool:

@@ -66,23 +66,25 @@ class RunningNode:
         if self._note_send is not None:
             self._note_send(channel, rows, sys._getframe(1))
 
-    def call(self, request: str, row: Any, *, reply: str, timeout_s: float = 10.0) -> Coroutine[Any, Any, Any]:
+    def call(
+        self, request: str, row: Any, *, reply: str, timeout_s: float = 10.0, share_reply: bool | None = None
+    ) -> Coroutine[Any, Any, Any]:
         """Send a request, and wait for the reply, as `Node.call` does. The timeout counts the seconds of the node's clock."""
         # This method is not an `async def`, because a task that runs the coroutine no longer knows the line that called us.
         if self._note_send is not None:
             self._note_send(request, (row,), sys._getframe(1))
-        return self._call(request, row, reply, timeout_s)
+        return self._call(request, row, reply, timeout_s, share_reply)
 
-    async def _call(self, request: str, row: Any, reply: str, timeout_s: float) -> Any:
+    async def _call(self, request: str, row: Any, reply: str, timeout_s: float, share_reply: bool | None) -> Any:
         if is_closing_coroutine():
             await asyncio.get_running_loop().create_future()  # The loop interrupts this wait. No reply could come.
         driver = self._running_driver()
         if self._note is None:
-            return await call_node(driver, request, row, reply, timeout_s)
+            return await call_node(driver, request, row, reply, timeout_s, share_reply)
         operation = f"{request}{shown(driver.calls.collection(request).schema.check(request, row))}"
         self._note(operation)
         try:
-            result = await call_node(driver, request, row, reply, timeout_s)
+            result = await call_node(driver, request, row, reply, timeout_s, share_reply)
         except (Exception, asyncio.CancelledError) as error:
             self._note(f"{operation} -> {type(error).__name__}")
             raise

@@ -154,13 +154,13 @@ class SimPartitions(MemberFaults):
             return self._partitions[0]
         return self._partitions[self._rows.owners_of(collection, "delete", row)[0]]
 
-    def call(self, request: str, row: Any, *, reply: str, timeout_s: float = 10.0) -> Answer:
+    def call(self, request: str, row: Any, *, reply: str, timeout_s: float = 10.0, share_reply: bool | None = None) -> Answer:
         """Do `SimNode.call` at the partition that owns the request."""
         declared = self.program.program_ir.by_name.get(request)
         if declared is not None and (declared.kind == "channel" or self._rows.owners.is_copied(request)):
             message = f"a call with {request} has no single partition of {self.address} at which to wait for the reply"
             raise UsageError(message, hint="call from a node of its own, or insert the row and use on_insert")
-        return self.owner(request, row).call(request, row, reply=reply, timeout_s=timeout_s)
+        return self.owner(request, row).call(request, row, reply=reply, timeout_s=timeout_s, share_reply=share_reply)
 
     def _ask(self, view: str, columns: Mapping[str, Any]) -> Answer:
         """Ask the partition that owns the answer. Raise UsageError if the question does not say which one that is."""

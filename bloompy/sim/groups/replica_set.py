@@ -305,9 +305,10 @@ class SimReplicas(MemberFaults):
             host.sim.run_until(lambda: host.leader is not None)  # type: ignore[attr-defined]
         return next(member for member in self.members if member._host is host.leader)
 
-    def call(self, request: str, row: Any, *, reply: str, timeout_s: float = 10.0) -> Answer:
+    def call(self, request: str, row: Any, *, reply: str, timeout_s: float = 10.0, share_reply: bool | None = None) -> Answer:
         """Do `SimNode.call` at the leader, or at any replica while there is no leader."""
-        return self._host.sim.members[self._host.contact().address].call(request, row, reply=reply, timeout_s=timeout_s)
+        replica = self._host.sim.members[self._host.contact().address]
+        return replica.call(request, row, reply=reply, timeout_s=timeout_s, share_reply=share_reply)
 
     def _ask(self, view: str, columns: Mapping[str, Any]) -> Answer:
         return self._host.sim.members[self._host.contact().address]._ask(view, columns)

@@ -123,8 +123,8 @@ class ServerNode:
         driver = self._running()
         send_from_node(driver, channel, checked_messages(driver, channel, rows))
 
-    async def call(self, request: str, row: Any, *, reply: str, timeout_s: float = 10.0) -> Any:
-        return await call_node(self._running(), request, row, reply, timeout_s)
+    async def call(self, request: str, row: Any, *, reply: str, timeout_s: float = 10.0, share_reply: bool | None = None) -> Any:
+        return await call_node(self._running(), request, row, reply, timeout_s, share_reply)
 
     async def ask(self, view: str, /, **columns: Any) -> frozenset[Any]:
         return await ask_node(self._running(), view, columns)

@@ -12,6 +12,8 @@ The group forgets idle callers. It then cannot tell whether a call that began be
 
 Several calls may wait for the same values in their replies. Their requests then get separate ticks, so prompt replies cannot be mixed up
 (`analysis/prompt_replies.py`). If a later reply fits different requests, none of them gets it.
+That does not hold for calls that share their reply, as at a barrier. Such a call counts as a copy of the first one, and its record has
+that call's request. So the next leader lets them share the reply, too.
 """
 
 from __future__ import annotations
@@ -20,7 +22,7 @@ import math
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from functools import lru_cache
+from functools import lru_cache, partial
 from hashlib import sha256
 from operator import itemgetter
 from typing import Any, NamedTuple
@@ -28,10 +30,10 @@ from zlib import crc32
 
 import msgspec
 
-from bloompy.analysis.prompt_replies import replies_are_prompt
 from bloompy.errors import WireError
 from bloompy.groups.routing_channels import AMBIGUOUS, FAILED, CallForm, Ticket
 from bloompy.ir.nodes import Program
+from bloompy.runtime.reply_verdicts import OwnVerdicts, Verdict
 from bloompy.schema import Key, PlainRow
 from bloompy.schema.column_matching import column_order, marked_names
 from bloompy.transports.addresses import owner_of
@@ -108,16 +110,22 @@ class _Form(NamedTuple):
 
     Attributes:
         of_request: returns the values that the reply to a request must have.
-        is_prompt: whether the reply comes in the tick of its request, or never.
+        verdict: returns whether the replies are prompt, and whether requests share them.
     """
 
     matcher: _Matcher
     of_request: Callable[[PlainRow], Any]
-    is_prompt: bool
+    verdict: Callable[[], Verdict]
 
 
 class _Call(msgspec.Struct, eq=False):
-    """A call that waits for its reply. `answered_by` is None if this program sends no message that could still be that reply."""
+    """A call that waits for its reply.
+
+    Attributes:
+        answered_by: None if this program sends no message that could still be that reply.
+        share_reply: as in its `Ticket`.
+        copy_of: the first of the calls with which it shares the reply, if that is another call.
+    """
 
     caller: int
     number: int
@@ -126,13 +134,33 @@ class _Call(msgspec.Struct, eq=False):
     form: CallForm
     row: PlainRow
     answered_by: _Form | None
+    share_reply: bool | None = None
+    copy_of: _Call | None = None
+
+    @property
+    def original(self) -> _Call:
+        """The call whose request stands for this one's."""
+        return self.copy_of or self
+
+    @property
+    def is_prompt(self) -> bool:
+        """Whether the reply comes in the tick of the request, or never."""
+        return self.answered_by is not None and self.answered_by.verdict().is_prompt
+
+    def shares_with(self, other: _Call) -> bool:
+        """Return whether one reply answers both calls. A client may have sent one of them before it knew of the other."""
+        if False in (self.share_reply, other.share_reply):
+            return False
+        if self.share_reply or other.share_reply:
+            return True
+        return all(call.answered_by is not None and call.answered_by.verdict().is_shared for call in (self, other))
 
 
 class CallRecords:
     """The calls of a partition, during one term. For each entry, call `admit`, `take_replies` and `fail` as needed, and then `finish`.
 
     Args:
-        state, program, codecs: those of the leader.
+        state, program, verdicts, codecs: those of the leader.
         keep_s: the outcome of a call is erased between one and two times this long after its client has last asked.
         clock: returns this replica's time.
 
@@ -141,11 +169,13 @@ class CallRecords:
         erasure_at: when an entry must erase old outcomes, by the group's time. It is infinite while no record has any data.
     """
 
-    def __init__(self, state: CommittedState, program: Program, codecs: RowCodecs, keep_s: float, clock: Callable[[], float]) -> None:
+    def __init__(
+        self, state: CommittedState, program: Program, verdicts: OwnVerdicts, codecs: RowCodecs, keep_s: float, clock: Callable[[], float]
+    ) -> None:
         self.large_replies = LargeReplies(clock)
         self._state = state
         self._records = state.tables.read(CALLS)
-        self._program = program
+        self._verdicts = verdicts
         self._codecs = codecs
         self._channels = {collection.name: collection.schema for collection in program.collections if collection.kind == "channel"}
         self._kinds = {name: crc32(repr((name, marked_names(schema))).encode()) for name, schema in self._channels.items()}
@@ -165,7 +195,7 @@ class CallRecords:
             if kind == _WAITING:
                 client, form, request = _decode_waiting(data)
                 with suppress(WireError):  # This version lacks the request's channel, so it sends no reply either.
-                    self._wait(_Call(caller, number, step, client, form, codecs.decode(request)[0], self._form_for(form)))
+                    self._wait(_Call(caller, number, step, client, form, codecs.decode(request)[0], self._form_for(form)), is_recorded=True)
 
     def _find_form(self, form: CallForm) -> _Form | None:
         try:
@@ -176,8 +206,8 @@ class CallRecords:
         except (LookupError, ValueError, WireError):  # For example, the client derives the reply itself, or gets it from another node.
             return None
         matcher = self._matchers.setdefault(form.reply, {}).setdefault(reply_positions, _Matcher(itemgetter(*reply_positions), {}))
-        names = [self._channels[form.reply].names[position] for position in reply_positions]
-        return _Form(matcher, itemgetter(*request_positions), replies_are_prompt(self._program, form.request, form.reply, names))
+        names = tuple(self._channels[form.reply].names[position] for position in reply_positions)
+        return _Form(matcher, itemgetter(*request_positions), partial(self._verdicts.on, form.request, form.reply, names))
 
     # -- requests
 
@@ -230,7 +260,7 @@ class CallRecords:
         return [
             row
             for caller, number, row in zip(ticket.callers, ticket.numbers, rows, strict=True)
-            if self._admit(_Call(caller, number, step, client, form, row, answered_by))
+            if self._admit(_Call(caller, number, step, client, form, row, answered_by, ticket.share_reply))
         ]
 
     def admit_postponed(self, step: int) -> list[tuple[str, PlainRow]]:
@@ -254,7 +284,7 @@ class CallRecords:
             return False
         if (form := call.answered_by) is not None:
             key = call.client, form.of_request(call.row)
-            if (rivals := form.matcher.calls.get(key)) and rivals[-1].step == call.step:
+            if (rivals := form.matcher.calls.get(key)) and rivals[-1].step == call.step and _needs_own_tick(call, rivals):
                 self._postponed.setdefault(key, deque()).append(call)
                 return False
         if call.caller in self._waiting:
@@ -266,20 +296,24 @@ class CallRecords:
     def _give_up(self, call: _Call) -> None:
         """Free the record of a call that its client has given up. If its reply may still come, no other call must take that."""
         # A request whose tick has not run yet gets a reply even from a prompt program.
-        if call.answered_by is None or (call.answered_by.is_prompt and self._admitted.get(call.caller) is not call):
+        if call.answered_by is None or (call.is_prompt and self._admitted.get(call.caller) is not call):
             self._stop_waiting(call.caller)
             return
         del self._waiting[call.caller]
         call.caller = ~(((call.caller << 31) + call.number) % 2**62)  # No client has a negative caller.
         self._waiting[call.caller] = self._admitted[call.caller] = call
 
-    def _wait(self, call: _Call) -> None:
+    def _wait(self, call: _Call, is_recorded: bool = False) -> None:
+        """Let a call wait for its reply. With `is_recorded`, an earlier leader has admitted it."""
         self._waiting[call.caller] = call
         if (form := call.answered_by) is not None:
             rivals = form.matcher.calls.setdefault((call.client, form.of_request(call.row)), [])
-            # The tick of the last rival is over. If its reply is prompt, it will get none.
-            if rivals and (last := rivals[-1]).answered_by is not None and last.answered_by.is_prompt:
-                rivals.pop().answered_by = None
+            if rivals and call.shares_with(rivals[-1]):
+                call.copy_of = rivals[-1].original
+            elif rivals and not (is_recorded and _request_of(call) == _request_of(rivals[-1])):
+                # The ticks of the rivals are over. If their replies are prompt, they will get none.
+                while rivals and rivals[-1].is_prompt:
+                    rivals.pop().answered_by = None
             rivals.append(call)
 
     def _stop_waiting(self, caller: int) -> None:
@@ -308,7 +342,7 @@ class CallRecords:
             for position, row in enumerate(rows) if calls else ():
                 key = row[address], of_reply(row)
                 rivals = calls.pop(key, ())
-                if len(rivals) > 1 and len({(call.form.request, call.row) for call in rivals}) > 1:
+                if len(rivals) > 1 and len({_request_of(call.original) for call in rivals}) > 1:
                     self._refuse_rivals(rivals, outcomes)
                     ambiguous.add(key)
                 if key in ambiguous:
@@ -356,7 +390,8 @@ class CallRecords:
         admitted, self._admitted = self._admitted, {}
         for call in admitted.values() if self._waiting else ():
             if call.caller in self._waiting:
-                data = encode((call.client, call.form, self._codecs.encode(call.form.request, (self._without_bulk(call),))))
+                original = call.original
+                data = encode((call.client, original.form, self._codecs.encode(original.form.request, (self._without_bulk(original),))))
                 changed[call.caller] = (call.caller, call.number, call.step, _WAITING, data)
         self._heard.update(changed)
         if now >= self.erasure_at:
@@ -406,6 +441,15 @@ class CallRecords:
                 return int(record[_STEP])
             self._size_bytes += len(record[_DATA])
         return 0
+
+
+def _request_of(call: _Call) -> tuple[str, PlainRow]:
+    return call.form.request, call.row
+
+
+def _needs_own_tick(call: _Call, rivals: Sequence[_Call]) -> bool:
+    """Return whether a request must not join the tick of its last rival. Equal rows in one tick would take effect only once."""
+    return not call.shares_with(rivals[-1]) or any(rival.row == call.row and rival.step == call.step for rival in rivals)
 
 
 def _digest_of(value: str | bytes) -> str | bytes:

@@ -20,6 +20,7 @@ from bloompy.errors import GroupSealed, WireError
 from bloompy.groups.membership import Membership
 from bloompy.groups.routing_channels import FAILED, SEALED
 from bloompy.runtime.replica_protocol import ReplicaObserver
+from bloompy.runtime.reply_verdicts import OwnVerdicts
 from bloompy.schema import Key, PlainRow
 from bloompy_paxos.replication.leading.call_records import CallRecords
 from bloompy_paxos.replication.leading.group_clock import GroupClock
@@ -82,7 +83,8 @@ class Leader(InputTicks):
         program = self.machine.program
         assert isinstance(state.tables, MachineTables)
         self.clock = GroupClock(membership.member)
-        self.calls = CallRecords(state, program, codecs, keep_s, self.machine.clock)
+        verdicts = OwnVerdicts(program, self.machine.watched_collections)
+        self.calls = CallRecords(state, program, verdicts, codecs, keep_s, self.machine.clock)
         self.has_started = False
         self._state = state
         self._tables = state.tables

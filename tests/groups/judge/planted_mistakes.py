@@ -80,7 +80,7 @@ MISTAKES = {
 }
 
 CALL_MISTAKES = {
-    "different requests share a reply": Mistake(CallLines._may_share_reply, "if line.queued:", "return True\n    if False:"),
+    "different requests share a reply": Mistake(CallLines._may_share_reply, "return is_repeated or", "return True or"),
     "the reply to an ended call ends the next one": Mistake(
         GroupCalls._new_replies, "self._outbox.name_reply(self._abandoned.pop(number), number, row)", "pass"
     ),

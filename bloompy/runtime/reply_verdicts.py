@@ -1,0 +1,67 @@
+"""What the rules of a node say about the replies to one kind of request: whether they are prompt, and whether requests share them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import NamedTuple
+
+from bloompy.ir.program import Program
+
+_MAX_CACHED = 100
+"""Any peer can ask for verdicts, so the cache needs a limit."""
+
+
+class Verdict(NamedTuple):
+    """How a node answers the requests that agree in the columns which their replies match.
+
+    Attributes:
+        is_prompt: whether it is proved that a reply comes in the tick of its request, or never.
+        is_shared: whether one reply seems to answer all these requests. It is None if the rules leave that open.
+        partners: the other collections whose rows can release the reply to a waiting request.
+        is_deferred: whether the rules themselves may answer in a later tick. Only the node itself knows that.
+        is_of_earlier_release: whether the node gives no verdicts, so that the caller has made this one from its own rules.
+    """
+
+    is_prompt: bool = False
+    is_shared: bool | None = False
+    partners: tuple[str, ...] = ()
+    is_deferred: bool = True
+    is_of_earlier_release: bool = False
+
+
+class OwnVerdicts:
+    """The verdicts of one running program. `watched` returns the names of the collections that have `on_insert` callbacks."""
+
+    def __init__(self, program: Program, watched: Callable[[], frozenset[str]] = frozenset) -> None:
+        self._program = program
+        self._watched = watched
+        self._cached: dict[tuple[str, str, tuple[str, ...], frozenset[str]], Verdict] = {}  # by the arguments of `_analyse`
+
+    def on(self, request: str, reply: str, matched: tuple[str, ...]) -> Verdict:
+        """Return the verdict on the calls of `request` that match these columns of `reply`."""
+        key = request, reply, matched, self._watched()
+        if key not in self._cached:
+            if len(self._cached) >= _MAX_CACHED:
+                self._cached.clear()
+            self._cached[key] = self._analyse(*key)
+        return self._cached[key]
+
+    def _analyse(self, request: str, reply: str, matched: tuple[str, ...], watched: frozenset[str]) -> Verdict:
+        # These are imported late, because most nodes and clients never need a verdict.
+        from bloompy.analysis.prompt_replies import replies_are_prompt, rules_answer_at_once
+        from bloompy.analysis.shared_replies import partners_of, replies_are_shared
+
+        program = self._program
+        if request not in program.by_name or reply not in program.by_name:
+            return Verdict()
+        watched = watched.intersection(program.by_name)  # After a deploy, a callback may outlast its collection.
+        try:
+            is_shared = replies_are_shared(program, request, reply, matched, watched)
+        except RecursionError:  # The reply follows from a chain of a hundred collections.
+            is_shared = False
+        return Verdict(
+            is_prompt=replies_are_prompt(program, request, reply, matched, watched),
+            is_shared=is_shared,
+            partners=partners_of(program, request, reply),
+            is_deferred=not rules_answer_at_once(program, request, reply, matched),
+        )
