@@ -407,9 +407,10 @@ def _serve_all(
         click.echo(f"{counted(len(running), 'replica')}, with data in {directory}:")
         for address, server in running.items():
             click.echo(f"  {address}  process {server.process.pid}")
-        prefix = f"bloompy paxos --at {directory}" + ("" if credentials.tls is None else f" --tls {credentials.tls.directory}")
-        examples = ["status"] if program and state_machine_name(program) else ["put greeting hello", "get greeting", "status"]
-        click.echo("\n".join(["In another terminal:", *(f"  {prefix} {example}" for example in examples), "Ctrl-C stops them."]))
+        place = f"{directory}" + ("" if credentials.tls is None else f" --tls {credentials.tls.directory}")
+        requests = [] if program and state_machine_name(program) else ["put greeting hello", "get greeting"]
+        examples = [*(f"paxos --at {place} {request}" for request in requests), f"group status --group {place}"]
+        click.echo("\n".join(["In another terminal:", *(f"  bloompy {example}" for example in examples), "Ctrl-C stops them."]))
         sys.stdout.flush()
         notify_systemd("READY=1")
         while not stop.wait(_POLL_S):

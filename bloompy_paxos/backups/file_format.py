@@ -148,9 +148,7 @@ def _checked_body(path: Path) -> memoryview:
     """Verify the format version and the checksum of a file. Return the bytes between the first line and the checksum."""
     if not is_backup(path):
         problem = "is not a backup" if path.stat().st_size else "is empty"
-        raise BadBackup(
-            f"{path} {problem}", hint="name a file from `bloompy paxos backup` or `bloompy fs backup`; if it is packed, unpack it"
-        )
+        raise BadBackup(f"{path} {problem}", hint="name a file from `bloompy group backup`; if it is packed, unpack it")
     data = memoryview(path.read_bytes())
     line = _FIRST_LINE.match(data)
     # The version is checked before the checksum, because a later format may end differently.

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
 import re
 from contextlib import suppress
 from itertools import count
@@ -80,7 +81,8 @@ def discover(where: str, secret: Secret, timeout_s: float) -> Servers:
         GroupUnavailable: no server answers.
         UsageError: the servers are not replicated, or belong to different systems.
     """
-    if ":" not in where or Path(where[:200]).is_dir():
+    # The directory of one replica may be named after its address, so only a group's file makes such a text a directory.
+    if ":" not in where or any(os.path.exists(Path(where, name)) for name in (GROUP_FILE, replica_address_file.NAME)):
         return _servers_in(Path(where), secret)
     url = _SCHEME.fullmatch(where)
     given = checked_layout(re.sub(r", +", ",", url[1] if url else where).replace(";", "/"))
