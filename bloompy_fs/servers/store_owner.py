@@ -12,7 +12,7 @@ import os
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from attrs import asdict, evolve, frozen
+from attrs import asdict, frozen
 
 from bloompy.stores.main_file_creation import has_data
 from bloompy.stores.members import owner_file
@@ -150,13 +150,11 @@ def _store_gone_error(path: Path, owner: NameNodeStoreOwner) -> StoreGone:
 _OWNER_FORMAT = MetadataFileFormat(
     "store of a NameNode", "whose store this is", "restore the file from a copy, or remove it if you know that this is the right store"
 )
-_JOINED_OWNER_FORMAT = evolve(_OWNER_FORMAT, version=2)
-"""Version 2 adds `joined_partition`. Other owners keep version 1, so that earlier releases can still open their stores."""
 
 
 def owner_of(path: Path) -> NameNodeStoreOwner | None:
     """Return the owner of the store at `path`, or None if the store has no owner file."""
-    return _JOINED_OWNER_FORMAT.read(_owner_file(path), _parse_owner)
+    return _OWNER_FORMAT.read(_owner_file(path), _parse_owner)
 
 
 def is_owned(path: Path) -> bool:
@@ -174,8 +172,8 @@ def _parse_owner(fields: Any) -> NameNodeStoreOwner:
 
 def save_owner(path: Path, owner: NameNodeStoreOwner) -> None:
     """Write the owner file of the store at `path`. A new NameNode must do this after creating its store, and before promising anything."""
-    file_format = _OWNER_FORMAT if owner.joined_partition is None else _JOINED_OWNER_FORMAT
-    file_format.write(_owner_file(path), asdict(owner, filter=lambda _, value: value is not None))
+    # Earlier releases ignore `joined_partition`. They open such a store only at a first address, which has the same partition.
+    _OWNER_FORMAT.write(_owner_file(path), asdict(owner, filter=lambda _, value: value is not None))
 
 
 def _owner_file(path: Path) -> Path:

@@ -2,25 +2,18 @@
 
 from __future__ import annotations
 
-import json
 from pathlib import Path
 
 from bloompy_fs.common.partition_labels import label_in, label_of
-from bloompy_fs.servers.store_owner import NameNodeStoreOwner, owner_of, save_owner
+from bloompy_fs.servers.store_owner import NameNodeStoreOwner, owner_of
 
 FIRST = (("a:1", "b:1"), ("c:1", "d:1"))
-OWNER = '{"kind": "store of a NameNode", "version": 2, "address": "e:1", "groups": [["a:1", "b:1"], ["c:1", "d:1"]], "joined_partition": 1}'
+OWNER = '{"kind": "store of a NameNode", "version": 1, "address": "e:1", "groups": [["a:1", "b:1"], ["c:1", "d:1"]], "joined_partition": 1}'
 
 
 def test_the_owner_file_of_a_later_member(tmp_path: Path) -> None:
     (tmp_path / "names.db.owner").write_text(OWNER)
     assert owner_of(tmp_path / "names.db") == NameNodeStoreOwner("e:1", FIRST, 1)
-
-
-def test_only_a_later_member_needs_the_new_version(tmp_path: Path) -> None:
-    for joined_partition, version in ((None, 1), (0, 2)):
-        save_owner(tmp_path / "names.db", NameNodeStoreOwner("a:1", FIRST, joined_partition))
-        assert json.loads((tmp_path / "names.db.owner").read_text())["version"] == version
 
 
 def test_the_label_in_a_greeting() -> None:
