@@ -44,6 +44,10 @@ class MultiPaxos(Witnesses):
     # The column `peers` of the status. Only the leader fills it.
     others = scratch("-> peers", default=())
 
+    def keeps_log_hashes(self) -> bool:
+        """Return True at a server. A model needs no hashes, and the recording of an earlier release must replay without them."""
+        return bool(self.start_token)
+
     def role(self, leads: bool, stands: bool, is_member: bool) -> str:
         """Return the role for the status report.
 

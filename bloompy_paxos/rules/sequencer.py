@@ -107,6 +107,10 @@ class Sequencer(Admissions):
     # An order that this member answers in this tick.
     answering = scratch("client, number")
 
+    def keeps_log_hashes(self) -> bool:
+        """Return True, although the log of a group has no `start_token`."""
+        return True
+
     def relay_wait_s(self, size_bytes: int, is_link_slow: bool) -> float:
         """Return how long a follower waits before it repeats an input. A large input waits longer, above all on a slow link.
 

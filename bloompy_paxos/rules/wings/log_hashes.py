@@ -29,6 +29,10 @@ class LogHashes(Truncation):
     # The history of the snapshot's donor, in the tick in which this node takes it over.
     inherited_history = scratch("-> data")
 
+    def keeps_log_hashes(self) -> bool:
+        """Return whether this node keeps hashes. A subclass knows whether anything compares them."""
+        return False
+
     @rule
     def hashing_deleted_entries(self) -> None:
         self.entries_to_hash <= (agg.collect((d.slot, d.value)) for x in self.cut
@@ -39,13 +43,13 @@ class LogHashes(Truncation):
         self.hashed_history <+- (with_entries(self.hashed_history.data, self.entries_to_hash.entries,
                                               {(v.ballot, v.slot) for v in self.first_cut_vote},
                                               [self.applied.slot] if self.restoring else [], {s.slot for s in self.split_peer})
-                                 for x in self.cut if x.slot > self.truncated.slot)
+                                 for x in self.cut if x.slot > self.truncated.slot and self.keeps_log_hashes())
 
     @rule
     def inheriting_hashes(self) -> None:
         # A node takes the side of the snapshot that it has restored. Otherwise replacing members could hide a split.
         # The hashes come after the snapshot, because earlier releases and backups read the same snapshots.
-        self.snapshot_donor <+- ((s.source, s.slot) for x in self.complete for s in self.arriving(x.stamp))
+        self.snapshot_donor <+- ((s.source, s.slot) for x in self.complete for s in self.arriving(x.stamp) if self.keeps_log_hashes())
         # A tick with a `cut` writes the history itself. The comparison then asks the donor again.
         self.inherited_history <= (agg.max(h.data) for h in self.donated_history
                                    if self.snapshot_donor(node=h.node, slot=h.slot) and not self.cut)
