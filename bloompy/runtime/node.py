@@ -46,7 +46,6 @@ from bloompy.runtime.observing.introspection import Introspection
 from bloompy.runtime.observing.self_monitor import SelfMonitor
 from bloompy.runtime.observing.server_info import ServerInfo
 from bloompy.runtime.observing.tick_rates import Pace
-from bloompy.runtime.peer_reports import PeerReports
 from bloompy.runtime.reply_matching import IDLE_TIMERS
 from bloompy.runtime.stdin_reader import start_reading, stdio_inputs
 from bloompy.schema import PlainRow
@@ -58,6 +57,7 @@ from bloompy.transports.credentials import GivenTLS, Secret
 from bloompy.transports.descriptor_budget import BUDGET, LOOP_DESCRIPTORS, NODE_DESCRIPTORS
 from bloompy.transports.frame_codec import FrameCodec
 from bloompy.transports.message_checks import check_messages_in_ticks
+from bloompy.transports.peer_reports import PeerReports
 from bloompy.transports.tcp import TcpTransport
 from bloompy.transports.user_authorization import Allows, check_frame
 

@@ -13,7 +13,6 @@ from bloompy.ir.nodes import Program
 from bloompy.program import Bloom
 from bloompy.runtime.driver import Driver
 from bloompy.runtime.observing.server_info import ServerInfo
-from bloompy.runtime.peer_reports import PeerReports
 from bloompy.schema import Key, PlainRow, Schema
 
 
@@ -83,5 +82,5 @@ class Replica(Protocol):
     def connect(self, driver: Any, log_driver: Driver, transport: Transport | None = None) -> None:
         """Connect the two drivers, and start the log. Only a real node gives its transport."""
 
-    def compare_logs(self, reports: PeerReports, about: ServerInfo) -> None:
-        """Let a real node compare its log with those of the other members, and fail its health check if they differ."""
+    def compare_logs(self, reports: Any, about: ServerInfo) -> None:
+        """Let a real node compare its log with the others through its `PeerReports`, and fail its health check if they differ."""

@@ -16,8 +16,8 @@ from msgspec import Struct, msgpack
 from bloompy.engine.machine import Machine
 from bloompy.runtime.observing.health import HEALTHY, Health, listed
 from bloompy.runtime.observing.server_info import ServerInfo
-from bloompy.runtime.peer_reports import PeerReports
 from bloompy.transports.greeting import Greeting
+from bloompy.transports.peer_reports import PeerReports
 from bloompy_paxos.log_spans import History, Span, first_conflict, history_in, overlapping, spans_of
 from bloompy_paxos.status import SPLIT_REMEDY
 

@@ -25,10 +25,10 @@ from bloompy.ir.nodes import Program
 from bloompy.program import machine_of
 from bloompy.runtime.driver import Driver
 from bloompy.runtime.observing.server_info import ServerInfo
-from bloompy.runtime.peer_reports import PeerReports
 from bloompy.runtime.replica_protocol import ReplicaObserver
 from bloompy.stores.durable_table_schemas import tables_of
 from bloompy.stores.rehearsal import rehearse_start
+from bloompy.transports.peer_reports import PeerReports
 from bloompy_paxos.comparison.log_comparison import LogComparison
 from bloompy_paxos.replication.admission import Admission, OwnStore, is_application
 from bloompy_paxos.replication.determinism import check_deterministic

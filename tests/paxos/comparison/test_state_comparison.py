@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from bloompy.runtime import peer_reports
 from bloompy.tools.serving.launchers import free_addresses
+from bloompy.transports import peer_reports
 from bloompy_paxos import AsyncClient, ReplicasDiffer, ReplicatedKeyValueStore
 from bloompy_paxos.client_session import ReplicaSession
 from bloompy_paxos.comparison.state_comparison import FEATURE
