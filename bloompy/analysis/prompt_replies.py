@@ -9,13 +9,31 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from attrs import evolve
+
 from bloompy.analysis.dependencies import expressions
 from bloompy.analysis.request_flow import reads_of, rules_downstream
 from bloompy.ir.equality_condition_classes import EquivalenceClasses, column_of, equalities
-from bloompy.ir.nodes import Expression, Field, Get, Iterate, Lookup, Program, Python, RowVariable, Rule, Scan, Variable
+from bloompy.ir.nodes import (
+    Condition,
+    Exists,
+    Expression,
+    Field,
+    Get,
+    Iterate,
+    Lookup,
+    Member,
+    Program,
+    Python,
+    RowVariable,
+    Rule,
+    Scan,
+    Variable,
+)
 from bloompy.ir.walk import parts, target_names
 
 _LASTS_ONE_TICK = ("scratch", "temporary", "input", "output")
+_OPPOSITES = {"_0 == _1": "_0 != _1", "_0 < _1": "_0 >= _1", "_0 > _1": "_0 <= _1", "_0 in _1": "_0 not in _1"}
 
 
 def replies_are_prompt(program: Program, request: str, reply: str, matched: Sequence[str], watched: frozenset[str] = frozenset()) -> bool:
@@ -31,27 +49,50 @@ def replies_are_prompt(program: Program, request: str, reply: str, matched: Sequ
         return False
     reply_rules = [rule for rule in program.rules if rule.head == reply]
     own_copies = _Copies(program, {request})
-    client = program.schemas[reply].address
     positions = [program.schemas[reply].index[name] for name in matched]
     own_rules = [rule for rule in reply_rules if all(own_copies.fills(rule, position) for position in positions)]
     if not own_rules:
         return False
-    # A lookup drops the row if its key is missing. The other rules answer whenever their body holds.
-    answered = [set(rule.query.body) for rule in own_rules if not any(isinstance(node, Lookup) for node in expressions(rule.query))]
-    if any(len(body) == 1 and isinstance(scan, Scan) and scan.collection == request for body in answered for scan in body):
+    if _gets_every_request(program, request, own_rules, frozenset({reply})):
         return True
+    answered = [set(rule.query.body) for rule in own_rules if not _has_lookup(rule)]
     # Some requests may get no reply in their tick. These rules handle them, and must not show them to anybody who could answer.
     candidates = [rule for rule in program.rules if not any(body <= set(rule.query.body) for body in answered) and rule.head != reply]
     leftovers = list(rules_downstream(program, request, candidates))
     reached = {rule.head for rule in leftovers}
     if any(name == request or not reached.isdisjoint((name, program.by_name[name].of)) for name in watched):
         return False
-    if len(own_rules) < len(reply_rules) and any(
-        program.by_name[name].kind == "channel" and _reads_state(program, name) for name in reached
-    ):
+    channels = [name for name in reached if program.by_name[name].kind == "channel"]
+    if len(own_rules) < len(reply_rules) and any(_reads_state(program, name) for name in channels):
         return False
-    address = None if client is None else program.schemas[request].index.get(program.schemas[reply].names[client])
-    return address is None or not _keeps_column(program, leftovers, (request, address))
+    # Whoever answers from a table must find all matched values there. The names may differ from the caller's.
+    sources = [program.schemas[request].index.get(name) for name in matched]
+    return not all(source is None or _keeps_column(program, leftovers, (request, source)) for source in sources) or not leftovers
+
+
+def _has_lookup(rule: Rule) -> bool:
+    """Return whether a rule may drop a row although its conditions hold, because a key is missing."""
+    return any(isinstance(node, Lookup) for node in expressions(rule.query))
+
+
+def _gets_every_request(program: Program, request: str, rules: list[Rule], visited: frozenset[str]) -> bool:
+    """Return whether some rules yield a row for each request: one has no condition, or two have opposite ones."""
+    bodies = {rule.query.body for rule in rules if rule.query.body and rule.operator != "<+" and not _has_lookup(rule)}
+    for scan, *rest in bodies:
+        has_opposite = len(rest) == 1 and isinstance(rest[0], Condition) and (scan, Condition(_opposite(rest[0].test))) in bodies
+        if (has_opposite or not rest) and isinstance(scan, Scan) and (source := scan.collection) not in visited:
+            earlier_rules = [rule for rule in program.rules if rule.head == source]
+            if source == request or _gets_every_request(program, request, earlier_rules, visited | {source}):
+                return True
+    return False
+
+
+def _opposite(test: Expression) -> Expression:
+    if isinstance(test, Member | Exists):
+        return evolve(test, negated=not test.negated)
+    if isinstance(test, Python) and test.template in _OPPOSITES:
+        return Python(_OPPOSITES[test.template], test.parts)
+    return Python("not _0", (test,))
 
 
 def _reads_state(program: Program, channel: str) -> bool:

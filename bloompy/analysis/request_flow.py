@@ -13,7 +13,7 @@ from operator import or_
 
 from bloompy.analysis.dependencies import expressions, references
 from bloompy.ir import nodes
-from bloompy.ir.equality_condition_classes import column_of, equalities
+from bloompy.ir.equality_condition_classes import column_of
 from bloompy.ir.nodes import Clause, Expression, Program, Rule, Scan
 from bloompy.ir.walk import expressions_of_clauses, free_names, has_aggregate, parts, target_names, walk
 
@@ -54,6 +54,7 @@ class Need(Flag):
 
 
 _PICKING = ("min", "max", "choose", "argmin", "argmax", "top", "sample")
+_SYMMETRIC = ("_0 + _1", "_0 * _1", "_0 and _1", "_0 or _1", "_0 | _1", "_0 & _1")
 _LEFT_IS_GREATER = ("_0 >= _1", "_0 > _1")
 _RIGHT_IS_GREATER = ("_0 <= _1", "_0 < _1", "_0 in _1")
 _COMPARISONS = (*_LEFT_IS_GREATER, *_RIGHT_IS_GREATER, "_0 == _1")
@@ -151,9 +152,21 @@ class RequestFlow:
 
     def _derived(self, rule: Rule, position: int) -> Origin:
         origin = self.value(rule.query.head[position], rule)
-        if origin & Origin.OWN and any(self._chooses(test, rule) for test in expressions_of_clauses(rule.query.body)):
+        if not origin & Origin.OWN:
+            return origin
+        if self._combines_requests(rule.query.head[position], rule):
+            return origin & ~Origin.OWN | Origin.RISING
+        is_value = position not in self._program.schemas[rule.head].key_indexes
+        keeps_best = is_value and rule.operator == "<+-" and rule.head in reads_of(rule) and not self.has_row_per_request(rule.head)
+        if keeps_best or any(self._chooses(test, rule) for test in expressions_of_clauses(rule.query.body)):
             return origin & ~Origin.OWN | Origin.PICKED
         return origin
+
+    def _combines_requests(self, value: Expression, rule: Rule) -> bool:
+        """Return whether a value is made of several requests that a rule joins, and treats them alike."""
+        if not isinstance(value, nodes.Python) or value.template not in _SYMMETRIC or len(free_names(value)) < 2:
+            return False
+        return self._joins_requests(rule.query.body, rule)
 
     def _chooses(self, test: Expression, rule: Rule) -> bool:
         """Return whether a condition lets only the best of the waiting requests pass."""
@@ -168,9 +181,13 @@ class RequestFlow:
     def value(self, expression: Expression, rule: Rule) -> Origin:
         """Return the origins of an expression of a rule."""
         match expression:
-            case nodes.Field(row, _, position):
-                key = Origin.NONE if isinstance(row, nodes.RowVariable) else self.value(row.key, rule)
-                return self.column(row.collection, position) | key & (Origin.OWN | Origin.SINGLE)
+            case nodes.Field(nodes.RowVariable(_, name), _, position):
+                return self.column(name, position)
+            case nodes.Field(nodes.Lookup(name, key) | nodes.Get(name, key), _, position):
+                origin, selection = self.column(name, position), self.value(key, rule)
+                if origin & Origin.OWN and not selection:  # All requests look up the same row.
+                    return origin & ~Origin.OWN | Origin.SINGLE
+                return origin | selection & (Origin.OWN | Origin.SINGLE)
             case nodes.RowVariable(_, name) | nodes.Lookup(name) | nodes.Get(name):
                 return self.row(name)
             case nodes.Variable():
@@ -206,11 +223,14 @@ class RequestFlow:
         return Origin.NONE
 
     def _aggregate(self, aggregate: nodes.Aggregate, rule: Rule) -> Origin:
-        origin = all_origins(self.value(argument, rule) for argument in aggregate.arguments) & (Origin.FOREIGN | Origin.SINGLE)
+        arguments = all_origins(self.value(argument, rule) for argument in aggregate.arguments)
+        origin = arguments & (Origin.FOREIGN | Origin.SINGLE)
         if aggregate.function == "rank":
             return origin | Origin.OWN
         if aggregate.function in _PICKING:
-            return origin | Origin.PICKED
+            # A choice among the requests of one tick usually has a single candidate.
+            has_waited = any(way & Need.KEPT for scan in _scans(rule.query.body) for way in self.ways(scan.collection))
+            return origin | Origin.PICKED if has_waited else arguments
         if aggregate.function in ("count", "count_distinct"):
             origin |= Origin.COUNT
         if any(self.value(key, rule) & Origin.OWN for key in rule.query.head if not has_aggregate(key)):
@@ -237,7 +257,8 @@ class RequestFlow:
         if declared.kind == "periodic":
             return {Need.EVENT}
         if declared.kind == "expired":
-            return {way | Need.EVENT for way in self.ways(declared.of)}
+            own_deadline = Need.FILTER if self.has_row_per_request(declared.of) else Need.NONE
+            return {way | Need.EVENT | own_deadline for way in self.ways(declared.of)}
         rules = self._inserting(declared.name)
         ways = {way for rule in rules for way in self.ways_of_rule(rule)} or {Need.EVENT | Need.FOREIGN}
         if declared.kind != "table":
@@ -263,8 +284,10 @@ class RequestFlow:
 
     def _joins_requests(self, body: tuple[Clause, ...], rule: Rule) -> bool:
         """Return whether a query needs two different requests, as with `a.worker != b.worker`."""
-        if any(self.value(left, rule) & self.value(right, rule) & Origin.OWN for left, right in equalities(body)):
-            return False
+        for test in expressions_of_clauses(body):
+            is_reflexive = isinstance(test, nodes.Python) and test.template in ("_0 == _1", "_0 <= _1", "_0 >= _1")
+            if is_reflexive and all(self.value(side, rule) & Origin.OWN for side in parts(test)):
+                return False
         tested = {name for use in _uses(body) if self.value(use, rule) & Origin.OWN for name in free_names(use)}
         scans = [scan for scan in _scans(body) if not tested.isdisjoint(target_names(scan.target))]
         selections = {scan.collection for scan in _scans(body) if all_needs(self.ways(scan.collection)) & Need.ADMISSION}
@@ -282,6 +305,8 @@ class RequestFlow:
                 return self._threshold(template, left, right, rule)
             case nodes.Python(_, operands):
                 return all_needs(self._test(operand, rule) for operand in operands)
+            case nodes.Member(name, negated=True) if self.has_row_per_request(name) and self.ways(name) == {Need.KEPT | Need.EVENT}:
+                return Need.NONE  # This only leaves out the requests of earlier rounds.
             case _ if origin & Origin.OWN:
                 return Need.FILTER
             case nodes.Member(name, negated=False) if origin & (Origin.FOREIGN | Origin.PICKED) and self.has_row_per_request(name):
@@ -295,6 +320,8 @@ class RequestFlow:
                 if need & Need.FILTER and (negated or not origin & (Origin.FOREIGN | Origin.PICKED)):
                     need = need & ~Need.FILTER | Need.MORE
                 return _negated(need) if negated else need
+            case nodes.Field(nodes.Get(name)) if name not in self.reached:  # For example, `len(self.beat)`.
+                return all_needs(self.ways(name))
         return Need.OTHERS if origin & (Origin.TREND | Origin.PICKED) else Need.NONE
 
     def _threshold(self, template: str, left: Expression, right: Expression, rule: Rule) -> Need:

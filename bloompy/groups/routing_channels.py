@@ -83,7 +83,7 @@ class CallForm(NamedTuple):
     matched: tuple[tuple[int, int], ...]
 
 
-class Ticket(msgspec.Struct, array_like=True, omit_defaults=True):
+class Ticket(msgspec.Struct, array_like=True):
     """Identifies the calls in one frame, which has one row of `form.request` for each.
 
     Attributes:
@@ -92,7 +92,8 @@ class Ticket(msgspec.Struct, array_like=True, omit_defaults=True):
         callers: the caller of each call. A caller is a random number, and has one call at a time.
         numbers: the number of each call. A caller's numbers grow.
         share_reply: whether the calls share their reply with the client's other calls that wait for it. With None, the rules decide.
-            Releases before 0.4.0 neither send nor read this field.
+        settled: (caller, number) of earlier calls whose replies have come from elsewhere, such as a worker. The group stops waiting
+            for those. Releases before 0.4.0 neither send nor read this field and the one before.
     """
 
     form: CallForm
@@ -101,6 +102,13 @@ class Ticket(msgspec.Struct, array_like=True, omit_defaults=True):
     callers: list[Number]
     numbers: list[Number]
     share_reply: bool | None = None
+    settled: tuple[tuple[Number, Number], ...] = ()
+
+    def encoded(self) -> bytes:
+        """Return the bytes for `TICKET`. Few tickets need the last two fields, and the others keep the size that saved runs depend on."""
+        if self.share_reply is None and not self.settled:
+            return msgspec.msgpack.encode((self.form, self.since, self.is_repeated, self.callers, self.numbers))
+        return msgspec.msgpack.encode(self)
 
 
 class Receipt(msgspec.Struct, array_like=True):

@@ -18,6 +18,7 @@ time out unsent. So it leaves with a warning after half of its timeout, unless t
 from __future__ import annotations
 
 import math
+from collections.abc import Callable
 from contextlib import suppress
 from functools import cached_property, partial
 from itertools import count
@@ -58,6 +59,9 @@ class Prober(Protocol):
     def verdict_on(self, request: RequestSummary) -> Verdict | None:
         """Return how the receiver of a request answers it. If that is not known yet, return None, and later call `note_verdict`."""
 
+    def may_be_overtaken(self, request: RequestSummary) -> bool:
+        """Return whether a request or its reply may still be on its way, although a later probe has been answered."""
+
     def probe(self, request: RequestSummary, number: int) -> bool:
         """Send a probe, whose answer goes to `CallLines.take_probe_answer`. Return False if the receiver cannot answer probes."""
 
@@ -75,6 +79,7 @@ class _Overdue:
         is_read: whether the receiver has read all copies that have reached it.
         is_prompt: whether it has also said that no reply will come any more.
         pause_s: how long to wait for the answer to the next probe.
+        on_reply: the `PendingCall.on_late_reply` of the last copy.
     """
 
     request: RequestSummary
@@ -85,6 +90,7 @@ class _Overdue:
     is_read: bool = False
     is_prompt: bool = False
     pause_s: float = PROBE_S
+    on_reply: Callable[[], None] | None = None
 
 
 class _Place(NamedTuple):
@@ -339,11 +345,14 @@ class CallLines:
         self._stop_looking(line)
         first_call, replies = (call.number, 0) if line.overdue is None else (line.overdue.first_call, line.overdue.replies)
         line.overdue = _Overdue(self._summary_of(call), min(first_call, call.number), replies + 1, self.clock.now(), next(self._numbers))
+        line.overdue.on_reply = call.on_late_reply
 
     def _count_overdue_reply(self, line: CallLine) -> None:
         if line.overdue is not None:
             line.overdue.replies -= 1
             if not line.overdue.replies:
+                if line.overdue.on_reply is not None:
+                    line.overdue.on_reply()
                 self._stop_looking(line)
                 line.overdue = None
                 self._look_soon(line)
@@ -432,6 +441,8 @@ class CallLines:
             if (verdict := self.prober.verdict_on(overdue.request)) is None and self.clock.now() - overdue.since < LATE_S:
                 return PROBE_S
             is_proved = verdict is not None and (verdict.is_prompt or not verdict.is_of_earlier_release)
+        if is_proved and self.prober.may_be_overtaken(overdue.request):
+            self._sharing.warn_of_missing_reply(overdue.request, MAY_STILL_COME)
         if is_proved or (wait_s := self._wait_for_reply(line, overdue, request.address)) <= 0:
             self._probed.pop(overdue.number, None)
             line.overdue = None

@@ -82,6 +82,10 @@ class CallNotices:
         """Return how the receiver of a request answers it. If that is not known yet, ask the receiver, and return None."""
         return self._questions.verdict_at(request.address, request.partition, self._form_of(request), self._calls.lines.clock.now())
 
+    def may_be_overtaken(self, request: RequestSummary) -> bool:
+        """Return whether a request or its reply may still be on its way, although a later probe has been answered."""
+        return type(request.address) is str and self._outbox.may_be_overtaken(request.address, {request.collection, request.columns[0]})
+
     def probe(self, request: RequestSummary, number: int) -> bool:
         """Ask the receiver of a request whether its reply can still come. Return False if it runs a release that cannot answer."""
         server = self._outbox.member_at(request.address, request.partition)

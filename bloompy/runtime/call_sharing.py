@@ -10,7 +10,7 @@ from __future__ import annotations
 import logging
 import warnings
 from collections.abc import Callable
-from enum import Enum, auto
+from enum import Enum
 from typing import Any
 
 from bloompy.base.notebook_cells import file_for_warnings
@@ -36,7 +36,7 @@ class Plan(Enum):
     SHARE = "leave together and share the first reply"
     TAKE_TURNS = "take turns, so that each waits for the reply to the one before"
     SHARE_IF_STUCK = "take turns, but share the reply if one gets none for half of its timeout"
-    UNDECIDED = auto()  # The receiver has not sent its verdict yet.
+    UNDECIDED = "wait for the verdict of the receiver"
 
 
 class CallSharing:

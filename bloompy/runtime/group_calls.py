@@ -13,6 +13,7 @@ import logging
 import math
 from collections import Counter
 from collections.abc import Callable, Mapping
+from functools import partial
 from itertools import count
 from random import Random
 from typing import Protocol
@@ -44,9 +45,9 @@ FRESH_S = 5.0
 """If a client has heard nothing from a partition for this long, it asks for the route before it sends a new call. See `Ticket.since`."""
 MAX_ABANDONED = 10_000
 """The client's program still gets the late replies to this many calls that have ended without one."""
+_MAX_SETTLED = 16
 
 _LOG = logging.getLogger("bloompy.client")
-_encode_ticket = msgspec.msgpack.Encoder().encode
 _decode_receipt = msgspec.msgpack.Decoder(Receipt).decode
 
 
@@ -79,6 +80,7 @@ class _Partition:
         heard_at: when the client heard that.
         has_leader: whether the member that said it knew a leader.
         leader: the last leader that a member has named.
+        settled: as in `Ticket`. Each ticket repeats the latest ones, because any ticket may get lost.
     """
 
     index: int
@@ -86,6 +88,11 @@ class _Partition:
     heard_at: float = -math.inf
     has_leader: bool = False
     leader: str = ""
+    settled: tuple[tuple[int, int], ...] = ()
+
+    def settle(self, caller: int, number: int) -> None:
+        """Take note that the reply to a call has come, perhaps without a receipt."""
+        self.settled = (*self.settled, (caller, number))[-_MAX_SETTLED:]
 
 
 @define(eq=False)
@@ -186,6 +193,10 @@ class GroupCalls:
         """End a call, unless a receipt has ended it already."""
         if call.number in self._open:
             self._close(call)
+            if call.partition is not None:
+                call.pending.on_late_reply = partial(call.partition.settle, call.caller, call.number)
+                if call.pending.is_settled:
+                    call.pending.on_late_reply()
             self._abandoned[call.number] = call.pending.columns, call.pending.values
             if len(self._abandoned) > MAX_ABANDONED:
                 del self._abandoned[next(iter(self._abandoned))]
@@ -247,7 +258,8 @@ class GroupCalls:
         form = self._form_of(first.pending)
         ticket = Ticket(form, first.since, bool(first.member), [call.caller for call in calls], [call.number for call in calls])
         ticket.share_reply = first.pending.is_shared
-        frame = {form.request: [call.pending.row for call in calls], TICKET: [(member, self._me, _encode_ticket(ticket))]}
+        ticket.settled = first.partition.settled
+        frame = {form.request: [call.pending.row for call in calls], TICKET: [(member, self._me, ticket.encoded())]}
         error = self._outbox.transmit_together(member, frame)
         if error is None:
             repeat_at = now + min(max((now - first.began_at) / 2, REPEAT_S), LONGEST_REPEAT_S)

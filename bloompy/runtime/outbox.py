@@ -156,6 +156,11 @@ class Outbox:
         runs_earlier_release = getattr(self._transport, "runs_earlier_release", None)
         return runs_earlier_release is not None and bool(runs_earlier_release(address))
 
+    def may_be_overtaken(self, address: str, channels: set[str]) -> bool:
+        """Return whether later frames may have passed rows of these channels, on their way to or from a node. TCP keeps the order."""
+        may_be_overtaken = getattr(self._transport, "may_be_overtaken", None)
+        return may_be_overtaken is not None and bool(may_be_overtaken(address, channels))
+
     def may_probe(self, address: str) -> bool:
         """Return whether a probe can do no harm. A server before 0.3.0 would hang up on a user, so a user first waits for its greeting."""
         greeting_of = getattr(self._transport, "greeting_of", None)

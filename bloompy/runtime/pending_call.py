@@ -60,6 +60,7 @@ class PendingCall:
         own_reply: the row that a group has named as the reply, until the client's tick has read it.
         number: the number on its ticket, if it goes to a replicated group. Later calls have greater ones.
         carrier: takes care of the call, if it goes to a replicated group.
+        on_late_reply: tells that group if the reply comes after the call has ended.
     """
 
     request: str
@@ -79,6 +80,7 @@ class PendingCall:
     own_reply: PlainRow | None = None
     number: int = 0
     carrier: CallCarrier | None = None
+    on_late_reply: Callable[[], None] | None = None
 
     def fail(self, error: Exception) -> None:
         """Raise an error in the caller, because no reply will come."""

@@ -439,6 +439,11 @@ class Network:
                 return link.held[-1]
         return None
 
+    def undelivered_frames(self) -> list[SimFrame]:
+        """Return the frames that are on their way, or held back."""
+        arriving = [call.callback.frame for _, call in self.agenda.waiting() if isinstance(call.callback, ArrivalCallback)]
+        return arriving + [held.frame for link in self.links for held in link.held]
+
     def arrive_at(self, when: float, frame: SimFrame) -> None:
         """Schedule the arrival of a frame."""
         is_idle = self.is_background is not None and self.is_background(frame)

@@ -264,6 +264,12 @@ class SimHost:
         hosts = [host for host in map(self.sim.hosts.get, members) if host is not None and hasattr(host, "front")]
         return max(hosts, key=lambda host: host.up).front.verdicts if hosts else None
 
+    def channels_in_flight(self, address: str) -> set[str]:
+        """Return the channels whose rows are on their way between this node and a node or group."""
+        pairs = [{self.address, member} for members in self.sim.layouts.get(address, ((address,),)) for member in members]
+        frames = [frame for frame in self.sim.network.undelivered_frames() if {frame.source, frame.destination} in pairs]
+        return {channel for frame in frames for channel in frame.channels}
+
     def seed_of_start(self, incarnation: int) -> int:
         """Return the seed of an incarnation. Each has another, so that a restart does not repeat the same random numbers."""
         return self.sim.random_seed * 1_000 + incarnation

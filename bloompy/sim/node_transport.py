@@ -32,6 +32,9 @@ class TransportHost(Protocol):
     def verdicts_at(self, address: str) -> OwnVerdicts | None:
         """Return how the node or group at an address answers calls, or None if nothing has run there."""
 
+    def channels_in_flight(self, address: str) -> set[str]:
+        """Return the channels whose rows are on their way between this node and a node or group."""
+
 
 class CachingFrameCodec(FrameCodec):
     """A codec that remembers the rows of small frames with one channel. The runs of a campaign send the same frames again and again."""
@@ -106,6 +109,10 @@ class SimTransport:
     def verdicts_at(self, address: str) -> OwnVerdicts | None:
         """Return how a node or group answers calls. A real caller asks for that, but more frames would change the runs of saved tokens."""
         return self._node.verdicts_at(address)
+
+    def may_be_overtaken(self, address: str, channels: set[str]) -> bool:
+        """Return whether rows of these channels are still on their way to or from an address. The network does not keep their order."""
+        return not channels.isdisjoint(self._node.channels_in_flight(address))
 
     async def open(self) -> str:
         """Return the address of the node. There is no socket to open."""

@@ -68,6 +68,10 @@ class UdpTransport:
         self._paused = False  # incoming datagrams are dropped
         self._full = False  # outgoing frames are dropped
 
+    def may_be_overtaken(self, address: str, channels: set[str]) -> bool:
+        """Return True, because datagrams can arrive in any order."""
+        return True
+
     async def open(self) -> str:
         """Open the port, and return the address at which peers reach this node."""
         host, port = check_listen_address(self._listen, bool(self._keys), self.address)

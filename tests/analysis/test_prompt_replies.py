@@ -27,6 +27,7 @@ class P(Bloom):
     def rules(self):
 """
 AT_ONCE = "self.reply <~ ((p.client, p.key, 1) for p in self.put)"
+SOMETIMES = "self.reply <~ ((p.client, p.key, 1) for p in self.put if p.value > 0)"
 FROM_STAGE = "self.reply <~ ((s.client, s.key, 1) for s in self.stage)"
 KEEP = "self.kept <+ ((p.client, p.key) for p in self.put)"
 
@@ -39,10 +40,22 @@ PROMPT = {
     "through a scratch": ["self.stage <= ((p.client, p.key) for p in self.put)", FROM_STAGE],
     "two kinds of requests": [AT_ONCE, "self.reply <~ ((g.client, g.key, 2) for g in self.get)"],
     "beside another kind of reply": [AT_ONCE, "self.refused <~ ((p.client, p.key) for p in self.put)"],
+    "kept, but always answered": [AT_ONCE, KEEP],
+    "kept, and answered in one of two ways": [SOMETIMES, "self.reply <~ ((p.client, p.key, 0) for p in self.put if p.value <= 0)", KEEP],
+    "kept only if answered": [SOMETIMES, "self.kept <+ ((p.client, p.key) for p in self.put if p.value > 0)"],
+    "kept without its client": [SOMETIMES, "self.stored <+- ((p.key, p.value) for p in self.put)"],
     "beside heartbeats": [AT_ONCE, "self.other <~ (('monitor', 0, 0) for b in self.beat)"],
 }
 NOT_PROMPT = {
     "no rule": [KEEP],
+    "only when a third party reports": ["self.reply <~ ((g.client, g.key, 2) for g in self.get)"],
+    "kept where a thread can read it": [SOMETIMES, KEEP],
+    "shown to a worker that knows the client": [
+        SOMETIMES,
+        "self.stored <+- ((p.key, p.value) for p in self.put)",
+        "self.refused <~ ((o.client, s.key) for o in self.other for s in self.stored)",
+        "self.reply <~ ((g.client, g.key, 2) for g in self.get)",
+    ],
     "one tick later": ["self.stage <+ ((p.client, p.key) for p in self.put)", FROM_STAGE],
     "on a timer": [AT_ONCE, KEEP, "self.reply <~ ((k.client, k.key, 1) for b in self.beat for k in self.kept)"],
     "when another client asks": [KEEP, "self.reply <~ ((k.client, k.key, 1) for g in self.get for k in self.kept(key=g.key))"],
@@ -56,9 +69,9 @@ NOT_PROMPT = {
 }
 
 
-def is_prompt(rules):
+def is_prompt(rules, watched=()):
     program = compiled(PROGRAM + "".join(f"        {rule}\n" for rule in rules))
-    return replies_are_prompt(program.program_ir, "put", "reply", ["client", "key"])
+    return replies_are_prompt(program.program_ir, "put", "reply", ["client", "key"], frozenset(watched))
 
 
 @pytest.mark.parametrize("name", PROMPT)
@@ -69,3 +82,11 @@ def test_prompt_replies(name):
 @pytest.mark.parametrize("name", NOT_PROMPT)
 def test_replies_that_may_come_later(name):
     assert not is_prompt(NOT_PROMPT[name])
+
+
+@pytest.mark.parametrize("watched", ["put", "stage"])
+def test_a_callback_may_answer_what_the_rules_leave_open(watched):
+    staging = "self.stage <= ((p.client, p.key) for p in self.put)"
+    assert is_prompt([SOMETIMES, staging], ["beat"])
+    assert is_prompt([AT_ONCE, staging], [watched])
+    assert not is_prompt([SOMETIMES, staging], [watched])

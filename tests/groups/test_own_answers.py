@@ -14,6 +14,8 @@ from bloompy_paxos.replication.leading import call_records
 from tests.groups.shared_classes import partitioned, replicated
 from tests.pooled_simulations import simulation
 
+pytestmark = pytest.mark.filterwarnings("ignore::bloompy.errors.GuessedReply")  # `test_shared_replies.py` tests the warnings.
+
 
 class Wire(Bloom):
     """The reply names the account, but not the request."""

@@ -255,6 +255,9 @@ class CallRecords:
         """Return the requests that must run, from the tick `step` on, and wait for their replies. Others wait for `admit_postponed`."""
         _, rows, client, ticket = self.unknown(arrival, outcomes)
         assert ticket is not None
+        for caller, number in ticket.settled:
+            if (call := self._waiting.get(caller)) is not None and (call.client, call.number) == (client, number):
+                self._stop_waiting(caller)
         form = ticket.form
         answered_by = self._form_for(form)
         return [

@@ -9,8 +9,11 @@ from typing import NamedTuple
 from unittest.mock import patch
 
 from bloompy.runtime.call_lines import CallLines
+from bloompy.runtime.call_sharing import CallSharing
 from bloompy.runtime.flow_control import FlowControl
 from bloompy.runtime.group_calls import GroupCalls
+from bloompy.runtime.line_index import LineIndex
+from bloompy.runtime.reply_verdicts import OwnVerdicts
 from bloompy_paxos.replication.driver import ReplicaDriver
 from bloompy_paxos.replication.leading.call_records import CallRecords
 from bloompy_paxos.replication.leading.group_clock import GroupClock
@@ -92,3 +95,14 @@ CALL_MISTAKES = {
     "a reply is repeated into a slow link": Mistake(LargeReplies.may_be_in_flight, "client in self._arrivals", "False"),
 }
 """Mistakes on the way between a caller and a group, for `call_runs.py`."""
+
+REPLY_MISTAKES = {
+    "a barrier takes turns": Mistake(OwnVerdicts._analyse, "is_shared=is_shared", "is_shared=False"),
+    "a broker counts as prompt": Mistake(
+        OwnVerdicts._analyse, "replies_are_prompt(program, request, reply, matched, watched)", "rules_answer_at_once(program, request, reply, matched)"
+    ),
+    "lines never overlap": Mistake(LineIndex.overlapping, "reply not in self.common", "True"),
+    "a guess is silent": Mistake(CallSharing._warn, "warnings.warn_explicit(", "False and warnings.warn_explicit("),
+    "a group lets no calls share a reply": Mistake(CallRecords._wait, "call.shares_with(rivals[-1])", "False"),
+}
+"""Mistakes with calls that have no number, for `reply_runs.py`."""

@@ -7,7 +7,7 @@ import pytest
 from tests.groups.judge.call_runs import judge_calls
 from tests.groups.judge.planted_mistakes import CALL_MISTAKES
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::bloompy.errors.GuessedReply")]
 
 FIRST_SEEDS = {
     "different requests share a reply": 10,
