@@ -268,13 +268,7 @@ def _check_namenodes(partitions: list[list[Standing]]) -> bool:
 def members() -> None:
     """List the NameNodes, or add and remove them.
 
-    Add or remove one NameNode at a time. To replace a lost NameNode, remove it and add a new one:
-
-    \b
-    bloompy fs namenode --listen h4:8001 --store names.db --join
-    bloompy fs members remove h2:8001
-    bloompy fs members add h4:8001
-
+    `bloompy group` does the same for every system. To replace a lost NameNode, remove it, start an empty one with --join, and add that.
     With partitions, also give the new NameNode the same --members as the first ones, and the number of its --partition.
 
     Running clients and DataNodes learn the new addresses by themselves. When you start new clients or DataNodes, give them the new

@@ -11,7 +11,7 @@ import click
 from bloompy.base.human_readable_text import printable
 from bloompy.tools.command_base import CommandGroup
 from bloompy.tools.credential_options import secret_option
-from bloompy.tools.options import ProgramTargetParam, ServerOption, settings_option, typed
+from bloompy.tools.options import ProgramTargetParam, settings_option
 from bloompy.tools.output import json_option, write_json, write_table
 
 # The commands import most modules only when they run, so that --help starts quickly.
@@ -114,10 +114,15 @@ def seal(**connection: Any) -> None:
     click.echo("sealed: stop all members now")
 
 
+def _pass_typed_program(context: click.Context, option: click.Parameter, target: str | None) -> None:
+    """Give --program to the command. The option is not exposed to the configuration, where each system names its own class."""
+    context.params["program"] = target
+
+
 @group.command()
 @_connection_options
 @click.option(
-    "--program", cls=ServerOption, type=ProgramTargetParam(), metavar="FILE.py:CLASS", envvar="BLOOMPY_GROUP_PROGRAM",
+    "--program", type=ProgramTargetParam(), metavar="FILE.py:CLASS", expose_value=False, callback=_pass_typed_program,
     help="The class that the servers run, if it is one of yours. It may also stand before PATH.",
 )  # fmt: skip
 @click.argument("targets", nargs=-1, type=ProgramTargetParam(), metavar="[FILE:CLASS]")
@@ -130,7 +135,7 @@ def backup(program: str | None, targets: tuple[str, ...], path: Path, **connecti
     The backup of a store is for `bloompy paxos restore`, and that of NameNodes is for `bloompy fs restore`.
     Any other group gives a directory for `bloompy group restore`, with each partition copied at a moment of its own.
     """
-    if len(targets) + typed("program") > 1:
+    if len(targets) + bool(program) > 1:
         raise click.UsageError("give one PATH, and at most one class")
     if ".py:" in path.name:
         raise click.UsageError(f"{path} names a class; give the PATH of the backup as the last argument")

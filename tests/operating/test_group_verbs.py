@@ -157,6 +157,7 @@ def test_a_directory_gives_the_secret_and_the_configuration_gives_the_class(tmp_
         wait_for_status(at, cluster.addresses)
         assert "--program" in refused("group", "backup", tmp_path / "monday", *at)
         done("group", "backup", tmp_path / "monday", *at, "--config", tmp_path / "own.toml")
+        done("group", "backup", tmp_path / "tuesday", *at, "--program", f"{__name__}:Mislabelled")
         assert "needs no seal" in refused("group", "seal", *at)
 
 
