@@ -174,6 +174,17 @@ def jobtracker(directory: Path) -> None:
         server.wait()
 
 
+def retired_job(directory: Path) -> None:
+    """The store of a JobTracker with the receipt of a killed job, whose workplace no TaskTracker has removed yet."""
+    program = imported("bloompy_mr.policies").make_jobtracker(secret=SECRET.encode(), retire_s=0.0, keep_jobs=0)
+    with (
+        imported("bloompy_mr.node").jobtracker_node(program, "127.0.0.1:0", secret=SECRET.encode(), store=directory / "jobs.db") as node,
+        bloompy_mr.Client(node.address, secret=SECRET.encode(), user="ann") as client,
+    ):
+        client.kill(client.submit_work(bloompy_mr.Job(map=divmod), [], "/out"))
+        _wait(lambda: len(program.job_receipt))
+
+
 def failure(directory: Path) -> None:
     """A failing run as `pytest --bloompy-save` keeps it, beside its test."""
     shutil.copy(Path(__file__).with_name("saved_failure.py"), directory / "test_lost.py")
@@ -185,7 +196,7 @@ def _wait(condition: Any) -> None:
         time.sleep(0.01)
 
 
-KINDS = (ledger, ledger_killed, replicas, file_system, replicated_file_system, partitioned_file_system, open_log, jobtracker, failure, extended_file_system)
+KINDS = (ledger, ledger_killed, replicas, file_system, replicated_file_system, partitioned_file_system, open_log, jobtracker, retired_job, failure, extended_file_system)
 
 
 def main(target: Path, *names: str) -> None:

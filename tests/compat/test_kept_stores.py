@@ -21,6 +21,8 @@ from bloompy_fs.blocking import Client as FsClient
 from bloompy_fs.cluster import LocalCluster
 from bloompy_fs.replicated import ReplicatedNameNode
 from bloompy_mr import Client as JobClient
+from bloompy_mr.jobs.jobfile import settings_of
+from bloompy_mr.jobtracker import FcfsJobTracker
 from bloompy_mr.policies import make_jobtracker
 from bloompy_paxos.cluster import LocalCluster as Replicas
 from bloompy_paxos.quorum_checks import OtherQuorum
@@ -145,6 +147,12 @@ def test_the_jobs_of_a_jobtracker(release: str, policy: str, tmp_path: Path, cap
         assert [(one.jobid, one.kind) for one in program.waiting] == [(running.jobid, "reduce")]
         assert program.last_job.jobid == running.jobid
     assert not [one for one in caplog.records if one.name == "bloompy.store"]
+
+
+def test_the_receipt_and_the_cleanup_of_a_retired_job(tmp_path: Path) -> None:
+    tables = load_tables(EmbeddedStore(unpacked("65bfa90", "retired-job", tmp_path) / "jobs.db"), tables_of(FcfsJobTracker))
+    assert [(jobid, status) for jobid, _, _, _, status, *_ in tables["job_receipt"]] == [(1, "KILLED")]
+    assert [settings_of(settings).workplace.partition("-")[0] for _, _, _, settings, *_ in tables["cleanup_duty"]] == ["/.out.job"]
 
 
 def test_a_saved_failure(kept: Any) -> None:
