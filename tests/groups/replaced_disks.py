@@ -135,6 +135,14 @@ class Site:
     def write(self):
         self.wait(lambda: self.try_write(0.3), seconds=20)
 
+    def write_as_client(self, client):
+        """Let another node call the group. It must get its reply."""
+        key = next(self._numbers)
+        answer = client.call("request", ("g", client.address, key), reply="reply", timeout_s=20)
+        self.sim.run_until(answer.done)
+        answer.result()
+        self.acknowledged.append(key)
+
     def write_everywhere(self):
         """Write twice, and wait until each running replica has every acknowledged write once."""
         self.write()

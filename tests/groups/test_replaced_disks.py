@@ -10,6 +10,7 @@ from bloompy.sim import Faults
 from bloompy_paxos.replication.driver import ReplicaDriver
 from bloompy_paxos.replication.fencing import WHILE_MUTED
 from tests.groups.replaced_disks import Site, replica_of
+from tests.groups.replicated_programs import Asker
 
 
 @pytest.fixture
@@ -108,6 +109,61 @@ def test_disks_are_replaced_under_faults(site, seeds):
         site.begin_and_meet(seed, replicas=(3, 5)[seed % 2], keep=random.choice([2, 1_000]), faults=faults)
         for _ in range(2):
             lose_a_disk(site, random)
+        site.counted.check()
+        site.sim.close()
+
+
+def wipe_during_a_power_cut(site, random):
+    """A minority lags, all lose their power, and another minority loses its disks. They return in any order, while clients write."""
+    members = random.sample(site.members, len(site.members))
+    minority = len(members) // 2
+    wiped = members[: random.randint(1, minority)]
+    laggards = members[-minority:]
+    for member in laggards:
+        member.crash()
+    site.write()
+    for member in members[:-minority]:
+        member.power_loss()
+    for member in wiped:
+        site.take_disk(member)
+    random.shuffle(members)
+    if random.random() < 0.5:  # In the worst order, the members that have all writes come last.
+        members.sort(key=lambda member: member not in wiped + laggards)
+    for member in members:
+        site.start(member, joins=member in wiped and random.random() < 0.3)
+        for _ in range(random.choice([0, 3])):
+            site.try_write(0.7)
+    for member in wiped:
+        site.take_disk(member)
+    site.write_everywhere()
+    for member in wiped:
+        site.replace(member)
+    site.write_everywhere()
+
+
+def fill_a_disk(site, random):
+    """The disk of one member is nearly full. Each call at the group gets its reply, and that member does not go on leading."""
+    site.write()
+    client = site.sim.add(Asker, "client")
+    cramped = random.choice([*site.leaders(), random.choice(site.members)])
+    cramped.disk.free_bytes = 0
+    for _ in range(5):
+        site.write_as_client(client)
+        site.sim.run(for_s=1.0)
+    assert not cramped.leads
+    cramped.disk.free_bytes = None
+    site.write_everywhere()
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=2)
+@pytest.mark.parametrize("mishap", [wipe_during_a_power_cut, fill_a_disk])
+def test_a_minority_of_bad_disks_loses_no_write(site, mishap, seeds):
+    for seed in seeds:
+        random = Random(seed)
+        faults = Faults(drop=0.01, duplicate=0.05, delay=0.1)
+        site.begin_and_meet(seed, replicas=random.choice([3, 3, 5]), keep=random.choice([2, 1_000]), faults=faults)
+        mishap(site, random)
         site.counted.check()
         site.sim.close()
 
