@@ -290,8 +290,14 @@ class RequestFlow:
                 return False
         tested = {name for use in _uses(body) if self.value(use, rule) & Origin.OWN for name in free_names(use)}
         scans = [scan for scan in _scans(body) if not tested.isdisjoint(target_names(scan.target))]
-        selections = {scan.collection for scan in _scans(body) if all_needs(self.ways(scan.collection)) & Need.ADMISSION}
-        return len(scans) > 1 or sum(self._program.by_name[name].kind == "table" for name in selections) > 1
+        required = {scan.collection for scan in _scans(body)}
+        required |= {test.collection for test in expressions_of_clauses(body) if isinstance(test, nodes.Member) and not test.negated}
+        return len(scans) > 1 or sum(map(self._selects_requests, sorted(required))) > 1
+
+    def _selects_requests(self, name: str) -> bool:
+        """Return whether a table only takes the requests that pass a test of its own, such as those of one party."""
+        tests = [(test, rule) for rule in self._inserting(name) for test in expressions_of_clauses(rule.query.body)]
+        return self._program.by_name[name].kind == "table" and any(self.value(test, rule) & Origin.OWN for test, rule in tests)
 
     def _test(self, test: Expression, rule: Rule) -> Need:
         """Return what must happen for a condition to hold."""

@@ -34,13 +34,13 @@ def replies_are_shared(program: Program, request: str, reply: str, matched: tupl
     sources = _sources_of(program, reply)
     if result & Origin.OWN and not needs & Need.AGREEMENT:
         return False
-    if any(map(_answers_lone_request, ways)) or any(_is_served_one_by_one(flow, name) for name in sources):
+    if any(map(_answers_lone_request, ways)) or any(_is_served_one_by_one(flow, name) for name in sorted(sources)):
         return False
     if needs & Need.MORE:
         return True
     if all_needs(flow.ways(reply)) & Need.FOREIGN and not all(way & Need.FRESH for way in flow.ways(reply)):
         exits = {name for name in flow.reached - {request} if program.by_name[name].kind in ("channel", "output")} | watched
-        if any(flow.row(name) & _OF_ONE_REQUEST for name in exits - {reply}):
+        if any(flow.row(name) & _OF_ONE_REQUEST for name in sorted(exits - {reply})):
             return if_decided_elsewhere
         # Python can also read a table without a callback.
         if result & Origin.FOREIGN and any(program.by_name[name].kind == "input" for name in sources - flow.reached):

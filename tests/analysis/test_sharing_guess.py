@@ -97,6 +97,7 @@ SHARED = {
 }
 OWN = {
     "a ticket": [COUNT, "self.reply <~ ((a.client, a.key, self.state[a.key].value) for a in self.ask)"],
+    "the latest request of a client": [WAIT, "self.holder <+- ((a.key, agg.max(a.who)) for a in self.ask)", TELL_HOLDER],
     "a rate limit": [
         COUNT,
         "self.reply <~ ((a.client, a.key, True) for a in self.ask if self.state[a.key].value < 3)",

@@ -386,3 +386,20 @@ def test_a_timeout_names_a_reply_that_was_too_large_for_the_client(listen):
         client.call_sync("pay", (bank.address, client.address, "ann", 1), reply="paid", timeout_s=60)
         with pytest.raises(CallTimeout, match=r"was rejected here: .*frame of"):
             client.call_sync("pay", (bank.address, client.address, "ann", 110_000), reply="paid", timeout_s=3)
+
+
+# --- replies that pass the group by
+
+
+@pytest.mark.parametrize("timeout_s", [0.5, 30])
+def test_a_group_stops_waiting_for_a_reply_that_a_backend_has_sent(timeout_s):
+    class Front(Wire):
+        @rule
+        def answering(self):
+            self.pay <~ (row(p, bank="backend") for p in self.pay if p.amount == 1)
+            self.paid <~ ((p.client, p.account, 100 // p.amount) for p in self.pay if p.amount > 1)
+
+    site = Site(replicated(Front, **RARE_HEARTBEATS))
+    site.sim.add(Late, "backend")
+    site.outcomes(site.pay(1, timeout_s))
+    assert site.outcomes(site.pay(2)) == [50]
