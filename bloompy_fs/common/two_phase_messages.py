@@ -113,6 +113,13 @@ def unpacked(cargo: tuple[Any, ...]) -> tuple[Any, ...]:
     return cargo if len(cargo) >= len(CARGO) else (*cargo, ())
 
 
+def cargoes_overlap(first: tuple[Any, ...], second: tuple[Any, ...]) -> bool:
+    """Return whether two cargoes have the same file, or share a chunk, as they can after a `concat`."""
+    first_fid, _, _, first_chunks, *_ = first
+    second_fid, _, _, second_chunks, *_ = second
+    return first_fid == second_fid or bool({chunk for _, chunk, _ in first_chunks} & {chunk for _, chunk, _ in second_chunks})
+
+
 def _arrives_unchanged(value: Any) -> bool:
     """Return whether a value that can be sent arrives equal, and with its type. A named tuple loses its class, and NaN equals nothing."""
     if isinstance(value, tuple | frozenset):

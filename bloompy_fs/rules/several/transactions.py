@@ -38,6 +38,7 @@ from bloompy_fs.common.two_phase_messages import (
     STEPS,
     UNREACHED,
     arrival_fault,
+    cargoes_overlap,
     share_fault,
     unpacked,
     with_words,
@@ -116,7 +117,7 @@ class Transactions(Moving):
 
     # A vote that the coordinator has, including its own.
     counted = scratch("tx, partition -> code, cargo")
-    # This partition has not voted yet.
+    # This partition has not voted yet, or its vote does not count yet.
     missing = scratch("tx, partition")
     # The coordinator checks in this tick whether it can decide this transaction.
     prompted = scratch("tx")
@@ -308,6 +309,14 @@ class Transactions(Moving):
         # Both partitions of a move have voted yes, but the new one has not seen the cargo. So the coordinator checks that it can take it.
         self.objection <= (row(f, code=code) for f in self.freight for c in self.counted(tx=f.tx, code="") if self.share[c].op == "take"
                            for code in [arrival_fault(self._ops, f.cargo, c.cargo)] if code)
+
+    @rule
+    def keep_moves_of_a_file_in_order(self) -> None:
+        # A file may return under another name to a partition that has missed the decision to give it away. No lock orders these two moves,
+        # and the partition would have the file twice. So its vote for the `take` counts only once it has confirmed the `give`.
+        self.missing <= (row(s) for f in self.freight for s in self.share(tx=f.tx, op="take") for o in self.owing(partition=s.partition)
+                         for d in self.decision(o.tx, commit=True) if d.cargo and cargoes_overlap(d.cargo, f.cargo)
+                         and not self.instructed(number=STEPS * d.tx + DECIDE, partition=s.partition))
 
     @rule
     def decide(self) -> None:

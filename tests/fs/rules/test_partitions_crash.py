@@ -163,3 +163,22 @@ def test_what_needs_a_partition_that_is_down_is_given_up() -> None:
     sim["p1"].restart()
     sim.must(lambda: at_rest(partitions(sim)), within_s=5)
     assert "/a/x" not in tree(partitions(sim))
+
+
+@pytest.mark.parametrize("is_joined", [False, True], ids=["the file", "its chunks"])
+@pytest.mark.parametrize("lost_frame", [1, 2, 3])
+def test_a_file_returns_to_a_partition_that_has_missed_its_departure(lost_frame: int, is_joined: bool) -> None:
+    sim = Simulation(schedule=Schedule((Decision("drop", ("p0", "p1", lost_frame), True),)), trace=False, pool=POOL)
+    sender = RequestSender(sim, start(sim, 2, setup=furnish), "c0")
+
+    async def there_and_back() -> tuple[str, Any]:
+        await sender.ask_once("rename", "/b/f", "/a/g", False, False)
+        await sim.sleep(0.02)
+        if is_joined:
+            assert (await sender.ask_once("concat", "/a/f", ("/a/g",)))[0] == ""
+        return await sender.ask_once("rename", "/a/f" if is_joined else "/a/g", "/b/h", False, False)
+
+    assert finish(sim, sim.spawn(there_and_back())) == ""
+    chunk_counts = {path: len(chunks) for path, (_, _, chunks) in tree(partitions(sim)).items() if path.startswith("/b/")}
+    assert chunk_counts == {"/b/h": 4 if is_joined else 2}
+    sim.close()
