@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from bloompy.base.human_readable_text import counted, printable
-from bloompy.base.os_compat.paths import shell_quoted
 from bloompy.tools.options import client_options, settings_option
 from bloompy.tools.serving.program_option import typed_settings
 from bloompy.tools.serving.stop_signals import termination
@@ -111,6 +110,7 @@ def restore(
     The DataNodes keep their chunks: run `attach` for each of them. The new NameNodes and the old ones ignore each other.
     If a restore is interrupted, repeat it. With --retire, --program names the class that the new NameNodes will run.
     """
+    from bloompy.base.os_compat.paths import shell_quoted
     from bloompy_fs.servers import backups
     from bloompy_fs.servers.store_owner import members_text
     from bloompy_paxos.backups.command_helpers import addresses_in, print_origin, program_words, quoted

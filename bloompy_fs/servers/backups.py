@@ -118,7 +118,9 @@ def _image_backup(image: Image, rules: type[NameNode], complete_s: float) -> Bac
         hint = "use the version of bloompy that the servers have, and of their --program"
         raise BackupFailed(f"{source.address} has tables that this command does not know: {unknown}", hint=hint)
     tables = {name: list(map(RowBoxes(name, schemas[name]).unbox, rows)) for name, rows in boxed.items() if rows}
-    return _backup_of(tables, source.address, complete_s, source.members)
+    backup = _backup_of(tables, source.address, complete_s, source.members)
+    # The sessions of a participant do not show when a transaction last changed it.
+    return evolve(backup, origin=evolve(backup.origin, changed_s=0.0))
 
 
 def _joined(partitions: Sequence[Backup]) -> Backup:

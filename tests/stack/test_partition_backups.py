@@ -91,13 +91,13 @@ def test_stores_of_one_moment_fit_and_others_are_right_or_rejected(seeds):
 @pytest.mark.slow
 @pytest.mark.parametrize("old", [0, 1])
 def test_an_old_partition_and_a_restored_one_ignore_each_other(old):
-    with closing(Simulation(trace=False, pool=POOL, allow="undelivered")) as sim, start_cluster(sim, 2, 1) as cluster:
+    with closing(Simulation(trace=False, pool=POOL, allow="undeliverable")) as sim, start_cluster(sim, 2, 1) as cluster:
         addresses = cluster.namenode.split(";")
         restore(cluster, online_backup(sim, cluster), but=addresses[old])
         with cluster.client(timeout_s=1.0) as fs, pytest.raises(TimeoutError):
             fs.mkdir("/a")
         participant = cluster.namenodes[addresses[1]]
-        assert not len(participant.prepared) and not len(participant.inode)
+        assert len(participant.prepared) == len(participant.inode) == 0
 
 
 @pytest.mark.slow

@@ -50,12 +50,12 @@ class BackingUp(Lending, RowBoxing, stages=[classmethod(copying_state)]):
     # The command no longer needs its image.
     backup_cut_release = channel("@address: str, cut: int")
 
-    # The marker of this cut was decided in an earlier tick.
-    backup_cut_passed = table("cut: int -> origin: int, sources: tuple", ttl_s=CUT_LIFETIME_S)
+    # The marker of this cut was decided in an earlier tick, at this time.
+    backup_cut_passed = table("cut: int -> origin: int, sources: tuple, time: float")
     # The state of this partition just before the marker.
     backup_cut_image = table("cut: int -> origin: int, time: float, state: tuple")
-    # This image was recently taken or asked for.
-    backup_cut_needed = table("cut: int", ttl_s=CUT_LIFETIME_S)
+    # This image was last taken or asked for at this time.
+    backup_cut_needed = table("cut: int -> time: float")
 
     # The marker of this cut is decided in this tick, for the first time.
     backup_cut_reached = scratch("cut -> origin, sources")
@@ -78,13 +78,15 @@ class BackingUp(Lending, RowBoxing, stages=[classmethod(copying_state)]):
         markers = (row(d, cut=d.reqid, origin=origin or d.index, sources=sources) for d in self.decided(session=OWN, op=MARKER)
                    for origin, sources in [d.args] if d.reqid not in self.backup_cut_passed)
         self.backup_cut_reached <= ((m.cut, agg.argmin(m.origin, m.index), agg.argmin(m.sources, m.index)) for m in markers)
-        self.backup_cut_passed <+ self.backup_cut_reached
+        self.backup_cut_passed <+ (row(r, time=self.now) for r in self.backup_cut_reached)
+        # A timer deletes old rows, because a table with `ttl_s` would cost something in every tick.
+        self.backup_cut_passed <- (p for t in self.retry for p in self.backup_cut_passed if abs(t.time - p.time) > CUT_LIFETIME_S)
 
     @rule
     def spread_backup_markers(self) -> None:
         # Send a marker at once, with each decision, and at each retry. All replicas have seen it, so a new leader goes on with that.
         self.backup_cut_spread <= self.backup_cut_reached
-        self.backup_cut_spread <= (p for p in self.backup_cut_passed if self.announced or self.retry)
+        self.backup_cut_spread <= (row(p) for p in self.backup_cut_passed if self.announced or self.retry)
         self.backup_cut_marker <~ (row(s, address=address) for s in self.backup_cut_spread if self.leads and self.partition == COORDINATOR
                                    for p in self.partition_members if p.partition != COORDINATOR for address in p.members)
 
@@ -96,8 +98,9 @@ class BackingUp(Lending, RowBoxing, stages=[classmethod(copying_state)]):
                                   if (self.me in r.sources or self.here(alone=True)) and r not in self.backup_cut_image)
         self.backup_cut_image <+ (row(t, time=self.now, state=state_of({(x.table, x.rows) for x in self.backup_cut_table}))
                                   for t in self.backup_cut_taken)
-        self.backup_cut_needed <+- (row(t) for t in self.backup_cut_taken)
-        self.backup_cut_needed <+- (row(f) for f in self.backup_cut_fetch if f in self.backup_cut_image)
+        self.backup_cut_needed <+- (row(t, time=self.now) for t in self.backup_cut_taken)
+        self.backup_cut_needed <+- (row(f, time=self.now) for f in self.backup_cut_fetch if f in self.backup_cut_image)
+        self.backup_cut_needed <- (n for t in self.retry for n in self.backup_cut_needed if abs(t.time - n.time) > CUT_LIFETIME_S)
         self.backup_cut_image <- ((i.cut,) for t in self.retry for i in self.backup_cut_image if i not in self.backup_cut_needed)
         self.backup_cut_image <- ((r.cut,) for r in self.backup_cut_release)
 
