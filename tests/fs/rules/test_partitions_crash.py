@@ -173,10 +173,10 @@ def test_a_file_returns_to_a_partition_that_has_missed_its_departure(lost_frame:
 
     async def there_and_back() -> tuple[str, Any]:
         await sender.ask_once("rename", "/b/f", "/a/g", False, False)
-        await sim.sleep(0.02)
-        if is_joined:
-            assert (await sender.ask_once("concat", "/a/f", ("/a/g",)))[0] == ""
-        return await sender.ask_once("rename", "/a/f" if is_joined else "/a/g", "/b/h", False, False)
+        # The old partition has locked /a/g, too. So the file must return from another path.
+        detour = ("concat", "/a/f", ("/a/g",)) if is_joined else ("rename", "/a/g", "/a/f", False, True)
+        assert (await sender.ask_once(*detour))[0] == ""
+        return await sender.ask_once("rename", "/a/f", "/b/h", False, False)
 
     assert finish(sim, sim.spawn(there_and_back())) == ""
     chunk_counts = {path: len(chunks) for path, (_, _, chunks) in tree(partitions(sim)).items() if path.startswith("/b/")}
