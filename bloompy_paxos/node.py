@@ -48,6 +48,19 @@ def replica_node(program: P, **options: Any) -> Node[P]:
     if machine.owns_interpreter:
         _compile_ahead(node, listens=bool(options.get("listen")))
     node.about.keeps(node.store, program.me if ":" in program.me else options.get("listen") or "")
+    _install_handshakes(node)
+    node.on_new_transport.append(partial(_install_handshakes, node))
+    node.on_hang_up(lambda address: program.log.hung_up.insert((address,)))
+    _compare_with_members(node)
+    health = ReplicaHealth(program, node.trouble)
+    health.listen(node.about)
+    node.about.checks.append(health)
+    return node
+
+
+def _install_handshakes(node: Node[P]) -> None:
+    """Let the transport name the features, the group and the quorum of its replica, and check those of each peer."""
+    program = node.program
     if isinstance(node.transport, TcpTransport):
         if node.transport.tls is not None:
             node.transport.tls.check_serves()  # with a user's certificate, the node would run as a client
@@ -55,12 +68,6 @@ def replica_node(program: P, **options: Any) -> Node[P]:
             FeatureHandshake(program.log, program.adoption, node.transport, lambda: node.state == "running")
         GroupFence(program.log, node.transport)
         QuorumHandshake(program, node.transport)
-    node.on_hang_up(lambda address: program.log.hung_up.insert((address,)))
-    _compare_with_members(node)
-    health = ReplicaHealth(program, node.trouble)
-    health.listen(node.about)
-    node.about.checks.append(health)
-    return node
 
 
 def _compile_ahead(node: Node[P], listens: bool) -> None:

@@ -169,6 +169,7 @@ class Node(NodeLifecycle, Generic[P]):
         self.about.keeps(self._store)
         self.peer_reports = PeerReports(lambda: self.state == "running" and not self.about.shortage())
         self._on_hang_up: Callable[[str], object] = lambda address: None
+        self.on_new_transport: list[Callable[[], object]] = []  # A restart calls these, so that they can install their hooks again.
         self._recording = recording or _recording_beside(self._store)  # a directory; None means a temporary one
         self._recorder: Recorder | None = None
         self._alarms: IncidentTriggers | None = None
@@ -368,6 +369,8 @@ class Node(NodeLifecycle, Generic[P]):
         assert self._new_transport is not None
         self._transport = self._new_transport(self._address)
         self._install_user_check()
+        for install_hooks in self.on_new_transport:
+            install_hooks()
         self.about.checks[:] = [check for check in self.about.checks if check not in self._checks_of_start]
         self._wake_scheduled = False  # The last event loop may have ended before it ran `_wake`.
 

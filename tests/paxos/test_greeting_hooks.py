@@ -8,8 +8,10 @@ from typing import Any
 
 import pytest
 
+from bloompy.tools.serving.launchers import free_addresses
 from bloompy.transports.greeting import Greeting
 from bloompy.transports.tcp import TcpTransport
+from bloompy_paxos import replica_server
 from bloompy_paxos.feature_handshake import FeatureHandshake
 from bloompy_paxos.restore_fencing import GroupFence, OtherGroup
 
@@ -23,7 +25,8 @@ class Greetings(dict[str, tuple[str, ...]]):
 
 def check_hooks(order: tuple[str, ...]) -> None:
     config = {(): SimpleNamespace(members=("a", "b"), coming=())}
-    log: Any = SimpleNamespace(members=("a", "b"), member=(), config=config, founded={(): SimpleNamespace(time=0.0)})
+    founded = {(): SimpleNamespace(time=0.0)}
+    log: Any = SimpleNamespace(members=("a", "b"), member=(), config=config, founded=founded, promised=[(1, "a")])
     adoption: Any = SimpleNamespace(features=("new",), adopted=(), greeting=Greetings())
     transport = TcpTransport()
     heard: list[str] = []
@@ -44,3 +47,15 @@ def check_hooks(order: tuple[str, ...]) -> None:
 def test_only_a_peer_that_the_fence_admits_is_recorded() -> None:
     for order in permutations(["fence", "features", "own"]):
         check_hooks(order)
+
+
+def test_a_restarted_node_keeps_its_fence(tmp_path) -> None:
+    members = free_addresses(1)
+    node = replica_server(tmp_path, members[0], members)
+    for _ in range(2):
+        node.start()
+        try:
+            with pytest.raises(OtherGroup):
+                node.transport.greeted("stranger", Greeting(group="00000000002a"))
+        finally:
+            node.stop()

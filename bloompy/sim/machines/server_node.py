@@ -55,6 +55,7 @@ class ServerNode:
         self._begin = begin
         self._driver: Driver | None = None
         self._on_hang_up: Callable[[str], object] = lambda address: None
+        self.on_new_transport: list[Callable[[], object]] = []  # Nothing calls these, because each start has a new node.
         self.program = program
         self.address = host.address
         self.error: BaseException | None = None
