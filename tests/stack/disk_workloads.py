@@ -114,7 +114,7 @@ class Operator:
             if with_replacement:
                 self.replace([self._sim.choose(self._system.members)])
             self.wait_until_all_agree()
-            self._sim.run(for_s=0.5)
+            self._sim.run(for_s=self._sim.choose((0.0, 0.5)))
 
     def replace(self, addresses: list[str]) -> list[str]:
         """Replace members as the manual says, at their addresses or at new ones. Return the new members."""
@@ -247,6 +247,11 @@ def two_empty_stores(sim: Simulation, kind: type[Deployment]) -> None:
         operator = Operator(system)
         operator.begin()
         survivor, *wiped = shuffled(sim, system.members)
+
+        def is_write_on_disk() -> bool:
+            return any(b"name0" in row for table in sim[survivor].disk.rows().values() for row in table.values())
+
+        was_write_on_disk = is_write_on_disk()  # A member that has not voted for an entry stores it with a delay.
         is_survivor_late = sim.chance(0.5)
         if not is_survivor_late:
             sim.calm()  # A survivor whose messages are lost is as good as absent.
@@ -269,9 +274,7 @@ def two_empty_stores(sim: Simulation, kind: type[Deployment]) -> None:
         else:
             operator.wait_until_stopped(wiped)
         assert sim[survivor].up, f"the survivor has stopped\n{system.describe()}"
-        # After a power cut, it may have only its vote for the write.
-        stored_rows = [row for table in sim[survivor].disk.rows().values() for row in table.values()]
-        assert any(b"name0" in row for row in stored_rows), f"the survivor has lost its data\n{system.describe()}"
+        assert is_write_on_disk() or not was_write_on_disk, f"the survivor has lost its data\n{system.describe()}"
 
 
 def unwitnessed_loss(sim: Simulation, kind: type[Deployment]) -> None:
