@@ -184,7 +184,8 @@ class RequestFlow:
             case nodes.Field(nodes.RowVariable(_, name), _, position):
                 return self.column(name, position)
             case nodes.Field(nodes.Lookup(name, key) | nodes.Get(name, key), _, position):
-                origin, selection = self.column(name, position), self.value(key, rule)
+                origin = self.column(name, position)
+                selection = self.value(key, rule)
                 if origin & Origin.OWN and not selection:  # All requests look up the same row.
                     return origin & ~Origin.OWN | Origin.SINGLE
                 return origin | selection & (Origin.OWN | Origin.SINGLE)
@@ -201,7 +202,8 @@ class RequestFlow:
                 return self._aggregate(expression, rule)
             case nodes.Python("_0 + _1" | "_0 | _1" | "_0 - _1" as template, (left, right)):
                 is_difference = template == "_0 - _1"
-                first, second = self.value(left, rule), self.value(right, rule)
+                first = self.value(left, rule)
+                second = self.value(right, rule)
                 origin = first | (_reversed(second) if is_difference else second)
                 if (first if is_difference else origin) & Origin.RUNNING and self._follows_request(rule):
                     return origin & ~Origin.OWN | (Origin.FALLING if is_difference else Origin.RISING)
@@ -332,7 +334,8 @@ class RequestFlow:
 
     def _threshold(self, template: str, left: Expression, right: Expression, rule: Rule) -> Need:
         """Return what a comparison needs if one of its sides changes with each request."""
-        first, second = self.value(left, rule), self.value(right, rule)
+        first = self.value(left, rule)
+        second = self.value(right, rule)
         origin = first | second
         if origin & Origin.OWN and not origin & Origin.COUNT:
             return Need.FILTER
