@@ -250,4 +250,4 @@ async def test_a_replica_with_a_damaged_store_is_not_told_to_put_back_a_copy(tmp
     with pytest.raises(StoreError, match=r"replica\.db") as damaged:
         async with replica_server(tmp_path):
             pass
-    assert f"members remove {address}" in str(damaged.value.hint)
+    assert f"group remove {address}" in str(damaged.value.hint)
