@@ -203,7 +203,8 @@ def test_a_replica_of_another_group_says_so(replicas: Replicas, tmp_path: Path) 
     for number, group in enumerate(("first", "second", "second")):
         (tmp_path / f"{group}{number}").rename(tmp_path / str(number))
     urls = [replicas.start(number) for number in range(3)]
-    says(urls[0], "no leader: it belongs to another group than ")
+    for url in urls:
+        says(url, "the log has split: it belongs to another group than ")
 
 
 def test_a_replica_says_that_it_is_not_a_member_yet_and_later_that_it_was_removed(replicas: Replicas) -> None:

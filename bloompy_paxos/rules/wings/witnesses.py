@@ -171,9 +171,11 @@ class Witnesses(QuorumSize):
                              if disputes(self.veteran_roster.entries, p.node, p.roster))
         # Only an answer to this start counts. A heartbeat may have waited in a queue since before the former store was removed.
         # A replica with promises listens only to its members, because another group may have had its address.
+        # Nor does it listen to a store that it disputes itself. Otherwise one stray disk could stop a whole group.
         self.testimony <= ((witness, disputes(roster, self.me, self.veteran_roster.entries))
                            for m in self.roll_answer(token=self.start_token) if yields_to(self.founded.time, m.group[0])
-                           for witness, _, roster in credentials_in(m.group) if self.novice or witness in self.audience)
+                           for witness, _, roster in credentials_in(m.group)
+                           if self.novice or witness in self.audience and not disputes(self.veteran_roster.entries, witness, roster))
         self.testimony <= (row(f, objects=True) for f in self.fenced_by if self.novice)
         for t in self.testimony:
             if t.objects:

@@ -89,8 +89,10 @@ def test_a_second_group_stops_when_the_first_disks_return(store, operator):
     store.cut_power(remounted)
     mount()
     store.start_server(remounted)
-    operator.wait_until_stopped([empty])
+    store.sim.run(for_s=ROLL_CALL_S)
+    assert not store.is_healthy(empty)
     store.start_server(survivor)
+    operator.wait_until_stopped([empty])
     operator.call(operator.check_reads)
 
 
