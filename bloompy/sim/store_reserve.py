@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from bloompy.interfaces import StoreFull
 from bloompy.sim.disk import Disk
-from bloompy.stores.secure_erase import BLOCKED_S
+
+_CHECK_PERIOD_S = 0.2
+"""A real store checks for room as often. Its module needs SQLite, which a browser's Python lacks."""
 
 
 class StoreReserve:
@@ -21,4 +23,4 @@ class StoreReserve:
 
     def upkeep(self) -> float | None:
         """Return the seconds until the next check for room, or None if there is room."""
-        return BLOCKED_S if self.shortage else None
+        return _CHECK_PERIOD_S if self.shortage else None
