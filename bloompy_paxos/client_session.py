@@ -27,6 +27,9 @@ PATIENCE = ClientRetryPolicy(
     silent_s=0.1, search_s=0.0125, searches=160, slow_search_s=0.5, repeat_s=0.25, longest_repeat_s=4.0, watch_s=0.0125
 )  # fmt: skip
 
+_STATUS_RESEND_S = 1.0
+"""A client asks a silent replica for its status again after this time, since the question or the answer may be lost."""
+
 
 class ReplicaSession(ClientSession):
     """Sends requests to the replicas of one state machine. Use the session with `async with`.
@@ -82,9 +85,13 @@ class ReplicaSession(ClientSession):
                 is_complete.set()
 
         self._peer.listen("status", take)
-        self._peer.send("status_request", *((replica, self._peer.address, number) for number, replica in enumerate(replicas)))
-        with suppress(TimeoutError):
-            await asyncio.wait_for(is_complete.wait(), timeout_s)
+        left_s = timeout_s
+        while left_s > 0 and not is_complete.is_set():
+            unanswered = [(replica, self._peer.address, number) for number, replica in enumerate(replicas) if not answers[replica]]
+            self._peer.send("status_request", *unanswered)
+            with suppress(TimeoutError):
+                await asyncio.wait_for(is_complete.wait(), min(left_s, _STATUS_RESEND_S))
+            left_s -= _STATUS_RESEND_S
         return answers
 
     # -- hooks that `ClientSession` calls

@@ -138,7 +138,7 @@ class Operator:
 
     def _try_to_add(self, address: str) -> bool:
         assert self._sim[address].ended_by is None, f"the new member has stopped: {self._sim[address].ended_by}"
-        with suppress(WrongMember):  # The client asks the new member only once whether it runs, and that message may get lost.
+        with suppress(WrongMember):  # Under faults, the new member may be silent for too long.
             self.call(self._system.change, "add", address)
             return True
         return False
