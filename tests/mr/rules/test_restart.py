@@ -117,6 +117,8 @@ def no_task_runs_again(scheduling: tuple[str, float, str], orders: dict[str, Ord
     lost = {one[:2] for one in jobtracker.attempt if one.speculative and one.incarnation not in living}
     outrun = {tuple(one[:3]) for one in jobtracker.ended if one.error == "another attempt finished first"}
     extra |= {attempt for attempt in outrun if attempt[:2] in lost}  # the output of the faster attempt was lost with its TaskTracker
+    # The JobTracker moves an attempt that waits for a slot. Its first TaskTracker may start it before the order to kill it arrives.
+    extra |= {tuple(ended[:3]) for ended in jobtracker.ended if ended.error == "it was waiting, and moved to a free slot elsewhere"}
     started = Counter(attempt for life in orders.values() for attempt in life.started)
     assert set(started.values()) <= {1}, "two attempts have one number"
     assert set(Counter(one[:2] for one in started if one not in extra).values()) <= {1}, "a task ran again"
