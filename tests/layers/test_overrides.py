@@ -18,8 +18,14 @@ from bloompy.program.rule_methods import compiled_method
 PACKAGES = ("bloompy.std", "bloompy_paxos.rules", "bloompy_fs.rules", "bloompy_mr.rules")
 ROW_VARIABLE = re.compile(r"(?:(?<=Scan\(target=)|(?<=RowVariable\(name=))'\w+'")
 
-KEPT_COPIES = ["LateForShortJobs copies `slow_node_threshold <= …` from Late.slow_nodes"]
-"""In a method of its own, this statement would conflict with the threshold of a user's policy that overrides `slow_nodes`."""
+KEPT_COPIES = [
+    # In a method of its own, this statement would conflict with the threshold of a user's policy that overrides `slow_nodes`.
+    "LateForShortJobs copies `slow_node_threshold <= …` from Late.slow_nodes",
+    # A hook would change the rules of a single NameNode, and `why` would then refuse its recordings of 0.3.0.
+    "ReplicatedNameNode copies `full <+ …` from FullDisk.follow_disk",
+    "ReplicatedNameNode copies `full <- …` from FullDisk.follow_disk",
+    "ReplicatedNameNode copies `proposal <= …` from FullDisk.follow_disk",
+]
 
 
 def our_classes() -> set[type[Bloom]]:

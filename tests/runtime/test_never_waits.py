@@ -267,7 +267,7 @@ def test_an_async_client_refuses_calls_outside_its_block(kind, state, tmp_path):
 def test_a_peer_refuses_calls_before_its_start():
     peer = ProtocolPeer({"ping": "@to: str, no: int"}, MemoryNetwork().join("a"))
     arguments = {"request": "ping", "channel": "ping", "reply": "ping", "row": ("b", 1), "timeout_s": FOR_EVER_S, "callback": print}
-    harmless = ["connect_directly", "is_running", "listen", "not_running_error", "on_unsendable", "receive", "refuse"]
+    harmless = ["connect_directly", "greeting_of", "is_running", "listen", "not_running_error", "on_unsendable", "receive", "refuse"]
     assert_all_refuse(peer, arguments, harmless, says="was never started")
 
 

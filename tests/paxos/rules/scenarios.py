@@ -182,7 +182,7 @@ class Session:
         while True:
             row = (self.address, number, replicas[place % len(replicas)], min(self.waiting), kind, command)
             try:
-                answer = await self.node.call("ask", row, reply="done", timeout_s=RETRY_S)
+                answer = await self.node.call("ask", row, reply="done", timeout_s=RETRY_S, share_reply=True)
             except CallTimeout:
                 place += 1
                 continue
@@ -353,7 +353,7 @@ class Script:
     def again(self, client: str, number: str, value: str, at: str = "a", acked: str = "0") -> None:
         """A request is sent once more, or once too soon."""
         row = client, int(number), at, int(acked), "write", ("append", value)
-        self._sim[client].call("ask", row, reply="done")
+        self._sim[client].call("ask", row, reply="done", share_reply=True)
 
     # -- who leads
 
