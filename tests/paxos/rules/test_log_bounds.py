@@ -188,7 +188,7 @@ def test_replicas_without_room_leave_the_lead_to_the_others(seeds: Seeds, member
         for _ in range(len(members) // 2):
             short.append(group.elect())
             short[-1].log.store_shortage.insert((True,))
-            group.sim.run_until(lambda: short[-1] not in group.leaders())  # noqa: B023
+            group.sim.run_until(lambda: short[-1] not in group.leaders())  # noqa: B023  # The call ends within this round.
         for number in range(20):
             group.put("ann", "x", number, limit_s=2)
             group.sim.run(for_s=0.1)

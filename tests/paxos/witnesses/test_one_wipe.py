@@ -1,4 +1,4 @@
-# ruff: noqa: B015
+# ruff: noqa: B015  # Rules look like comparisons without an effect.
 # fmt: off
 """The model checker tries one wipe: `a` leads and writes, `b` loses its disk at any time, and then `b` or `c` tries to lead and write.
 
