@@ -37,6 +37,10 @@ class FsIsADirectory(FsError, IsADirectoryError):
     """The path is a directory, but must be a file."""
 
 
+class FsPermissionDenied(FsError, PermissionError):
+    """The user may not do this, or the client has the wrong secret. The errno is EACCES or EPERM."""
+
+
 class FsTimeout(FsError, TimeoutError):
     """The NameNode did not answer in time, or no DataNode was available to store a chunk."""
 
@@ -54,6 +58,8 @@ _BY_ERRNO: dict[int, type[FsError]] = {
     errno.EEXIST: FsExists,
     errno.ENOTDIR: FsNotADirectory,
     errno.EISDIR: FsIsADirectory,
+    errno.EACCES: FsPermissionDenied,
+    errno.EPERM: FsPermissionDenied,
 }
 
 NAMES_FULL = "the disk of the NameNode is nearly full, so nothing can be added; free some space there, and writes work again"

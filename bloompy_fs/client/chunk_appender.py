@@ -21,7 +21,7 @@ from bloompy_fs.client.resend_buffer import ResendBuffer
 from bloompy_fs.dataport.certificate_user import certified_user
 from bloompy_fs.dataport.client import ChainHop, ChainSender, StoredReplicas
 from bloompy_fs.dataport.connection import LOST
-from bloompy_fs.errors import FsError, FsTimeout
+from bloompy_fs.errors import FsError, FsPermissionDenied, FsTimeout
 from bloompy_fs.files import Member
 
 T = TypeVar("T")
@@ -177,7 +177,8 @@ class ChunkAppender:
             self._resend_buffer.add(position, data)
         except OSError as error:
             message = f"this machine cannot buffer the data for a retry: {error.strerror}"
-            raise FsError(error.errno or errno.EIO, message, self.path) from error
+            error_class = FsPermissionDenied if isinstance(error, PermissionError) else FsError
+            raise error_class(error.errno or errno.EIO, message, self.path) from error
 
     async def _flush_chunk(self, more: bool) -> StoredReplicas:
         """Make the current chunk durable on the DataNodes, and return which of them have it.

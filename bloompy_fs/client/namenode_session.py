@@ -20,7 +20,7 @@ from bloompy_fs.common.client_namenode_schemas import ALL_PARTITIONS, MESSAGES
 from bloompy_fs.common.session_names import session_name
 from bloompy_fs.common.tickets import WANTS_TICKETS
 from bloompy_fs.dataport.certificate_user import certified_user
-from bloompy_fs.errors import FsError, FsTimeout, error_of
+from bloompy_fs.errors import FsError, FsPermissionDenied, FsTimeout, error_of
 
 PATIENCE = ClientRetryPolicy(silent_s=0.2, search_s=0.1, searches=20, slow_search_s=0.5, repeat_s=0.5, longest_repeat_s=4.0, watch_s=0.025)
 
@@ -157,7 +157,7 @@ class NameNodeSession(ClientSession):
         The same error applies if only one side has a secret. A retry would not help.
         """
         message = f"the NameNode at {self.named()} has another secret than this client; give both the same secret"
-        return FsError(errno.EACCES, message, request.content[1])
+        return FsPermissionDenied(errno.EACCES, message, request.content[1])
 
 
 def leader_of(namenodes: Sequence[str], secret: Secret, timeout_s: float = 30.0) -> str:

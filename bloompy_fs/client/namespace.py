@@ -155,7 +155,7 @@ class NamespaceOperations(ClientConnection):
             actions: any of "r" to read, "w" to write, and "x" to enter a directory; "" only checks that the user can reach the path.
 
         Raises:
-            FsError: EACCES, if access is denied.
+            PermissionError: access is denied.
         """
         await self._metadata.ask("access", path_of(path), actions_of(actions), writes=False)
 
