@@ -124,11 +124,13 @@ class _PartialBinding:
 
 def _constant(value: Any) -> Any:
     """Return a global's value if it cannot change in place, and using it runs none of the user's code. Otherwise return `ANY`."""
-    return value if is_literal(value) or type(value) in (type, EnumMeta) or _looks_only_at_shape(value) else ANY
+    return value if is_literal(value) or type(value) in (type, EnumMeta) or _is_known_function(value) else ANY
 
 
-def _looks_only_at_shape(function: Any) -> bool:
-    """Return whether a function's result for a sequence does not depend on the values of the items."""
+def _is_known_function(function: Any) -> bool:
+    """Return whether we can call a function here. It must have no effect, and an `ANY` in a tuple must not mislead it."""
+    if type(getattr(function, "__self__", None)) is str:
+        return function.__name__ in ("startswith", "endswith")
     name = (getattr(function, "__module__", ""), getattr(function, "__name__", ""))
     return any(function is builtin for builtin in (len, type, isinstance, tuple, list)) or name in _PATTERN_FUNCTIONS
 
@@ -152,9 +154,9 @@ def _evaluated(tree: ast.expr | None, holes: Sequence[Any]) -> Any:
             return _called(operator.getitem, _items(_evaluated(whole, holes)), _evaluated(index, holes))
         case ast.Compare(left, [comparison], [right]):
             return _compared(comparison, _evaluated(left, holes), _evaluated(right, holes))
-        case ast.Call(ast.Attribute(text, "startswith" | "endswith" as method), [affix], []):
-            return _called(getattr(str, method), _evaluated(text, holes), _evaluated(affix, holes))
-        case ast.Call(callee, arguments, keywords) if _looks_only_at_shape(function := _evaluated(callee, holes)):
+        case ast.Attribute(owner, "startswith" | "endswith" as method) if type(text := _evaluated(owner, holes)) is str:
+            return getattr(text, method)
+        case ast.Call(callee, arguments, keywords) if _is_known_function(function := _evaluated(callee, holes)):
             named = {str(keyword.arg): _evaluated(keyword.value, holes) for keyword in keywords}
             return _called(function, *(_evaluated(argument, holes) for argument in arguments), **named)
     raise _MayRaiseError
