@@ -25,7 +25,7 @@ from attrs import evolve, frozen
 from bloompy.analysis.on_demand_views import questions
 from bloompy.engine.columnar.lazy_relation import LazyRowMapping
 from bloompy.engine.coroutine_callbacks import run_callback
-from bloompy.engine.evaluator_protocols import Evaluator, LookaheadEvaluator, RowSource, tally_of
+from bloompy.engine.evaluator_protocols import Evaluator, LookaheadEvaluator, RowSource, set_look_ahead, tally_of
 from bloompy.engine.input_checks import StagedRow, check_stageable, key_and_row, staged_rows
 from bloompy.engine.location_specifier_checks import check_here, check_stored, readdressed_changes, readdressed_rows
 from bloompy.engine.questions import ViewQuestion, answers, question_of
@@ -33,6 +33,7 @@ from bloompy.engine.rows.rule_tally import RuleTally
 from bloompy.engine.rows.staged_changes import StagedChanges
 from bloompy.engine.rows.tick_types import Commit, Environment, KeyChange, PlainRow, Tick, TickBatch
 from bloompy.engine.soft_row_expiry import ExpiryTimes, SoftRowLifetimes, drop_refreshes, lifetime_of, refreshing
+from bloompy.engine.supervisor_protocol import Supervisor
 from bloompy.engine.timers import PeriodicTimer, start_timers
 from bloompy.errors import StoreError, UsageError
 from bloompy.ir.nodes import Collection, Program, Rule
@@ -77,6 +78,7 @@ class Machine:
         member: the address at which the node listens. It differs from `me` only in a group, where `me` is the group's address.
         given_params: the names of the params that the instance's constructor has received.
         resent_channels, transfer_inputs: the collections that the class and its modules name in `__resent__` and `__transfers__`.
+        supervisor: what the `__supervisor__` of the class has returned, or None.
         step: the number of committed ticks.
         now: the time of the last committed tick, in seconds.
         lock: held during each tick and each read, so that other threads never see half a tick.
@@ -99,7 +101,7 @@ class Machine:
         "_given_now", "_has_soft_tables", "_lifetimes", "_listeners", "_lost_evaluator", "_make_evaluator", "_periodic", "_questions",
         "_random", "_retired_by", "_seed", "_staged", "_timers", "_unreported", "_withheld", "awaited", "before_stage", "clock",
         "committed", "given_params", "intercept", "lock", "me", "member", "now", "on_insert_staged", "on_stage", "on_tick", "program",
-        "resent_channels", "step", "transfer_inputs",
+        "resent_channels", "step", "supervisor", "transfer_inputs", "_looks_ahead",
     )  # fmt: skip
 
     def __init__(
@@ -117,6 +119,7 @@ class Machine:
         self.given_params: tuple[str, ...] = ()
         self.resent_channels: tuple[str, ...] = ()
         self.transfer_inputs: tuple[str, ...] = ()
+        self.supervisor: Supervisor | None = None
         self.clock = clock
         self.step = 0
         self.now = 0.0
@@ -142,6 +145,7 @@ class Machine:
         self._listeners: dict[str, list[Callable[[Any], object]]] = {}  # the callbacks for new rows, by collection
         self.awaited = False
         self._dead_letter_count = 0  # the number of the newest row in `dead_letter`
+        self._looks_ahead = False
         self._counting = False  # whether `tally` has been called
         self._fired_counts = None  # wraps the evaluator if the program was rewritten by `traced` to count rule firings
         if any(collection.counts for collection in program.collections):
@@ -188,7 +192,19 @@ class Machine:
             # If `tally` was called before `move` replaced the evaluator, the new evaluator must count too.
             if self._counting and hasattr(self._evaluator, "tally"):
                 tally_of(self._evaluator)
+            if self._looks_ahead:
+                set_look_ahead(self._evaluator, True)
         return self._evaluator
+
+    def look_ahead(self, is_on: bool = True) -> None:
+        """Let a tick also fail if a view or an invariant of the user would fail on the state that it leaves.
+
+        Nodes do this, and so must whatever stands in for a node. See "A node looks ahead" in docs/meaning.md.
+        """
+        with self.lock:
+            self._looks_ahead = is_on
+            if self._evaluator is not None:
+                set_look_ahead(self._evaluator, is_on)
 
     @property
     def environment(self) -> Environment:
@@ -548,6 +564,8 @@ class Machine:
         `ask` may have run ticks of its own since the previous call. The result also includes the messages of those ticks.
         """
         self.before_stage = None  # The caller has taken the program over from a node that has stopped.
+        if self._looks_ahead:
+            self.look_ahead(False)
         tick = self.run(self.take(self.clock() if now is None else now))
         self._given_now = now
         tick._program = program = self.program
@@ -666,6 +684,7 @@ class Machine:
     def twin(self) -> Machine:
         """Return a machine with the same program, params and staged input, but without rows. Its ticks do not affect this machine."""
         twin = type(self)(self.program, self._environment, self._make_evaluator, self.me, self._seed, self.clock)
+        twin.look_ahead(self._looks_ahead)
         with self.lock:
             for batch in self._staged_batches():
                 twin.stage_batch(batch)

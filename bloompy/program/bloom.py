@@ -271,6 +271,8 @@ class Bloom:
         machine.given_params = tuple(parameters)
         machine.resent_channels = named_collections(cls, "__resent__", "channel")
         machine.transfer_inputs = named_collections(cls, "__transfers__", "input")
+        if supervisor_of := getattr(cls, "__supervisor__", None):
+            machine.supervisor = supervisor_of(cls)
         # Write to `__dict__` directly, because `__setattr__` rejects the names of collections and params.
         self.__dict__["_machine"] = machine
         self.__dict__.update(instance_attributes(cls, machine, params))

@@ -143,7 +143,8 @@ class Bisection:
         """
         suspects = split_into_units(batch)
         if not suspects:
-            raise error
+            self._queue_results(self._tick_amended(batch, error))
+            return
         if len(suspects) > 1:
             middle = len(suspects) // 2
             # The parts are a stack, so the first half is pushed last.
@@ -153,9 +154,9 @@ class Bisection:
 
         # First run a tick without the suspect. If that fails too, the suspect is not at fault, and the error ends the node.
         without_suspect = batch_of(self._machine, BatchPart([], dead_letter_changes(batch), batch.now))
-        self._queue_results(self._tick(without_suspect))
+        self._queue_results(self._tick_supervised(without_suspect))
         try:
-            tick = self._tick(batch_of(self._machine, BatchPart(suspects, {}, batch.now)))
+            tick = self._tick_supervised(batch_of(self._machine, BatchPart(suspects, {}, batch.now)))
         except (IncompatibleVersion, StoreFull):
             raise
         except Exception as retry_error:
@@ -167,3 +168,22 @@ class Bisection:
                 self._machine.keep(culprit.collection, culprit.key, batch.now)
         else:
             self._queue_results(tick)
+
+    def _tick_supervised(self, batch: TickBatch) -> Tick:
+        """Run a tick with at most one unit. If it fails, let the program's supervisor amend it."""
+        try:
+            return self._tick(batch)
+        except (IncompatibleVersion, StoreFull):
+            raise
+        except Exception as error:
+            return self._tick_amended(batch, error)
+
+    def _tick_amended(self, batch: TickBatch, error: Exception) -> Tick:
+        """Run a failed tick as the program's supervisor amends it. Without an amendment, raise the tick's error."""
+        supervisor = self._machine.supervisor
+        if supervisor is None or (amendment := supervisor.amend(self._machine, batch, error, is_start=batch.step == 1)) is None:
+            raise error
+        tick = self._tick(amendment.batch)
+        for letter in amendment.dead_letters:
+            self._set_aside(*letter)
+        return tick

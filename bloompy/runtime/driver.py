@@ -80,7 +80,7 @@ from bloompy.runtime.counters import Counters
 from bloompy.runtime.driver_timers import Backoff, DelayedSync, TurnTimer
 from bloompy.runtime.erasure_and_full_disk import StoreMaintenance
 from bloompy.runtime.flow_control import FlowControl, RowsByChannel
-from bloompy.runtime.mailbox import Mailbox
+from bloompy.runtime.mailbox import mailbox_for
 from bloompy.runtime.outbox import Outbox
 from bloompy.runtime.pending_asks import PendingAsks
 from bloompy.runtime.pending_call import PendingCall, ReplyFuture
@@ -175,7 +175,7 @@ class Driver:
         self.machine = machine
         self.counters = counters
         self.recorder = recorder
-        self.mailbox = Mailbox()
+        self.mailbox = mailbox_for(machine)
         self.calls = PendingCalls(machine.program)
         self.pending_asks = PendingAsks(machine)
         self.monitor: SelfMonitor | None = None
@@ -473,7 +473,7 @@ class Driver:
         if self._one_input is None:
             batch = machine.take(now)
             if self.mailbox.size:
-                _add_messages(batch, self.mailbox.take(self._limits.tick_rows))
+                _add_messages(batch, self.mailbox.take(self._limits.tick_rows, batch.events))
         else:
             self._one_input.note_messages(self.mailbox.size)
             batch = self._one_input.take_changes(now) if has_notices else self._one_input.take(now, partial(self.mailbox.take, 1))
@@ -834,6 +834,8 @@ class Driver:
         self.machine.dead_letter(channel, row, error)
         self.calls.fail(channel, row, error)
         self.pending_asks.fail(channel, row, error)
+        if not self.machine.listens_to("dead_letter"):  # Such a callback may send a reply of its own.
+            self._notices.report_dead_letter(channel, row, error)
 
 
 def _is_staged(unit: InputUnit) -> bool:

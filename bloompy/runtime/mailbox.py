@@ -3,9 +3,14 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sized
 
+from bloompy.engine.machine import Machine
+from bloompy.engine.one_input_machine import OneInputMachine
 from bloompy.engine.rows.tick_types import PlainRow
+
+_MAX_YIELDED_TICKS = 8
+"""A row waits at most this many ticks for one of its own, because a program may have other work in every tick."""
 
 
 class Mailbox:
@@ -30,8 +35,12 @@ class Mailbox:
         self._chunks.append((channel, rows))
         self.size += len(rows)
 
-    def take(self, limit: int) -> dict[str, list[PlainRow]]:
-        """Remove up to `limit` of the oldest rows, and return them by channel."""
+    def ticks_needed(self, limit: int) -> int:
+        """Return how many calls of `take` with this limit suffice to empty the mailbox."""
+        return -(-self.size // limit)
+
+    def take(self, limit: int, other_input: Sized = ()) -> dict[str, list[PlainRow]]:
+        """Remove up to `limit` of the oldest rows, and return them by channel. `other_input` is what their tick has besides."""
         rows_by_channel: dict[str, list[PlainRow]] = {}
         room = limit
         while self._chunks and room:
@@ -47,3 +56,48 @@ class Mailbox:
         self.size -= count
         self.taken += count
         return rows_by_channel
+
+
+class SerialMailbox(Mailbox):
+    """A mailbox that gives each row of some channels a tick of its own. The rows between them share ticks, and the order stays.
+
+    Such a row also lets timers and pending changes go first, because the rules that they trigger may write the same rows.
+
+    Args:
+        channels: the names of those channels.
+        has_pending_changes: returns whether the last tick has left changes for the next one.
+    """
+
+    def __init__(self, channels: frozenset[str], has_pending_changes: Callable[[], bool]) -> None:
+        super().__init__()
+        self._channels = channels
+        self._has_pending_changes = has_pending_changes
+        self._yielded_ticks = 0
+
+    def ticks_needed(self, limit: int) -> int:
+        """Return how many calls of `take` with this limit suffice to empty the mailbox."""
+        serial_rows = sum(len(rows) for channel, rows in self if channel in self._channels)
+        # Each such row may wait, has its own tick, and splits the other rows once more.
+        return super().ticks_needed(limit) + serial_rows * (_MAX_YIELDED_TICKS + 2)
+
+    def take(self, limit: int, other_input: Sized = ()) -> dict[str, list[PlainRow]]:
+        """Remove and return the rows for one tick. There are none if the oldest row waits for a tick of its own."""
+        sharing_rows = 0
+        for channel, rows in self._chunks:
+            if sharing_rows >= limit or (rows and channel in self._channels):
+                break
+            sharing_rows += len(rows)
+        if sharing_rows or not self.size:
+            return super().take(min(sharing_rows, limit))
+        if (other_input or self._has_pending_changes()) and self._yielded_ticks < _MAX_YIELDED_TICKS:
+            self._yielded_ticks += 1
+            return {}
+        self._yielded_ticks = 0
+        return super().take(1)
+
+
+def mailbox_for(machine: Machine) -> Mailbox:
+    """Return an empty mailbox of the kind that a program needs."""
+    if machine.supervisor is None or not machine.supervisor.serial_channels or isinstance(machine, OneInputMachine):
+        return Mailbox()
+    return SerialMailbox(machine.supervisor.serial_channels, machine.pending)

@@ -80,6 +80,7 @@ class Leader(InputTicks):
         keep_s: float = math.inf,
     ) -> None:
         super().__init__(membership, codecs, tick_rows, obeys_class=True)
+        self.machine.look_ahead()  # A rehearsal has no driver, and the replay of a log of input has switched this off.
         program = self.machine.program
         assert isinstance(state.tables, MachineTables)
         self.clock = GroupClock(membership.member)
@@ -239,7 +240,7 @@ class Leader(InputTicks):
             self.mailbox.put(channel, rows)
 
         batch = TickBatch(machine.step + 1, self.now, events=self._tables.staged_view_events())
-        self._run(batch)
+        self._run(batch, is_start=True)
         if not is_same_version and self._tables.lifetimes is not None:
             self._tables.lifetimes.adopt(now, renews_all=is_opening)
         self._send_standing_rows(to_itself=not is_same_version)
@@ -281,7 +282,7 @@ class Leader(InputTicks):
 
         Its messages to the program itself are in the log. But another version may have other standing rows, so it sends them all.
         """
-        [first] = [event.tick for event in self._proposal.results.events if isinstance(event, Ticked)]
+        first = next(event.tick for event in self._proposal.results.events if isinstance(event, Ticked))
         standing = {}
         for channel, rows in self._tables.evaluator.standing_messages().items():
             sent = set(first.sent.get(channel, ()))

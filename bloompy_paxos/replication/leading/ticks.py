@@ -25,7 +25,7 @@ from bloompy.errors import WireError
 from bloompy.groups.membership import Membership
 from bloompy.program import machine_of
 from bloompy.runtime.batch_bisection import DEAD_LETTER_TABLE, BatchPart, InputUnit, batch_of, split_into_units
-from bloompy.runtime.mailbox import Mailbox
+from bloompy.runtime.mailbox import Mailbox, mailbox_for
 from bloompy.schema import Key
 from bloompy.stores.canonical_key_bytes import row_bytes
 from bloompy.transports.row_codec import UNSENDABLE
@@ -60,7 +60,8 @@ class InputTicks(ABC):
         self.seed = 0.0
         self._one_input = self.machine if obeys_class and isinstance(self.machine, OneInputMachine) else None
         self.tick_rows = tick_rows if self._one_input is None else 1
-        self.mailbox = Mailbox()
+        self.mailbox = mailbox_for(self.machine) if obeys_class else Mailbox()
+        self._supervisor = self.machine.supervisor if obeys_class else None
         self._membership = membership
         self._codecs = codecs
         self._draws = reads(self.machine.program, "rand")
@@ -127,13 +128,13 @@ class InputTicks(ABC):
     def _run_input(self) -> None:
         staged, self._staged = self._staged, {}
         events, self._events = self._events, {}
-        message_ticks = -(-self.mailbox.size // self.tick_rows)
+        message_ticks = self.mailbox.ticks_needed(self.tick_rows)
         if staged or events:
             self._run(self.machine.batch(self._with_messages(events), self.now, staged))
         self._follow_up(message_ticks)
 
     def _with_messages(self, events: dict[str, list[PlainRow]]) -> dict[str, list[PlainRow]]:
-        for channel, rows in self.mailbox.take(self.tick_rows).items():
+        for channel, rows in self.mailbox.take(self.tick_rows, events).items():
             events.setdefault(channel, []).extend(rows)
         return events
 
@@ -161,13 +162,15 @@ class InputTicks(ABC):
                 self._run_next()
         return encode_transient_rows()
 
-    def _run(self, batch: TickBatch) -> None:
+    def _run(self, batch: TickBatch, is_start: bool = False) -> None:
         """Run a tick. If it fails, find the rows that are at fault, and make them dead letters. Raise if it fails without any input."""
         if (error := self._attempt(batch)) is None:
             return
         # The order of expiries can depend on when a replica last restarted. The halves must not.
         units = sorted(split_into_units(batch), key=lambda unit: (unit.collection, _sort_key(unit.row)))
         if not units:
+            if self._run_amended(batch, error, is_start):
+                return
             raise error
         if len(units) > 1:
             self._run(self._batch_of(units[: len(units) // 2]))
@@ -175,12 +178,23 @@ class InputTicks(ABC):
             return
         # If a tick without the suspect fails too, the suspect is not at fault.
         self._run(self._batch_of([]))
-        if (error := self._attempt(self._batch_of(units))) is not None:
+        retry = self._batch_of(units)
+        if (error := self._attempt(retry)) is not None and not self._run_amended(retry, error):
             [culprit] = units
             if isinstance(culprit.change, Expiry):
                 self.machine.keep(culprit.collection, culprit.key, batch.now)
             self._set_aside(culprit.collection, culprit.row, error)
             self._add_dead_letter(culprit.collection, culprit.row, error)
+
+    def _run_amended(self, batch: TickBatch, error: Exception, is_start: bool = False) -> bool:
+        """Run a failed tick as the program's supervisor amends it. Return whether that has worked."""
+        amendment = None if self._supervisor is None else self._supervisor.amend(self.machine, batch, error, is_start)
+        if amendment is None or self._attempt(amendment.batch) is not None:
+            return False
+        for letter in amendment.dead_letters:
+            self._set_aside(*letter)
+            self._add_dead_letter(*letter)
+        return True
 
     def _batch_of(self, units: Sequence[InputUnit]) -> TickBatch:
         return batch_of(self.machine, BatchPart(units, {}, self.now))
