@@ -79,6 +79,12 @@ class TallyEvaluator(Evaluator, Protocol):
         """
 
 
+def set_look_ahead(evaluator: Evaluator, is_on: bool) -> None:
+    """Say whether a tick also fails if a rule of the user would fail on the state that it leaves. The evaluators of flows ignore this."""
+    if (look_ahead := getattr(evaluator, "look_ahead", None)) is not None:
+        look_ahead(is_on)
+
+
 def tally_of(evaluator: Evaluator) -> RuleTally:
     """Return the tally of an evaluator. Counting begins with the first call.
 

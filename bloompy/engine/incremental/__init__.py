@@ -14,5 +14,6 @@ They use the other modules:
 - `relation_setup.py` creates the relations of an instance.
 - `rule_binding.py` and `tick_binding.py` bind generated code to these relations: single rules, and the function for a whole tick.
 - `durable_tables.py`, `messages.py` and `tick_delta.py` compute what a tick stores, sends and reports.
+- `next_state_check.py` runs the user's views and invariants on the next state, before a node commits.
 - `key_conflicts.py` finds the rules that gave one key two rows.
 """

@@ -194,6 +194,11 @@ class CarriedChanges:
                 moves[name] = pending.moved
         return by_target
 
+    def next_scratch_rows(self, names: Sequence[str]) -> dict[str, tuple[PlainRow, ...]]:
+        """Return the rows that the running tick leaves for these scratches with `<+`. Call this after `resolve`."""
+        changes = ((name, self.collected.get(name, self.by_target.get(name))) for name in names)
+        return {name: tuple(pending.places.values()) for name, pending in changes if pending}
+
     def commit(self, by_target: dict[str, PendingChanges], raw: dict[str, RawPending], moves: Mapping[str, Moved]) -> None:
         """Replace the pending changes of the last tick with those of the running tick, which can no longer fail."""
         self.by_target = by_target

@@ -14,7 +14,8 @@ This module chooses the path, and decides what follows an attempt that has faile
 2. Apply the input: changes of tables, messages and timers.
 3. Update the components. Then check the invariants, and collect the messages and the *pending* changes: those of `<+`, `<-` and `<+-`.
 4. Check the pending changes for conflicts (`CarriedChanges.resolve`).
-5. Write the changes of durable tables to the store (`DurableTables`). Up to here, an exception rolls the tick back.
+5. At a node, try the next state (`NextStateCheck`). Write the changes of durable tables to the store (`DurableTables`).
+   Up to here, an exception rolls the tick back.
 6. Build the result (`Transaction.finish`).
 """
 
@@ -22,12 +23,17 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterable, Mapping, Set
+from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from attrs import evolve
+
+from bloompy.analysis.guarded_rules import guarded_rules
 from bloompy.engine.columnar.lazy_relation import LazyRelation
 from bloompy.engine.incremental.general_path import NextChanges, follow_moves, rerun_rules, run_all_rules, run_components
 from bloompy.engine.incremental.instance_state import InstanceState
 from bloompy.engine.incremental.messages import standing_messages
+from bloompy.engine.incremental.next_state_check import NextStateCheck
 from bloompy.engine.incremental.tick_binding import SlowPathNeeded
 from bloompy.engine.incremental.update_graph import UpdateGraph
 from bloompy.engine.rows.relation import Relation, RelationKind
@@ -84,6 +90,7 @@ class IncrementalEvaluator:
         self.stale_view_retries = 0
         self.fallbacks = 0
         self._state = self._compile(frozenset())
+        self._looks_ahead = False
 
     def _compile(self, staged_views: frozenset[str]) -> InstanceState:
         """Return an empty state, in which the scratches `staged_views` accept rows both from rules and from callers."""
@@ -99,6 +106,35 @@ class IncrementalEvaluator:
         if self.on_violation is None:
             raise violation
         self.on_violation(violation)
+
+    def look_ahead(self, is_on: bool) -> None:
+        """Say whether a tick also fails if a rule of the user would fail on the state that it leaves. Call this between ticks."""
+        if is_on != self._looks_ahead:
+            self._looks_ahead = is_on
+            self._choose_last_step()
+
+    def _choose_last_step(self) -> None:
+        """Let the ticks of the current state end with a `NextStateCheck`, or without one."""
+        state = self._state
+        guarded = guarded_rules(self.program)
+        if guarded is None:
+            return
+        if state.next_state_check is None:
+            new_scout = partial(self._new_scout, guarded.program)
+            state.next_state_check = NextStateCheck(guarded, state, new_scout, lambda: self.on_violation is None)
+        state.next_state_check.forget()
+        state.transaction.durable = state.next_state_check if self._looks_ahead else state.durable_tables
+
+    def _new_scout(self, program: Program) -> IncrementalEvaluator:
+        """Return an evaluator that runs the guarded rules ahead of this one. It stores nothing, and no profile counts its work."""
+        scout = IncrementalEvaluator(program, evolve(self.environment, profile=False), self._brief)
+        scout._state.transaction.durable = None
+        return scout
+
+    @property
+    def _check(self) -> NextStateCheck | None:
+        """The check of the next state, if ticks have one. It must hear of each change of a table that no tick makes."""
+        return self._state.next_state_check if self._looks_ahead else None
 
     # -- ticks
 
@@ -139,7 +175,13 @@ class IncrementalEvaluator:
         transient input of that tick, and the rows that `<+` put into scratches. The rules then derive all views and pending changes.
         """
         self._state.check_names()
-        self._commit(batch, self._attempt(rerun_rules, batch, None))
+        # The tick has been committed already, so nothing may refuse it.
+        looks_ahead = self._looks_ahead
+        self.look_ahead(False)
+        try:
+            self._commit(batch, self._attempt(rerun_rules, batch, None))
+        finally:
+            self.look_ahead(looks_ahead)
 
     def follow(self, moves: Mapping[str, Moved], batch: TickBatch) -> Tick:
         """Change the tables as another evaluator has decided, and update the views. A replica does this while it does not lead.
@@ -155,8 +197,12 @@ class IncrementalEvaluator:
             Exception: a rule of a view has failed. After any error, the tables and views are as they were.
         """
         self._state.check_names()
+        if (check := self._check) is not None:
+            check.note_moves(self._state.carried.moves)
         self._attempt(follow_moves, batch, moves)
         backlog = self._state.backlog
+        if check is not None:
+            check.follow(moves, batch)
         if not backlog.is_empty:
             backlog.clear()  # The rules of tables have not run, but `lead` asks for all of them again.
         if backlog.watch is not None and backlog.watch.own:
@@ -168,8 +214,20 @@ class IncrementalEvaluator:
 
         That tick must have no input. It runs the bootstrap rules, as after a start. It also runs in full what `follow` has skipped.
         """
+        if (check := self._check) is not None:
+            check.note_moves(self._state.carried.moves)
+            check.note_moves(moves)
         self._state.carried.take_over(moves, carried)
         self._state.backlog.take_over()
+
+    def replace_pending(self, moves: Mapping[str, Moved]) -> None:
+        """Let the next tick change the tables by `moves`, in place of all pending changes. `NextStateCheck` steers its scout with this."""
+        state = self._state
+        state.carried.replace({}, moves)
+        # The node's own evaluator calls the same functions, which may have filled their caches. It also notices real changes of these.
+        watch = state.backlog.watch
+        if watch is not None and watch.own:
+            watch.settle()
 
     def dry_run(self, batch: TickBatch, left_out: Set[int]) -> RuleCounts:
         """Dry-run a tick with some rules disabled, and return the totals that the tally would have.
@@ -205,6 +263,8 @@ class IncrementalEvaluator:
             if not state.graph.views.isdisjoint(batch.events):
                 self._state = self._compile(self.staged_views | self.standing_views.intersection(batch.events))
                 self._state.inherit(state)
+                if self._looks_ahead:
+                    self._choose_last_step()
             return run(self._state, batch, argument)
         except StaleViews:
             self._roll_back(state)
@@ -246,6 +306,8 @@ class IncrementalEvaluator:
         for name, rows in tables.items():
             relation = self._state.graph.relations[name]
             relation.rows = {relation.key(row): row for row in rows}
+        if (check := self._check) is not None:
+            check.forget()
 
     def reset(self) -> bool:
         """Go back to the initial state, which is much faster than creating a new evaluator. Return False if that is not possible.
@@ -259,6 +321,7 @@ class IncrementalEvaluator:
         self.stale_view_retries = 0
         self.fallbacks = 0
         self.on_violation = None
+        self.look_ahead(False)
         return True
 
     def skip_warm_up(self) -> None:

@@ -178,7 +178,7 @@ class FastPath:
             # If the error is real, the general path raises it again, and names the rule and the row.
             raise SlowPathNeeded from error
         # The commit has a `try` of its own, because an error of the store must reach the caller, and not cause a second attempt.
-        if transaction.durable and (moves or self._agenda.touched or batch.changes):
+        if transaction.durable and (moves or self._agenda.touched or batch.changes or by_target):
             try:
                 transaction.durable.commit(batch, moves, applied_moves, commit)
             except BaseException:

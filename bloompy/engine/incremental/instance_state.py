@@ -11,6 +11,7 @@ from collections.abc import Callable
 
 from bloompy.engine.incremental.backlog import Backlog
 from bloompy.engine.incremental.fast_path import FastPath
+from bloompy.engine.incremental.next_state_check import NextStateCheck
 from bloompy.engine.incremental.relation_setup import copy_standing_rows, copy_transient_rows
 from bloompy.engine.incremental.transaction import Transaction
 from bloompy.engine.incremental.update_graph import UpdateGraph
@@ -25,12 +26,18 @@ class InstanceState:
         graph: new, empty relations with their components.
         report_violation: gets each violation of an invariant.
         warm_up_ticks: how many ticks after the first must run on the general path.
+
+    Attributes:
+        durable_tables: the last step of a tick that does not look ahead.
+        next_state_check: the last step of a tick that does. The evaluator creates it when it is first needed.
     """
 
     def __init__(self, graph: UpdateGraph, report_violation: Callable[[InvariantViolation], None], warm_up_ticks: float) -> None:
         self.graph = graph
         self.transaction = Transaction(graph, report_violation)
         self.carried = self.transaction.carried
+        self.durable_tables = self.transaction.durable
+        self.next_state_check: NextStateCheck | None = None
         self.backlog = Backlog(graph)
         self.fast_path = FastPath(graph, self.transaction, warm_up_ticks)
 

@@ -36,6 +36,7 @@ class Transaction:
     Attributes:
         carried: the pending changes.
         durable: writes the changes of durable tables. It is None if the program has no such table.
+            At a node with guarded rules, the evaluator puts a `NextStateCheck` here.
         tally: the counts that commit and roll back with the tick, or None if nobody has asked for them.
         sent: the messages of the running tick, by channel.
         with_transient_rows: the relations whose transient rows the next tick must drop.

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Protocol, cast
 
 from attrs import evolve
 
-from bloompy.engine.evaluator_protocols import Evaluator, LookaheadEvaluator, TallyEvaluator, tally_of
+from bloompy.engine.evaluator_protocols import Evaluator, LookaheadEvaluator, TallyEvaluator, set_look_ahead, tally_of
 from bloompy.engine.incremental.evaluator import IncrementalEvaluator
 from bloompy.engine.provenance.timeline import CollectionTimeline, RowsAtTick
 from bloompy.engine.rows.rule_tally import RuleCounts, RuleTally
@@ -56,6 +56,10 @@ class BatchRecorder:
     @on_violation.setter
     def on_violation(self, callback: Callable[[InvariantViolation], None] | None) -> None:
         self._evaluator.on_violation = callback
+
+    def look_ahead(self, is_on: bool) -> None:
+        """Say whether a tick also fails if a rule of the user would fail on the state that it leaves."""
+        set_look_ahead(self._evaluator, is_on)
 
     def restore(self, tables: Mapping[str, list[PlainRow]]) -> None:
         """Fill the durable tables before the first tick, and keep a copy of the rows for the replay."""

@@ -21,9 +21,11 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 from attrs import evolve, field, frozen
 
 from bloompy.analysis.dependencies import reads_tick, references
+from bloompy.analysis.guarded_rules import GuardedRules, guarded_rules
 from bloompy.analysis.stratification import strata
 from bloompy.engine.reference.query import NestedLoopQuery
 from bloompy.engine.rows import endless_recursion_check
+from bloompy.engine.rows.next_state_errors import try_idle_ticks
 from bloompy.engine.rows.rule_tally import RuleCounts, RuleTally
 from bloompy.engine.rows.tick_types import (
     Commit,
@@ -153,10 +155,15 @@ class Naive:
         self._strata = strata(program)
         self._staged: frozenset[str] = frozenset()  # the collections that have received transient rows from outside
         self._tally: RuleTally | None = None
+        self._guarded: GuardedRules | None = None  # the rules that each tick runs ahead
         self._standing_rules = self._find_standing_rules()
         no_facts = Facts.empty(program)
         stored: dict[str, dict[Key, PlainRow]] = {collection.name: {} for collection in program.collections if collection.durable}
         self._state = State(no_facts, no_facts, {}, {}, stored, True)
+
+    def look_ahead(self, is_on: bool) -> None:
+        """Say whether a tick also fails if a rule of the user would fail on the state that it leaves."""
+        self._guarded = guarded_rules(self.program) if is_on else None
 
     def restore(self, tables: Mapping[str, list[PlainRow]]) -> None:
         """Load the stored rows of durable tables. Call this before the first tick."""
@@ -244,6 +251,8 @@ class Naive:
         # (d) Compare the new state with the old one, and commit.
         stored = {name: next_tables.get(name, facts.rows[name]) for name in self._state.stored}
         new_state = State(facts, standing, standing_sends, pending, stored, False)
+        if self._guarded is not None:
+            self._check_next_state(self._guarded, new_state, batch)
         durable = self._durable_changes(new_state)
         tick = self._report(batch, new_state, messages)
         counts = self._count_new_rows(facts, batch) if self._tally else {}
@@ -256,6 +265,31 @@ class Naive:
                 self._tally.running_counts[number] += new_rows
             self._tally.commit()
         return tick
+
+    # -- looking ahead
+
+    def _check_next_state(self, guarded: GuardedRules, new_state: State, batch: TickBatch) -> None:
+        """Raise the error of a guarded rule in the ticks without input that would follow, if this tick has changed what they read."""
+        tables = self._next_tables(guarded, new_state)
+        carried = {name: pending for name, pending in new_state.pending.items() if name in guarded.scratches}
+
+        def run_ahead(batch: TickBatch, most_ticks: int, pause_s: float) -> None:
+            scout = Naive(guarded.program, self.environment)
+            scout.on_violation = None if self.on_violation is None else lambda violation: None
+            scout.restore({name: list(rows.values()) for name, rows in tables.items()})
+            scout._state = evolve(scout._state, pending=carried)
+            for ahead in range(1, most_ticks + 1):
+                has_scratch_rows = not guarded.tables.issuperset(scout._state.pending)
+                scout.tick(TickBatch(batch.step + ahead, batch.now + ahead * pause_s, batch.rand))
+                if not (scout.pending() or has_scratch_rows):
+                    break
+
+        if carried or tables != self._next_tables(guarded, self._state):
+            try_idle_ticks(guarded, batch, run_ahead)
+
+    def _next_tables(self, guarded: GuardedRules, state: State) -> dict[str, dict[Key, PlainRow]]:
+        """Return the guarded tables of a state, after its pending changes."""
+        return {name: self._table_after(name, state.facts, state.pending.get(name, Pending()), {}) for name in guarded.tables}
 
     # -- counting the new rows of each rule
 
