@@ -173,6 +173,7 @@ class Driver:
         membership: Membership | None = None,
     ) -> None:
         self.machine = machine
+        machine.look_ahead()
         self.counters = counters
         self.recorder = recorder
         self.mailbox = mailbox_for(machine)
