@@ -1,6 +1,6 @@
 """Checks what the rules and methods of a user's class give to the NameNode: results, refusals and rewritten requests.
 
-A mistake there becomes an error for the client. It must not fail the tick, because the client would wait in vain.
+A mistake there becomes an error for the client. So does a rule that fails, for which this module has the words.
 """
 
 from __future__ import annotations
@@ -13,6 +13,21 @@ from bloompy.transports.value_codec import NESTING_LIMIT, encoded, pack
 from bloompy_fs.common.operation_catalog import OperationCatalog
 from bloompy_fs.common.operations import NO_RESULT
 from bloompy_fs.common.typed_values import problem_in
+
+RULE_FAILED = "EBADMSG"
+"""The errno of a request for which a user's rule has failed. No client retries after it."""
+FAILED_EARLIER = "the NameNode's log file has the error"
+"""A retry gets this in place of an error whose text may differ between replicas."""
+
+
+def failure_words(error: str) -> str:
+    """Return the message for a request for which a user's rule has failed. It fits into a response, whatever the error says."""
+    return f"a rule of the NameNode has failed, so nothing was changed: {error:.1000}".encode(errors="backslashreplace").decode()
+
+
+def request_in(channel: str, row: Any) -> list[tuple[str, str, int]]:
+    """Return the (client, session, reqid) of a dead letter as the only item of a list, or [] if the letter is not a request."""
+    return [row[1:4]] if channel in ("request", "passed") else []
 
 
 def verdict_for(catalog: OperationCatalog, op: str, value: Any) -> tuple[str, tuple[Any, ...]]:

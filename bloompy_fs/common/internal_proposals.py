@@ -53,6 +53,9 @@ ROOM = "room"
 ADOPT = "adopt"
 """The operation that enables a new feature in a group of replicas."""
 
+FAILED = "failed entry"
+"""The operation of a decree whose real operation has made a user's rule fail. No log has such an entry."""
+
 TRANSACTIONS = "transactions"
 """The session of the steps of two-phase commit between partitions."""
 RETURNED = "returned"

@@ -67,8 +67,9 @@ class OperationCatalog:
         """The name of the class that declares each operation."""
         self.is_extended = bool(users_classes)
         """Whether the class or a base comes from a user."""
-        self.is_serial = bool(getattr(cls, "ONE_WRITE_PER_TICK", False))
-        """Whether each log entry needs a tick of its own."""
+        self.takes_turns = self.is_extended and hasattr(cls, "solo_entry")
+        """Whether the rules of `wings/turns.py` apply."""
+        self._one_write_per_tick = getattr(cls, "ONE_WRITE_PER_TICK", None)
         self.rewrites = sum("rewritten" in vars(base) for base in cls.__mro__) > 1
         """Whether the class overrides the method `rewritten`."""
         self.earlier_tables = {name: table.value_types for name, table in self.per_file.items() if name in EARLIER_TABLES}
@@ -101,6 +102,15 @@ class OperationCatalog:
             raise InheritanceConflict(message, declaration.span, hint="rename one of them")
         self.operations[op] = operation
         owners[op] = owner
+
+    def note_unwatched(self, unwatched: frozenset[str]) -> None:
+        """Complete the catalog of a user's class, once its rules are compiled."""
+        self.unwatched = unwatched
+        """The operations, internal ones too, that no rule of the user watches (`watched_operations.py`)."""
+        self.sharing_ticks = unwatched
+        """The operations whose log entries need no tick of their own."""
+        if self._one_write_per_tick is not None:
+            self.sharing_ticks = frozenset() if self._one_write_per_tick else OWN_OPERATIONS.union(self.operations)
 
     def _where(self, condition: Callable[[Operation], object]) -> frozenset[str]:
         """Return the names of the operations that meet a condition."""

@@ -37,7 +37,10 @@ KEY = ("session", "reqid")
 
 _OPTIONAL_VIEWS = ("checked_request", "write_outcome")
 """These collections exist for subclasses. They are filled only if a rule reads them."""
-_HOOKS = ("belonging", "refused_request", "own_request", "unadopted_feature", "barred_from_chain", "barred_from_copy", "without_target")
+_HOOKS = (
+    *("belonging", "refused_request", "own_request", "unadopted_feature", "before_turns", "queue_may_stall", "doubtful_change"),
+    *("barred_from_chain", "barred_from_copy", "without_target"),
+)
 """Only subclasses fill these collections."""
 
 
@@ -76,7 +79,12 @@ def declared(cls: type[Operations], program: Program) -> Program:
     # `bloompy check` must not take the collections of the dropped rules for mistakes.
     idle = {rule.head for rule in rules}.difference(rule.head for rule in needed).union(_HOOKS)
     collections = (attrs.evolve(collection, optional=True) if collection.name in idle else collection for collection in program.collections)
-    return attrs.evolve(program, collections=tuple(collections), rules=(*needed, *of_tables))
+    program = attrs.evolve(program, collections=tuple(collections), rules=(*needed, *of_tables))
+    if catalog.takes_turns:
+        from bloompy_fs.common.watched_operations import RequestFlow  # bloompy's own servers start faster without it.
+
+        catalog.note_unwatched(RequestFlow(cls, program).unwatched_operations())
+    return program
 
 
 def _unread_views(cls: type[Operations]) -> set[str]:

@@ -63,9 +63,6 @@ class Sessions(Operations, Protocol):
     # A request to add a NameNode to a group of replicas, or to remove one. Only `ReplicatedNameNode` can grant it.
     to_members = write(EVERYWHERE, needs=SUPERUSER, change=MemberChange, address=Name, adds=(), returns=None, route=Route.EACH)
 
-    # Writes to unrelated paths share a tick. A subclass sets this if such writes can affect each other, for example through a counter.
-    ONE_WRITE_PER_TICK = False
-
     # -- from a request to the log
 
     # This NameNode is the leader, with this ballot. `Membership.lead` fills it.
@@ -80,6 +77,10 @@ class Sessions(Operations, Protocol):
     unprepared = scratch("session, reqid -> acked, op, path, args")
     # A read that may be answered from the present state.
     ready_read = scratch("session, reqid -> op, path, args")
+    # For a user's subclass, such a read comes here first. `wings/mistakes.py` passes it on to `ready_read`.
+    answerable_read = scratch("session, reqid -> op, path, args")
+    # After a tick has failed, the node says which work must wait or fail (see `wings/mistakes.py`).
+    blamed_work = interface.input("what: str -> error: str")
     # A write that goes to the log in this tick. The NameNode also proposes writes of its own, under reserved session names.
     proposal = scratch("session, reqid -> acked, op, path, args")
     # All proposals of this tick, as one sorted tuple.
@@ -210,7 +211,10 @@ class Sessions(Operations, Protocol):
     @rule
     def reads(self) -> None:
         # A single NameNode has applied every write that it has answered, so it can answer a read at once.
-        self.ready_read <= (row(f) for f in self.fresh if f.op in self._ops.reads)
+        if self._ops.takes_turns:
+            self.answerable_read <= (row(f) for f in self.fresh if f.op in self._ops.reads)
+        else:
+            self.ready_read <= (row(f) for f in self.fresh if f.op in self._ops.reads)
 
     @rule
     def leap_ahead(self) -> None:
@@ -253,8 +257,10 @@ class Sessions(Operations, Protocol):
         self.reached <+- self.last
         # The queue holds the entries that have waited, and the new ones. The statements below find the entries that must wait.
         # An entry only ever waits for an earlier entry. So the earliest entry never waits, and the queue cannot deadlock.
-        self.queue <= (w for w in self.waiting if not self.replacing)
-        self.queue <= self.decided
+        # For a user's subclass, `wings/turns.py` fills the queue, and chooses the decrees.
+        if not self._ops.takes_turns:
+            self.queue <= (w for w in self.waiting if not self.replacing)
+            self.queue <= self.decided
         # An entry that is alone in the queue cannot conflict, so it skips all checks.
         self.rivals <= (q for q in self.queue if any(o.index != q.index for o in self.queue))
         # An entry waits for an earlier entry that writes the same path.
@@ -278,14 +284,9 @@ class Sessions(Operations, Protocol):
         self.blocked <= ((max(q.index, g.index),) for g in self.given_up for q in self.rivals(session=g.session)
                          if g.reqid < q.acked and g.index != q.index)
         # Apply all other entries now. `waiting` is durable, so a blocked entry survives a crash.
-        if not self._ops.is_serial:
+        if not self._ops.takes_turns:
             self.decree <= (row(q, args=self._ops.as_logged(q.op, q.args)) for q in self.queue if q not in self.blocked)
             self.waiting <+ (q for q in self.queue if q in self.blocked)
-        # With `ONE_WRITE_PER_TICK`, apply only the earliest of them.
-        if self._ops.is_serial:
-            earliest = (row(index=agg.min(q.index)) for q in self.queue if q not in self.blocked)
-            self.decree <= (row(q, args=self._ops.as_logged(q.op, q.args)) for e in earliest for q in self.queue(e.index))
-            self.waiting <+ (q for q in self.queue if q.index not in self.decree)
         self.waiting <- (w for w in self.waiting if w.index in self.decree)
 
     @rule

@@ -21,10 +21,6 @@ ROW_VARIABLE = re.compile(r"(?:(?<=Scan\(target=)|(?<=RowVariable\(name=))'\w+'"
 KEPT_COPIES = [
     # In a method of its own, this statement would conflict with the threshold of a user's policy that overrides `slow_nodes`.
     "LateForShortJobs copies `slow_node_threshold <= …` from Late.slow_nodes",
-    # A hook would change the rules of a single NameNode, and `why` would then refuse its recordings of 0.3.0.
-    "ReplicatedNameNode copies `full <+ …` from FullDisk.follow_disk",
-    "ReplicatedNameNode copies `full <- …` from FullDisk.follow_disk",
-    "ReplicatedNameNode copies `proposal <= …` from FullDisk.follow_disk",
 ]
 
 

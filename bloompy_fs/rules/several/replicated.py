@@ -22,10 +22,11 @@ from functools import wraps
 from math import inf
 from typing import Any, cast
 
-from bloompy import Bloom, agg, channel, invariant, loopback, module, param, row, rule, scratch, table
-from bloompy_fs.common.internal_proposals import ADOPT, FOUND, LEAP, OWN, ROOM
+from bloompy import Bloom, agg, channel, invariant, module, param, row, rule, scratch, table
+from bloompy_fs.common.internal_proposals import ADOPT, FOUND, LEAP, OWN
 from bloompy_fs.common.log_entry_compatibility import FEATURES, PIPELINES
 from bloompy_fs.common.operations import MEMBERS, UNKNOWN
+from bloompy_fs.common.unlogged_changes import refuse_change, reporting_doubtful_changes
 from bloompy_fs.rules.several.upgrading import Upgrading, stop_beside
 from bloompy_paxos.multipaxos import MultiPaxos
 from bloompy_paxos.rules.wings.adoption import ADOPTION, Adoption, stop_at
@@ -41,6 +42,7 @@ class ReplicatedNameNode(
         *("answered", "session", "waiting", "reached", "cluster", "superuser", "readonly", "retiring", "balancing"),
         *("gap", "skipped", "disowned", "full", "reserved", "pipeline", "block_id", "adoption.adopted"),
     ),
+    stages=[classmethod(reporting_doubtful_changes)],
 ):
     """One of several NameNodes that work as one.
 
@@ -93,10 +95,8 @@ class ReplicatedNameNode(
     look_now = scratch("session, reqid -> op, path, args, id, upto")
     # A read whose leadership check has succeeded.
     confirmed = scratch("session, reqid -> op, path, args, id, upto")
-    # A read that a user's class declares, and that may be answered from now on.
-    users_read = scratch("session, reqid -> op, path, args")
-    # The same read, one tick later.
-    isolated_read = loopback("session, reqid -> op, path, args")
+    # A statement of the user changes a replicated table, perhaps for a read or a timer. `request` is its (session, reqid), or else ().
+    doubtful_change = scratch("table, place, needs_timer, request")
     # Tells a DataNode about members of this group.
     fellows = channel("@address: str, nn: str, members: tuple")
     # The address at which this replica first ran. Its store belongs to that address.
@@ -207,6 +207,16 @@ class ReplicatedNameNode(
         """
         (a for a in self.adoption.awaited if self.cluster and self.leap and not self.gap and stop_beside(a.node))
 
+    @invariant
+    def only_log_entries_change_the_state(self) -> None:
+        """Fail a read or a timer for which a user's rule changes a replicated table.
+
+        If it is unclear whether a read or a write of this tick is the cause, the tick fails, too. The node then runs them apart.
+        """
+        (c for c in self.doubtful_change if self._ops.takes_turns
+         if c.needs_timer or not self.decree or any(c.request in ((), (a.session, a.reqid)) for a in self.attempt(index=0))
+         if refuse_change(c.table, c.place))
+
     @rule
     def changing_members(self) -> None:
         # Paxos carries out a membership change. If it declines the change, the client gets its error code.
@@ -222,20 +232,17 @@ class ReplicatedNameNode(
         # A replica that gets a snapshot may be new, and may not know yet which chunks the DataNodes have. So it enters safe mode.
         self.safe_mode <+- ((self.now,) for r in self.log.restoring)
 
+    def has_no_deputy_with_room(self) -> bool:
+        """Ask the log. If another member can take over, the leader takes writes until it steps down."""
+        return bool(self.log.no_room_elsewhere)
+
     @rule
     def follow_disk(self) -> None:
+        super().follow_disk()
         # Each replica judges its own disk, and the log lets one with room lead. While the group is full, only the upper limit is enough.
         self.own_disk_low <+ ((self.now,) for m in self.disk_room if m.free < (2 if self.full else 1) * m.needed and not self.own_disk_low)
         self.own_disk_low <- (x for m in self.disk_room if m.free >= 2 * m.needed for x in self.own_disk_low)
         self.log.room_warning <= self.own_disk_low
-        # The leader takes writes until it steps down. It proposes to reject them only if nobody can take over.
-        self.proposal <= ((ROOM, self.step, 0, ROOM, "/", ("none",)) for m in self.disk_room
-                          if m.free < m.needed and self.leads and self.log.no_room_elsewhere and not self.full)
-        self.proposal <= ((ROOM, self.step, 0, ROOM, "/", ("enough",)) for m in self.disk_room
-                          if m.free >= 2 * m.needed and self.leads and self.full)
-        # All replicas switch when they apply that entry.
-        self.full <+ ((d.time,) for d in self.decree(op=ROOM) if "none" in d.args and not self.full)
-        self.full <- (f for d in self.decree(op=ROOM) if "enough" in d.args for f in self.full)
 
     @rule
     def reporting(self) -> None:
@@ -282,18 +289,16 @@ class ReplicatedNameNode(
                            for x in self.log.readable for k in self.look_now(id=x.id, upto=UNKNOWN))
         self.confirmed <= (k for k in self.look_now if k.upto != UNKNOWN)
         # Answer the read once none of these entries is in the queue any more.
-        self.ready_read <= (row(k) for k in self.confirmed
-                            if k.op not in self._ops.of_users and k.upto < min((q.index for q in self.queue), default=inf))
-        # A user's rules may raise an error for a read. The node then drops the message that caused the tick. That must not be a message of
-        # the log, or the leader would lose its followers. So such a read gets a message of its own.
-        self.users_read <= (row(k) for k in self.confirmed
-                            if k.op in self._ops.of_users and k.upto < min((q.index for q in self.queue), default=inf))
-        self.isolated_read <~ (k for k in self.users_read if k.op in self._ops.of_users)
-        self.ready_read <= (k for k in self.isolated_read if k.op in self._ops.of_users)
-        self.looking <- (row(k) for k in self.users_read if k.op in self._ops.of_users)
+        for k in self.confirmed:
+            if k.upto < min((q.index for q in self.queue), default=inf):
+                if self._ops.takes_turns:
+                    self.answerable_read <= row(k)
+                    self.looking <- row(k)
+                else:
+                    self.ready_read <= row(k)
         # Until a read is ready, keep it in `looking`. Drop it if this replica no longer leads, or if no client waits for it.
         self.looking <+- (k for k in self.confirmed
-                          if k not in self.ready_read and k not in self.users_read and not self.looking(k, upto=k.upto))
+                          if k not in self.ready_read and k not in self.answerable_read and not self.looking(k, upto=k.upto))
         self.looking <+- (k for k in self.look_now(id=self.step) if k not in self.confirmed)
         self.looking <- (k for k in self.looking
                          if k in self.ready_read or not self.leads

@@ -147,6 +147,9 @@ class Transactions(Moving):
         self.lock <= ((path, p.index) for p in self.prepared for path in self._ops.paths_written(p.op, p.path, p.args))
         self.lock <= ((path, t.index) for t in self.transaction for path in self._ops.paths_written(t.op, t.path, t.args))
         self.lock_need <= (row(k, path=over) for k in self.lock for over in lineage(k.path))
+        # A later entry may release a lock, so `wings/turns.py` must leave no entry out of the queue.
+        if self._ops.takes_turns:
+            self.queue_may_stall <= ("a lock" for k in self.lock)
         # While there are locks, even an entry that is alone in the queue must be checked.
         self.rivals <= (q for q in self.queue if self.lock)
         # A write waits for an earlier lock on its path, or on a directory above it.

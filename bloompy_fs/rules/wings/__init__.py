@@ -6,6 +6,7 @@
 - Moving replicas: `patrol.py`, `balancer.py`.
 - Reports for administrators: `members.py`, `shortages.py`, `fsck.py`.
 - Emergencies: `fulldisk.py`, `histories.py` (after a restore from a backup).
+- For a user's subclass: `extensions.py`, `turns.py` (a tick for each write that it watches), `mistakes.py` (a rule fails one request).
 - Access to DataNodes with TLS: `tickets.py`, `datanode_key.py`.
 
 Read `../sessions.py` first: all wings use its collections, such as `attempt`, `fault`, `allowed` and `result`.

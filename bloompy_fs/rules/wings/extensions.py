@@ -22,6 +22,7 @@ from bloompy_fs.common.permissions import denied_to_all_but_superuser
 from bloompy_fs.common.session_names import is_bound, user_of
 from bloompy_fs.common.upload_names import final_path
 from bloompy_fs.rules.sessions import REFUSED
+from bloompy_fs.rules.wings.mistakes import Mistakes
 from bloompy_fs.rules.wings.permissions import Permissions
 
 OWN_REQUESTS_PER_TICK = 1_000
@@ -47,7 +48,7 @@ def upload_step(op: str, path: str, args: tuple[Any, ...]) -> tuple[str, str]:
     return "cancel_upload" if op == "rm" else op, final_path(path)
 
 
-class ExtensionPoints(Permissions):
+class ExtensionPoints(Permissions, Mistakes):
     """The collections and the method through which a subclass takes part in all requests."""
 
     # A subclass sets this if its rules must see all files, for example to limit a subtree. It then refuses to run in partitions.

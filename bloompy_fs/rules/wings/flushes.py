@@ -96,8 +96,8 @@ class Flushes(Pipelines):
     @rule
     def attempt_again(self) -> None:
         # Attempt the request again, because the file may have changed during the probe. If a retry or a write with the same number is
-        # handled in this tick, skip this attempt.
-        again = (row(p) for p in self.probe_over
+        # handled in this tick, skip this attempt. Also skip it after a failed tick: the client then retries.
+        again = (row(p) for p in self.probe_over if "reads" not in self.blamed_work
                  if p not in self.ready_read and p not in self.answered and not self.decree(session=p.session, reqid=p.reqid))
         self.lookup <= ((p.path, parent_of(p.path), name_of(p.path)) for p in again)
         self.attempt <= (row(p, index=0, time=self.now) for p in again)

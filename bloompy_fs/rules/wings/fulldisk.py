@@ -29,11 +29,15 @@ class FullDisk(SafeMode):
     # Has a row while the disk counts as full.
     full = table("-> since: float", durable=True)
 
+    def has_no_deputy_with_room(self) -> bool:
+        """Return whether no other NameNode with free space can take over."""
+        return True
+
     @rule
     def follow_disk(self) -> None:
         # The leader proposes to switch when a measurement crosses one of the two limits.
         self.proposal <= ((ROOM, self.step, 0, ROOM, "/", ("none",)) for m in self.disk_room
-                          if m.free < m.needed and self.leads and not self.full)
+                          if m.free < m.needed and self.leads and self.has_no_deputy_with_room() and not self.full)
         self.proposal <= ((ROOM, self.step, 0, ROOM, "/", ("enough",)) for m in self.disk_room
                           if m.free >= 2 * m.needed and self.leads and self.full)
         # All replicas switch when they apply that entry.

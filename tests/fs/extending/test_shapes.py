@@ -209,6 +209,6 @@ def test_a_read_whose_rule_raises_does_not_disturb_the_log() -> None:
     ballot = leader.leads.rows()
     leader.request.insert((leader.address, sim["clients"].address, "session", 1, 1, "invert", "/", (0,)))
     sim.run(for_s=3)
-    assert [letter.channel for letter in leader.dead_letter] == ["isolated_read"]
+    assert [letter.error.partition(":")[0] for letter in leader.dead_letter] == ["ZeroDivisionError"]
     assert leader.leads.rows() == ballot
     sim.close()

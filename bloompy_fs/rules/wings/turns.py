@@ -1,0 +1,71 @@
+"""For a user's subclass, each log entry that its rules watch is applied in a tick of its own.
+
+`Sessions.order` lets writes to unrelated paths share a tick. But a user's rules may relate any two writes, for example through a counter.
+So a *solo entry* waits for all earlier entries, and all later entries wait for it. It then sees the same state at every replica.
+The entries between two solo entries still share their ticks. `bloompy_fs.common.watched_operations` says which operations are watched.
+
+Many entries may wait for their turn. `queue` gets only those up to the first solo entry, so a tick costs the same however many wait.
+That hides no conflict, because an entry only ever waits for an earlier one.
+"""
+
+from math import inf
+
+from bloompy import agg, rule, scratch
+from bloompy_fs.rules.sessions import Sessions
+
+QUEUE_SPAN = 1_000
+"""A tick looks for waiting entries among at most this many indexes. A gap between two entries may span billions."""
+
+
+class Turns(Sessions):
+    """Fills `queue` and `waiting` in place of `Sessions.order`. bloompy's own classes drop these rules."""
+
+    # With None, the writes that a subclass watches get a tick of their own. With True, all writes do. With False, none does.
+    ONE_WRITE_PER_TICK: bool | None = None
+
+    # Has a row while other replicas may still let watched writes share a tick, so that this one must do the same.
+    before_turns = scratch("feature")
+    # Has a row while an entry may have to wait for a later one, such as the decision of a transaction. `queue` then has all entries.
+    queue_may_stall = scratch("why")
+    # The earliest entry in `waiting`.
+    first_waiting_entry = scratch("-> index")
+    # The earliest entry in `waiting` whose operation needs a tick of its own.
+    first_waiting_solo = scratch("-> index")
+    # No entry after this index is applied in this tick.
+    queue_bound = scratch("index")
+    # The lowest of these bounds.
+    least_queue_bound = scratch("-> index", default=inf)
+    # An entry in `queue` that needs a tick of its own.
+    solo_entry = scratch("index")
+    # The earliest of them.
+    first_solo_entry = scratch("-> index", default=inf)
+    # The earliest entry in `queue` that is not blocked.
+    first_unblocked_entry = scratch("-> index")
+    # An entry whose turn has come. `mistakes.py` makes it a decree.
+    due_entry = scratch("index -> session, reqid, acked, op, path, args, time")
+
+    @rule
+    def queue_up_to_the_first_solo_entry(self) -> None:
+        if self._ops.takes_turns:
+            # These two views read only a table, so they follow its changes, and never scan it.
+            self.first_waiting_entry <= (agg.min(w.index) for w in self.waiting)
+            self.first_waiting_solo <= (agg.min(w.index) for w in self.waiting if w.op not in self._ops.sharing_ticks)
+            self.queue_bound <= (s.index for s in self.first_waiting_solo if not self.before_turns)
+            self.queue_bound <= (d.index for d in self.decided if d.op not in self._ops.sharing_ticks and not self.before_turns)
+            self.queue_bound <= (f.index + QUEUE_SPAN for f in self.first_waiting_entry)
+            self.least_queue_bound <= (agg.min(b.index) for b in self.queue_bound if not self.queue_may_stall)
+            self.queue <= (d for d in self.decided if d.index <= self.least_queue_bound.index)
+            self.queue <= (w for f in self.first_waiting_entry for b in self.least_queue_bound if not self.replacing
+                           for index in range(f.index, min(b.index, self.reached.index) + 1) for w in self.waiting(index))
+            self.queue <= (w for s in self.queue_may_stall if not self.replacing for w in self.waiting)
+
+    @rule
+    def apply_entries_in_turn(self) -> None:
+        if self._ops.takes_turns:
+            self.solo_entry <= (q.index for q in self.queue if q.op not in self._ops.sharing_ticks and not self.before_turns)
+            self.first_solo_entry <= (agg.min(s.index) for s in self.solo_entry)
+            self.due_entry <= (q for q in self.queue if q.index < self.first_solo_entry.index and q not in self.blocked)
+            # If a lock blocks the first solo entry, later entries must pass it. They do so one by one, and so in one order at all replicas.
+            self.first_unblocked_entry <= (agg.min(q.index) for s in self.first_solo_entry for q in self.queue if q not in self.blocked)
+            self.due_entry <= (q for f in self.first_unblocked_entry for q in self.queue(f.index))
+            self.waiting <+ (d for d in self.decided if d.index not in self.decree)
