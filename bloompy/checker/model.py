@@ -56,8 +56,8 @@ class Model(ModelDescription):
         draws: the possible values of `self.rand`.
         observe: collections whose rows last only for one tick, but which a `View` should still show.
         evaluator: "codegen" compiles the rules, and "naive" interprets them.
-        dead_letters: "fail", or "drop" to ignore a message or input that makes a tick raise an error. A broken invariant always fails,
-            and so does an error in a tick without input.
+        dead_letters: "fail", or "drop" to ignore a message or input that makes a tick raise an error. An error in a tick without input
+            always fails. So does a broken invariant, unless `allow` has "refusing invariants": the input is then dropped, too.
         allow: the names of the warnings to turn off, because you intend what they describe. You can also give a single name. Each
             warning mentions its name, such as "no timers". With "undeliverable", the model drops messages to unknown addresses and
             channels.

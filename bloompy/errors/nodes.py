@@ -175,10 +175,10 @@ class GroupMismatch(BloomError):
 
 
 class RequestFailed(CallTimeout):
-    """The receiver has told a `call` that no reply will come. The reply is too large, or a replicated group has made a dead letter.
+    """The receiver has told a `call` that no reply will come. The reply is too large, or the request has become a dead letter.
 
     The message has the name and the text of the receiver's error. The same request will probably fail again, so correct it first.
-    This is a `CallTimeout`, because that is what a dead letter at a single node causes. Catch it first if you retry after a timeout.
+    This is a `CallTimeout`, because that is what you get if this news is lost. Catch it first if you retry after a timeout.
     """
 
     code = "BLM411"

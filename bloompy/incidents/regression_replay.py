@@ -69,7 +69,6 @@ class WindowRerun:
         self._evaluator.on_violation = self._on_violation
         # An invariant is a rule without a head. The trailing space keeps a label from matching a longer one in `startswith`.
         self._new_invariants = tuple(f"{rule.label} " for rule in self.changes.only_current if not rule.head)
-        self._is_failed_tick = False  # whether the tick that is now running failed in the recording
         self.ticks = 0
         self.failed = list[FailedTickRecord]()
         if window.ticks or window.header.step:
@@ -112,7 +111,11 @@ class WindowRerun:
 
     def _run(self, recorded: TickRecord | FailedTickRecord) -> Deviation | None:
         """Run one tick with its recorded input. Return how it differs from the record, or None if it does not."""
-        self._is_failed_tick = isinstance(recorded, FailedTickRecord)
+        has_failed = isinstance(recorded, FailedTickRecord)
+        # A node may have refused a tick for the state that it would leave. But a committed tick must commit again, because release 0.3.0
+        # did not look ahead. If today's rules cannot bear its rows, the next tick shows that.
+        self._evaluator.look_ahead(has_failed)
+        self._evaluator.on_violation = None if has_failed else self._on_violation
         try:
             tick = self._evaluator.tick(recorded.batch)
         except Exception as error:  # rules may raise anything, and the report shows the error
@@ -132,12 +135,12 @@ class WindowRerun:
         return Deviation(tick, extra, missing) if extra or missing else None
 
     def _on_violation(self, violation: InvariantViolation) -> None:
-        """Handle a violated invariant. The tick fails if the recorded tick failed too, or if the invariant is new or changed.
+        """Handle a violation in a tick that committed in the recording. The tick fails if the invariant is new or changed.
 
         In all other cases, the recorded tick violated the same invariant and still committed. The node only logged the violation, so the
         replay continues too.
         """
-        if self._is_failed_tick or f"{violation.rule} ".startswith(self._new_invariants):
+        if f"{violation.rule} ".startswith(self._new_invariants):
             raise violation
 
 

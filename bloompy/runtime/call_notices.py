@@ -1,25 +1,29 @@
-"""`CallNotices`, which sends and takes the rows of `groups/call_channels.py`: probes, verdicts, and news of unsendable replies."""
+"""`CallNotices`, which sends and takes the rows of `groups/call_channels.py`: probes, verdicts, and news of failed calls."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import suppress
 from functools import cached_property, partial
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeAlias
 
 from bloompy.base.human_readable_text import printable
 from bloompy.errors import RequestFailed, UsageError
-from bloompy.groups.call_channels import FIRST_QUESTION, PROBE, PROBED, UNSENT, VERDICT
+from bloompy.groups.call_channels import FAILED_REQUEST, FIRST_QUESTION, PROBE, PROBED, UNSENT, VERDICT
 from bloompy.ir.program import Program
 from bloompy.runtime.outbox import Outbox
 from bloompy.runtime.pending_call import PendingCall, RequestSummary
 from bloompy.runtime.reply_matching import PendingCalls
 from bloompy.runtime.reply_verdicts import OwnVerdicts, Verdict
 from bloompy.runtime.verdict_questions import VerdictQuestions
-from bloompy.schema import PlainRow
+from bloompy.schema import PlainRow, Schema
+from bloompy.transports.addresses import owner_of
 
 _MAX_HASHED_LENGTH = 10_000
 """A longer value is not an id, so we do not hash it to find a call."""
+
+Digests: TypeAlias = tuple[tuple[str, int], ...]
+"""The name and the hash of the value for each small column of a row."""
 
 
 class UnsentReply(NamedTuple):
@@ -64,6 +68,7 @@ class CallNotices:
         self._calls = calls
         self._outbox = outbox
         self._after_input = after_input
+        self._caller_columns: dict[str, list[int]] = {}  # the positions of the reply addresses in a request, by its channel
 
     @cached_property
     def _questions(self) -> VerdictQuestions:
@@ -104,10 +109,28 @@ class CallNotices:
             return
         client = row[declared.schema.address or 0]
         if self._outbox.may_notify(client):
-            # Recordings keep this row, so it must not show private values.
-            values = [(column.name, value) for column, value in zip(declared.schema.columns, row, strict=True) if not column.private]
-            digests = tuple((name, digest) for name, value in values if (digest := _digest_of(value)) is not None)
-            self._outbox.forward(client, UNSENT, [(client, channel, digests, printable(f"{error!s:.2000}"))])
+            self._outbox.forward(client, UNSENT, [(client, channel, _digests_of(declared.schema, row), printable(f"{error!s:.2000}"))])
+
+    def report_dead_letter(self, channel: str, row: PlainRow, error: Exception) -> None:
+        """Tell the node that would have got the reply to a message that the message has failed. It may be the request of a call there."""
+        # These are imported late, because most nodes never have a dead letter.
+        from bloompy.analysis.reply_addresses import reply_address_columns
+        from bloompy.user_code.ownership import is_our_file
+
+        program = self._program
+        declared = program.by_name.get(channel)
+        # Our own protocols report their errors themselves.
+        if declared is None or declared.kind != "channel" or is_our_file(declared.span.file):
+            return
+        if channel not in self._caller_columns:
+            self._caller_columns[channel] = reply_address_columns(program, channel)
+        for client in dict.fromkeys(row[position] for position in self._caller_columns[channel]):
+            if self._outbox.may_notify(client) and self._outbox.may_have_called(client, channel):
+                reason = type(error).__name__
+                # The text of an error can show rows. A user may not read them, and a recording must not keep private values.
+                if not owner_of(client) and not any(column.private for schema in program.schemas.values() for column in schema.columns):
+                    reason += printable(f": {error!s:.2000}")
+                self._outbox.forward(client, UNSENT, [(client, FAILED_REQUEST + channel, _digests_of(declared.schema, row), reason)])
 
     def take(self, channel: str, rows: list[PlainRow]) -> None:
         """Take rows of one of `CALL_CHANNELS`."""
@@ -130,7 +153,10 @@ class CallNotices:
                     self._after_input(partial(self._calls.lines.take_probe_answer, number, is_prompt))
             else:
                 _, reply, digests, reason = row
-                self._fail_calls(UnsentReply(reply, dict(digests), reason))
+                if reply.startswith(FAILED_REQUEST):
+                    self._fail_request(reply.removeprefix(FAILED_REQUEST), digests, reason)
+                else:
+                    self._fail_calls(UnsentReply(reply, dict(digests), reason))
 
     def _take_verdict(self, number: int, verdict: Verdict | None) -> None:
         self._questions.take_answer(number, verdict)
@@ -145,9 +171,31 @@ class CallNotices:
                 call.fail(unsent.error())
         self.on_unsent_reply(unsent)
 
+    def _fail_request(self, channel: str, digests: Digests, reason: str) -> None:
+        """End the call whose request has become a dead letter at its receiver."""
+        calls = [call for call in self._calls.in_flight() if call.request == channel]
+        calls = [call for call in calls if _are_same_columns(_digests_of(self._program.schemas[channel], call.row), digests)]
+        # If requests differ only in long or private values, we cannot tell which has failed. That call ends at its timeout.
+        if len(calls) == 1:
+            message = f"the request is a dead letter: {printable(reason):.2000}"
+            calls[0].fail(RequestFailed(message, hint="the receiver's table dead_letter and its log say more"))
+
     def _send(self, channel: str, row: PlainRow) -> None:
         if not self._outbox.is_closed:
             self._outbox.transmit({row[0]: {channel: [row]}})
+
+
+def _digests_of(schema: Schema, row: PlainRow) -> Digests:
+    """Return the digests of a row. Recordings keep a notice, so they leave out private values."""
+    values = [(column.name, value) for column, value in zip(schema.columns, row, strict=True) if not column.private]
+    return tuple((name, digest) for name, value in values if (digest := _digest_of(value)) is not None)
+
+
+def _are_same_columns(ours: Digests, theirs: Digests) -> bool:
+    """Return whether two rows agree. Two declarations of a channel may have other names, or the same names in another order."""
+    if dict(ours).keys() == dict(theirs).keys():
+        return dict(ours) == dict(theirs)
+    return [digest for _, digest in ours] == [digest for _, digest in theirs]
 
 
 def _digest_of(value: Any) -> int | None:

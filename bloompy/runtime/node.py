@@ -22,7 +22,7 @@ from bloompy.base.human_readable_text import counted
 from bloompy.base.limits import Limits
 from bloompy.base.throttled_failure_log import only_watches
 from bloompy.engine.machine import Machine
-from bloompy.errors import AuthenticationError, InvariantViolation, TransportError, UsageError
+from bloompy.errors import AuthenticationError, InvariantViolation, StoreError, TransportError, UsageError
 from bloompy.errors.rule_notes import rule_note
 from bloompy.explainer.child_process_proxy import Explainer
 from bloompy.explainer.observer_protocol import PROGRAM as QUESTIONS
@@ -38,6 +38,7 @@ from bloompy.runtime.asyncio_clock import LoopClock
 from bloompy.runtime.batch_option import Batching, limits_for_batching
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.driver import Driver
+from bloompy.runtime.failed_starts import add_stored_row_hint, stored_row_lines
 from bloompy.runtime.node_lifecycle import NodeLifecycle
 from bloompy.runtime.node_requests import ask_node, call_node, checked_messages, send_from_node, sharing_option
 from bloompy.runtime.observing.health import Health
@@ -408,7 +409,11 @@ class Node(NodeLifecycle, Generic[P]):
         if self._on_invariant == "log":
             machine.evaluator.on_violation = self._log_violation
         check_messages_in_ticks(machine)
-        self._open_store()
+        try:
+            self._open_store()
+        except Exception as error:  # A rehearsal runs the user's rules.
+            add_stored_row_hint(error, machine.program)
+            raise
         clock = LoopClock(machine.clock)
         limits = self._limits
         if limits.recorded_bytes:
@@ -570,13 +575,23 @@ class Node(NodeLifecycle, Generic[P]):
 
     def _fail(self, error: BaseException) -> None:
         """Record the error that ended the node, and wake up all callers that wait for the node. The driver calls this."""
+        machine = self._machine
+        if self._store is not None and not machine.step and self._has_stored_rows():
+            add_stored_row_hint(error, machine.program)
         rule = rule_note(error)
-        _LOG.error("node %s stops: %s: %s%s", self._machine.member, type(error).__name__, error, rule and f", {rule}")
+        details = "\n".join([rule and f", {rule}", *stored_row_lines(error)])
+        _LOG.error("node %s stops: %s: %s%s", machine.member, type(error).__name__, error, details)
         self._error = error
         if self._driver is not None:
             self._driver.stopped = True  # The error may come from the second driver of a replica.
             self._driver.fail_callers(self._not_running_error())
         self._announce_failure()
+
+    def _has_stored_rows(self) -> bool:
+        """Return whether a durable table has rows. After a failure of the store, we cannot tell."""
+        with suppress(StoreError):
+            return any(map(self._machine.count, tables_of(type(self.program))))
+        return False
 
     # -- other threads
 

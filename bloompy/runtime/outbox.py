@@ -175,6 +175,11 @@ class Outbox:
         is_server = not self._me.rpartition("@")[0] and not getattr(self._transport, "return_key", b"")
         return is_server and not self.runs_earlier_release(address)
 
+    def may_have_called(self, address: str, channel: str) -> bool:
+        """Return whether a node may be waiting in a call on this channel. Only a simulation can rule that out."""
+        may_have_called = getattr(self._transport, "may_have_called", None)
+        return may_have_called is None or bool(may_have_called(address, channel))
+
     def group_at(self, address: str) -> GroupRouter | None:
         """Return the router for an address, or None if it is not that of a group."""
         layout = self.layout_of(address)

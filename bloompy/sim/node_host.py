@@ -45,6 +45,7 @@ from bloompy.sim.earlier_rows import EarlierRows
 from bloompy.sim.network import SimFrame
 from bloompy.sim.node_transport import CachingFrameCodec, SimCodec, SimTransport
 from bloompy.sim.node_variations import NodeVariations
+from bloompy.sim.refusing_invariants import users_invariants
 from bloompy.sim.replica_comparison import FindDifference
 from bloompy.sim.slow_transfers import SlowTransfers
 from bloompy.sim.store_reserve import StoreReserve
@@ -264,6 +265,11 @@ class SimHost:
         hosts = [host for host in map(self.sim.hosts.get, members) if host is not None and hasattr(host, "front")]
         return max(hosts, key=lambda host: host.up).front.verdicts if hosts else None
 
+    def waits_in_call(self, address: str, channel: str) -> bool:
+        """Return whether the node at an address has a call in flight on this channel."""
+        host = self.sim.hosts.get(address)
+        return host is not None and hasattr(host, "front") and any(call.request == channel for call in host.front.calls.in_flight())
+
     def channels_in_flight(self, address: str) -> set[str]:
         """Return the channels whose rows are on their way between this node and a node or group."""
         pairs = [{self.address, member} for members in self.sim.layouts.get(address, ((address,),)) for member in members]
@@ -288,10 +294,16 @@ class SimHost:
         self.machine = machine = machine_of(program)
         if self.sim.pool is not None:
             self.sim.pool.serve(machine)
-        machine.evaluator.on_violation = self._on_violation
+        self._watch_invariants(machine)
         machine.on_tick = self._on_tick
         if self.sim.notes.is_on:
             machine.on_insert_staged = partial(self._note_insert, self.incarnation, machine)
+
+    def _watch_invariants(self, machine: Machine) -> None:
+        """Let a violation fail the run, unless invariants may refuse requests. The tick then finishes, because the report needs it."""
+        sim = self.sim
+        if not (sim.dead_letters == "allow" and sim.audit.lets_invariants_refuse and users_invariants(machine.program)):
+            machine.evaluator.on_violation = self._on_violation
 
     def _mark_stale(self, machine: Machine) -> None:
         """Make the collections of the previous incarnation raise an error. Their rows would be old, and inserts would go nowhere."""
@@ -621,6 +633,11 @@ class SimHost:
             error.__context__ = None
             failure.__cause__ = error
             self.sim.fail(failure, self)
+        elif isinstance(error, InvariantViolation) and hasattr(error, "rule"):  # A follower has only the text of its leader's error.
+            if error.rule in users_invariants(self.front.machine.program):
+                self.sim.audit.invariant_refused(error.rule)
+            else:
+                self.sim.fail(error, self)
 
     def _on_error(self, error: BaseException) -> None:
         """Remember the error that stops the driver. A store error stops only this node; any other error also fails the run."""

@@ -32,6 +32,9 @@ class TransportHost(Protocol):
     def verdicts_at(self, address: str) -> OwnVerdicts | None:
         """Return how the node or group at an address answers calls, or None if nothing has run there."""
 
+    def waits_in_call(self, address: str, channel: str) -> bool:
+        """Return whether the node at an address has a call in flight on this channel."""
+
     def channels_in_flight(self, address: str) -> set[str]:
         """Return the channels whose rows are on their way between this node and a node or group."""
 
@@ -109,6 +112,10 @@ class SimTransport:
     def verdicts_at(self, address: str) -> OwnVerdicts | None:
         """Return how a node or group answers calls. A real caller asks for that, but more frames would change the runs of saved tokens."""
         return self._node.verdicts_at(address)
+
+    def may_have_called(self, address: str, channel: str) -> bool:
+        """Return whether a node waits in a call on this channel. A notice to any other node would only change the runs of saved tokens."""
+        return self._node.waits_in_call(address, channel)
 
     def may_be_overtaken(self, address: str, channels: set[str]) -> bool:
         """Return whether rows of these channels are still on their way to or from an address. The network does not keep their order."""

@@ -53,6 +53,7 @@ def rehearse_if_changed(machine: Machine, store: Store, rows: Mapping[str, list[
 def rehearse_start(machine: Machine, rows: Mapping[str, list[PlainRow]]) -> None:
     """Raise the error that would end a node in its first tick with these rows, or in the tick that applies its pending changes."""
     twin = machine.twin()
+    twin.look_ahead()
     if machine.evaluator.on_violation is not None:
         twin.evaluator.on_violation = lambda violation: None  # The real tick reports it, and goes on.
     twin.restore(rows)

@@ -19,6 +19,7 @@ from bloompy.groups.shape import shape_of
 from bloompy.ir.nodes import Program
 from bloompy.program import Bloom, machine_of
 from bloompy.sim.argument_checks import allowed, check_seconds
+from bloompy.sim.refusing_invariants import REFUSING_INVARIANTS
 from bloompy.sim.vacuity.predicate_validation import check_returns_condition
 
 if TYPE_CHECKING:
@@ -63,7 +64,7 @@ MODEL_ALLOWS = (
     NO_GROUP_COMMIT,
     NO_LOST_REQUESTS,
 )
-"""The names that `Model(allow=…)` takes."""
+"""The names of the warnings that `Model(allow=…)` turns off."""
 
 
 @define
@@ -120,7 +121,7 @@ class ModelDescription:
         network_of(network, MessageTable(), 0)
         if network == "set" and duplication:
             raise UsageError("a set of messages may repeat any message anyway", hint='duplication belongs to network="bag" or "fifo"')
-        self.allow = allowed("Model", allow, MODEL_ALLOWS)
+        self.allow = allowed("Model", allow, (*MODEL_ALLOWS, REFUSING_INVARIANTS))
         for name, number, minimum in (("loss", loss, 0), ("duplication", duplication, 0), ("batch", batch, 1)):
             if isinstance(number, bool) or not isinstance(number, int) or number < minimum:
                 raise UsageError(f"{name}={number!r}", hint=f"give a whole number of at least {minimum}")
@@ -142,6 +143,7 @@ class ModelDescription:
         self.observe = frozenset([observe] if isinstance(observe, str) else observe)
         self.evaluator = evaluator
         self.drops_letters = dead_letters == "drop"
+        self.lets_invariants_refuse = self.drops_letters and REFUSING_INVARIANTS in self.allow
         self.members: list[ModelNode] = []  # The number of a node is its index in this list.
         self.crashes: list[CrashBudget] = []
         self.groups: list[tuple[int, ...]] = []  # Each group has the numbers of some interchangeable nodes.

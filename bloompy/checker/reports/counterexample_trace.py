@@ -220,7 +220,7 @@ class _TraceBuilder:
         time = local.time if timers is None else timers.with_real_clock(local.time, self.clocks[node], self.start_clocks[node])
         first_batch = automaton.batch(local, outcome.stimuli, machine.step + 1, outcome.draw, time)
         violations: list[InvariantViolation] = []
-        if is_last:
+        if is_last and not self.space.model.lets_invariants_refuse:
             # A violated invariant would roll its tick back. We let that tick finish, so that a report can explain the tick's rows.
             machine.evaluator.on_violation = violations.append
         try:

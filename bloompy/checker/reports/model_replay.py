@@ -16,6 +16,7 @@ from bloompy.checker.reports.replay_token import RecordedRun, RecordedStep
 from bloompy.checker.semantics.assumptions import relaxed, with_only_limits
 from bloompy.checker.semantics.state import Failure, Run, State, Step
 from bloompy.checker.semantics.state_space import StateSpace
+from bloompy.engine.rows.next_state_errors import is_from_next_state
 from bloompy.errors import UsageError
 
 
@@ -35,9 +36,15 @@ def replay_model(model: ModelDescription, token: str) -> ModelReplay:
         return ending
     counterexample = build_counterexample(space, ending)
     step_count = len(ending.run.steps)
-    is_early = step_count < len(recorded.steps)
+    is_early = step_count < len(recorded.steps) and not _is_foreseen(ending)
     summary = f"the run fails already after {step_count:,} of its {len(recorded.steps):,} steps" if is_early else "the run still fails"
     return ModelReplay(summary, counterexample)
+
+
+def _is_foreseen(failure: Failure) -> bool:
+    """Return whether a run ends with the error of a later tick. A token of release 0.3.0 goes on to that tick, for the same failure."""
+    outcome = failure.run.steps[-1][0].outcome if failure.run.steps else None
+    return outcome is not None and outcome.error is not None and is_from_next_state(outcome.error)
 
 
 def _repeat(space: StateSpace, recorded: RecordedRun) -> Failure | ModelReplay:

@@ -36,7 +36,6 @@ from bloompy.checker.semantics.timing import Timing
 from bloompy.engine.machine import Machine
 from bloompy.engine.one_input_machine import OneInputMachine
 from bloompy.engine.rows.tick_types import PlainRow, TickBatch
-from bloompy.errors import InvariantViolation
 from bloompy.ir.nodes import Program
 from bloompy.program import machine_of
 from bloompy.runtime.batch_bisection import split_into_units
@@ -111,7 +110,9 @@ class NodeAutomaton:
         self._keeps_row_order = self.has_ordered_links and ROW_ORDER in model.relaxed
         self.is_hasty = is_hasty and self.has_ordered_links and not self._keeps_row_order
         may_move = self.is_hasty or not self.has_ordered_links
-        self.program_states = ProgramStates(member.make, self.program, self.staged, model.observe, may_move, self._keeps_row_order)
+        self.program_states = ProgramStates(
+            member.make, self.program, self.staged, model.observe, may_move, self._keeps_row_order, model.lets_invariants_refuse
+        )
         self.router = MessageRouter(self.address, self.program, address_book)
         timers_class = DenseTimers if WHOLE_STEPS in model.relaxed else NodeTimers
         timers = None if timing is None else timers_class(timing, self.instance)
@@ -137,7 +138,9 @@ class NodeAutomaton:
         # A second search must not raise a false alarm, so it splits every tick that a real node would split.
         always_splits = model.drops_letters or bool(model.relaxed - {REAL_TIMERS, ROW_ORDER})
         ticks_class = OneInputTicks if self.takes_one_input else StepTicks
-        self._step_ticks = ticks_class(self.address, self.router, model.drops_letters, always_splits, self._draws)
+        self._step_ticks = ticks_class(
+            self.address, self.router, model.drops_letters, always_splits, self._draws, model.lets_invariants_refuse
+        )
         self._batches_by_stimuli: dict[Stimuli, TickBatch] = {}
 
         self.local_states: list[LocalState] = []
@@ -454,7 +457,7 @@ class NodeAutomaton:
             # A failed tick is rolled back. If it was the first tick, the machine is still in the state `before`, and can be reused.
             if not batches and before.up:
                 self.program_states.take_back(machine, before.program_state)
-            blames_stimuli = bool(stimuli) and not batches and not isinstance(error, InvariantViolation)
+            blames_stimuli = bool(stimuli) and not batches and not self._step_ticks.always_fails(error)
             blames_stimuli = blames_stimuli and not self._splits(before, stimuli, first_batch)
             return TickTransition(
                 self.number, stimuli, before.no, None, (), error, draw, blames_stimuli=blames_stimuli, split_choices=choices.made

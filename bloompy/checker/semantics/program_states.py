@@ -25,6 +25,7 @@ from bloompy.engine.evaluator_protocols import LookaheadEvaluator
 from bloompy.engine.incremental.evaluator import IncrementalEvaluator
 from bloompy.engine.machine import Machine
 from bloompy.engine.rows.tick_types import KeyChange, PendingKeyChange, PlainRow, TickBatch
+from bloompy.errors import InvariantViolation
 from bloompy.ir.nodes import Program
 from bloompy.program import Bloom, machine_of
 from bloompy.schema import Key
@@ -83,6 +84,7 @@ class ProgramStates:
         observe: the collections whose rows last only for one tick, but still count as a part of the state.
         may_move: whether machines may be moved. It must be False if the order of a tick's messages matters.
         keeps_row_order: whether two states differ if they have the same rows in another order.
+        lets_invariants_refuse: whether a tick fails if the next one would violate an invariant. Otherwise that next tick fails.
 
     Attributes:
         visible: the collections whose rows can be read between ticks.
@@ -98,8 +100,10 @@ class ProgramStates:
         observe: Collection[str],
         may_move: bool,
         keeps_row_order: bool,
+        lets_invariants_refuse: bool,
     ) -> None:
         self._make = make
+        self._lets_invariants_refuse = lets_invariants_refuse
         self._schemas = program.schemas
         self._keeps_row_order = keeps_row_order
         collections = program.collections
@@ -222,6 +226,10 @@ class ProgramStates:
     def new_machine(self, state: ProgramState) -> Machine:
         """Return a new machine that has the durable tables of a state, and has not ticked yet."""
         machine = machine_of(self._make())
+        machine.look_ahead()
+        if not self._lets_invariants_refuse:
+            # With a callback, no invariant is checked ahead. So a counterexample ends in the state that has the violating rows.
+            machine.evaluator.on_violation = _raise_violation
         if state.durable:
             machine.restore({name: list(rows) for name, rows in state.durable.items()})
         return machine
@@ -277,6 +285,10 @@ class ProgramStates:
                 machine.run(batch)
                 self.replayed_count += 1
         return machine
+
+
+def _raise_violation(violation: InvariantViolation) -> None:
+    raise violation
 
 
 def _rows_on_disk(table: Mapping[Key, PlainRow], changes: Mapping[Key, PendingKeyChange]) -> tuple[PlainRow, ...]:

@@ -81,6 +81,7 @@ class StepTicks:
         drops_letters: whether a row that fails alone is dropped. Otherwise its error ends the step.
         always_splits: whether every failed tick with several rows is split. Otherwise the caller of `run` decides for the first tick.
         draws: the possible values of `self.rand`.
+        lets_invariants_refuse: whether a broken invariant is an error like any other.
     """
 
     address: str
@@ -88,6 +89,11 @@ class StepTicks:
     drops_letters: bool
     always_splits: bool
     draws: Sequence[float]
+    lets_invariants_refuse: bool
+
+    def always_fails(self, error: Exception) -> bool:
+        """Return whether an error fails the model even if a real node would get around it."""
+        return isinstance(error, InvariantViolation) and not self.lets_invariants_refuse
 
     def run(
         self,
@@ -153,7 +159,7 @@ class StepTicks:
             tick = machine.run(batch)
         except Exception as error:
             # A broken invariant is a failure even if the parts would keep it, as in a simulation.
-            if choices is None or batch.empty or isinstance(error, InvariantViolation):
+            if choices is None or batch.empty or self.always_fails(error):
                 raise
         else:
             yield batch, tick
@@ -174,8 +180,8 @@ class StepTicks:
         try:
             yield from self._ticks_for(machine, self._part_of(machine, failed, [suspect], choices), None)
         except Exception as error:
-            # As on a real node, any error of the rules makes the row a dead letter. A broken invariant always fails the model.
-            if not self.drops_letters or isinstance(error, InvariantViolation):
+            # As on a real node, any error of the rules makes the row a dead letter.
+            if not self.drops_letters or self.always_fails(error):
                 raise
             if isinstance(suspect.change, Expiry):
                 machine.keep(suspect.collection, suspect.key, failed.now)

@@ -153,7 +153,7 @@ class ReplicaHost(SimHost):
         machine = machine_of(program)
         if self.sim.pool is not None:
             self.sim.pool.serve(machine)
-        machine.evaluator.on_violation = self._on_violation
+        self._watch_invariants(machine)
         machine.share_listeners(self.replica_set.machine)
         super()._take_program(self.replica.log)
 

@@ -24,6 +24,7 @@ from bloompy.program import Bloom
 from bloompy.sim.argument_checks import allowed
 from bloompy.sim.cluster_invariants import blind_spots
 from bloompy.sim.coroutines import unsimulated_io
+from bloompy.sim.refusing_invariants import REFUSING_INVARIANTS
 from bloompy.sim.replica_comparison import DIFFERENT_REPLICAS
 from bloompy.sim.vacuity import unreached_code
 from bloompy.sim.vacuity.evidence import Ledger, gathering, is_gathering, note_check, note_doubt
@@ -34,7 +35,16 @@ from bloompy.user_code.ownership import is_core_frame, is_users_file
 if TYPE_CHECKING:
     import asyncio
 
-ALLOWED = ("undeliverable", unreached_code.ALLOW, "no ticks", "unknown nodes", "separate classes", unsimulated_io.ALLOW, DIFFERENT_REPLICAS)
+ALLOWED = (
+    "undeliverable",
+    unreached_code.ALLOW,
+    "no ticks",
+    "unknown nodes",
+    "separate classes",
+    unsimulated_io.ALLOW,
+    DIFFERENT_REPLICAS,
+    REFUSING_INVARIANTS,
+)
 """The names that `Simulation(allow=…)` accepts. Each turns off one kind of report."""
 
 _MAX_REJECTION_WARNINGS = 3
@@ -144,6 +154,17 @@ class VacuityAudit:
         """Record that the `main` of a node has used a real file, socket, database, thread or process, or a task a real clock."""
         if unsimulated_io.ALLOW not in self._allow:
             self._doubts[message] = f"{hint}; {_allow_hint(unsimulated_io.ALLOW)}"
+
+    @property
+    def lets_invariants_refuse(self) -> bool:
+        """Whether a request that would violate an invariant counts as an ordinary dead letter. `refusing_invariants.py` says why."""
+        return REFUSING_INVARIANTS in self._allow or not self.has_end
+
+    def invariant_refused(self, place: str) -> None:
+        """Record that the invariant at this place has made a dead letter of a request, and the run has continued."""
+        if REFUSING_INVARIANTS not in self._allow:
+            hint = f"a test would fail here; {_allow_hint(REFUSING_INVARIANTS)}"
+            self._doubts[f"a request became a dead letter, because it would violate the invariant {place}"] = hint
 
     def allows(self, name: str) -> bool:
         """Return whether the test has given this name in `allow`."""

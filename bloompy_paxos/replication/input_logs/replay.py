@@ -217,6 +217,7 @@ class InputReplay(InputTicks):
     # -- ticks. Their messages have left long ago, or count as lost.
 
     def _run_tick(self, batch: TickBatch) -> Tick:
+        self.machine.look_ahead(False)  # The release that wrote the log did not look ahead, and may have acknowledged this input.
         return self.machine.run(batch, self._check_storable)
 
     def _check_storable(self, change: DurableChanges) -> None:

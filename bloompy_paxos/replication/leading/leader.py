@@ -19,6 +19,7 @@ from bloompy.engine.rows.tick_types import Commit, DurableChanges, Tick, TickBat
 from bloompy.errors import GroupSealed, WireError
 from bloompy.groups.membership import Membership
 from bloompy.groups.routing_channels import FAILED, SEALED
+from bloompy.runtime.failed_starts import add_stored_row_hint
 from bloompy.runtime.replica_protocol import ReplicaObserver
 from bloompy.runtime.reply_verdicts import OwnVerdicts
 from bloompy.schema import Key, PlainRow
@@ -240,7 +241,12 @@ class Leader(InputTicks):
             self.mailbox.put(channel, rows)
 
         batch = TickBatch(machine.step + 1, self.now, events=self._tables.staged_view_events())
-        self._run(batch, is_start=True)
+        try:
+            self._run(batch, is_start=True)
+        except Exception as error:  # The user's rules may raise anything.
+            if progress.ticks.step:
+                add_stored_row_hint(error, machine.program)
+            raise
         if not is_same_version and self._tables.lifetimes is not None:
             self._tables.lifetimes.adopt(now, renews_all=is_opening)
         self._send_standing_rows(to_itself=not is_same_version)
