@@ -30,7 +30,7 @@ Other parts build on these:
 - `online` provides partial results, and `executor` runs function calls on the cluster.
 - `streaming` runs other programs as tasks, and `mrjob` uses it to run classes written for mrjob.
 - `cluster` starts a cluster on this machine. `hosted` starts TaskTrackers on Ray and Dask.
-- `extending` has the base class for your own features of the JobTracker.
+- `extending` has the base class for your own features of the JobTracker, and `supervision` limits the harm of their mistakes.
 - `simulation` tries scheduling policies on simulated clusters.
 - `credentials` holds the secrets and the TLS settings of a process, and `node` runs a JobTracker with them.
 """

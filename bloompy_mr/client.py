@@ -509,6 +509,7 @@ class Client:
 
         Raises:
             UnknownJob: the JobTracker has no such job.
+            JobError: a rule of your JobTracker has failed for this request, so the job goes on.
         """
         if not self._ask("kill_job", jobid).known:
             raise UnknownJob(f"the JobTracker has no job {jobid}", hint="bloompy mr jobs lists all jobs")
@@ -518,6 +519,7 @@ class Client:
 
         Raises:
             UnknownJob: no job with this number is running.
+            JobError: a rule of your JobTracker has failed for this request, so the priority stays.
         """
         if not self._ask("set_priority", jobid, priority).known:
             raise UnknownJob(f"job {jobid} is not running", hint="bloompy mr jobs lists all jobs")
@@ -535,6 +537,7 @@ class Client:
 
         Raises:
             JobError: there is no such call, a value does not fit its type, you may not make the call, or a rule has filled `call_error`.
+                Also if a rule has failed for the call, which has then changed nothing.
             CallTimeout: the JobTracker does not answer, or is not an `ExtensibleJobTracker`.
             WireError: the argument or the result does not fit into a message.
         """

@@ -16,11 +16,12 @@ from bloompy_mr.rules.extensible.calls import Calls
 from bloompy_mr.rules.extensible.lifecycle import Lifecycle
 from bloompy_mr.rules.extensible.steering import Steering
 from bloompy_mr.rules.jobtracker import FcfsJobTracker
+from bloompy_mr.supervision.supervisor import Supervised
 
 __all__ = ["ExtensibleJobTracker"]
 
 
-class ExtensibleJobTracker(FcfsJobTracker, Admission, Lifecycle, Calls, Steering):
+class ExtensibleJobTracker(FcfsJobTracker, Supervised, Admission, Lifecycle, Calls, Steering):
     """A JobTracker with collections through which your subclass admits, orders, places and ends jobs, and answers its own calls.
 
         from bloompy import row, rule
@@ -38,6 +39,8 @@ class ExtensibleJobTracker(FcfsJobTracker, Admission, Lifecycle, Calls, Steering
     - `requests`: the calls of `Client.call` that change tables, each with the type of its argument, or None. Each takes effect once.
     - `queries`: the same for calls that only read.
     - `open_to_users`: the names of the calls that users with their own certificates may make. By default, they may make none.
+
+    Each request that your rules read has a tick of its own. If one of them fails, the request changes nothing, and raises `JobError`.
 
     Raises:
         UsageError: a keyword is malformed, or two classes declare one name differently. Python raises it when you define the class.

@@ -18,6 +18,7 @@ from bloompy.base.human_readable_text import closest
 from bloompy.errors import ParameterError
 from bloompy.groups.shape import shape_of
 from bloompy.transports.credentials import credentials_of
+from bloompy.user_code.ownership import Owner, owner_of
 from bloompy_mr.jobs.authorization import GROUP_MARK
 from bloompy_mr.rules.capacity import DEFAULT, Capacity, Queue
 from bloompy_mr.rules.delay import Delay
@@ -127,6 +128,10 @@ def jobtracker_class(
     base = _base_class(policy_class, speculation)
     parts = (policy_class, Delay, base) if wait_s else (policy_class, base)
     all_parts = parts if program is None else _with_program(program, parts, speculation)
+    if any(owner_of(ancestor) not in (Owner.BLOOMPY, Owner.PYTHON) for part in all_parts for ancestor in part.__mro__):
+        from bloompy_mr.supervision.supervisor import Supervised  # Imported late, because a plain JobTracker does not need it.
+
+        all_parts = (*all_parts, cast(type[Fcfs], Supervised))
     combined = _combined_class(all_parts, wait_s)  # type: ignore[arg-type]  # mypy does not see that classes are hashable
     if program is not None:
         _check_pools(combined, program, policy_class)

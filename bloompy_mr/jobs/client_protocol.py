@@ -46,6 +46,7 @@ QUESTIONS = {
     "tracker_list": "@client: str, jobtracker: str, reqid: int -> trackers: tuple",
     "extension_call": "@jobtracker: str, client: str, reqid: int -> name: str, argument: bytes",
     "extension_reply": "@client: str, jobtracker: str, reqid: int -> result: bytes, error: str",
+    "request_rule_error": "@client: str, jobtracker: str, reqid: int -> error: str",
 }
 """The schema of each request and reply channel. A reply has the same `reqid` as its request."""
 

@@ -14,6 +14,7 @@ from bloompy.runtime.clients.blocking_client import BlockingClient
 from bloompy.runtime.clients.session import ClientRetryPolicy, ClientSession, SessionRequest
 from bloompy.transports.greeting import Greeting
 from bloompy_mr.credentials import ClusterSecret
+from bloompy_mr.errors import JobError
 from bloompy_mr.jobs.client_protocol import EXTENSION_REQUESTS, OLDEST_SERVER, QUESTIONS
 
 _RETRY_POLICY = ClientRetryPolicy(
@@ -65,6 +66,7 @@ class AsyncJobTrackerRpc(ClientSession):
 
         Raises:
             CallTimeout: the JobTracker does not answer, or uses a different secret.
+            JobError: a user's rule has failed for the request, whose own reply cannot say so.
             WireError: the request does not fit into a message.
         """
         timeout_s = self.timeout_s if timeout_s is None else timeout_s
@@ -72,6 +74,8 @@ class AsyncJobTrackerRpc(ClientSession):
         self.has_answered = True
         # A reply names the group, and not a member. So the session cannot tell which failed handshakes are out of date.
         self._handshakes.errors.clear()
+        if answer._fields[3:] == ("error",):  # Only `request_rule_error` has nothing but an error.
+            raise JobError(f"the request {question!r} failed at the JobTracker: {answer.error}", hint="mend the rule in its class")
         return answer
 
     # -- hooks that `ClientSession` calls; the `content` of a request is (channel, values, timeout)
@@ -101,7 +105,7 @@ class AsyncJobTrackerRpc(ClientSession):
             hint += f", and that its machine can reach this one at {self._peer.address}"
         question, _, timeout_s = request.content
         if question in EXTENSION_REQUESTS:
-            hint += "; it needs your subclass of ExtensibleJobTracker as --program, and its log says if a rule has failed"
+            hint += "; it needs your subclass of ExtensibleJobTracker as --program"
         return CallTimeout(f"{self.named()}{self.troubles()} did not answer in {round(timeout_s, 2):g} s", hint=hint)
 
     def unsendable(self, request: SessionRequest, error: str) -> Exception:

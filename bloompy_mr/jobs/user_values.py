@@ -51,13 +51,13 @@ def encoded(value: Any) -> bytes:
 
 
 def call_outcome(result: Any, reasons: tuple[str, ...]) -> tuple[bytes, str]:
-    """Return the columns `result` and `error` of the reply to a call."""
+    """Return the columns `result` and `error` of the reply to a call. Raise JobError if the result cannot be sent, to undo the call."""
     if reasons:
         return b"", "; ".join(reasons) or "it gave no reason"
     try:
         return encoded(result), ""
     except JobError as error:
-        return b"", f"its rules have run, but their result {error.message}"
+        raise JobError(f"the result {error.message}", hint=_HINT) from None
 
 
 def _plain_mapping(value: Any) -> Any:

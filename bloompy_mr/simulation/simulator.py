@@ -85,6 +85,10 @@ class Simulator:
         self._seed = seed
         self.jobtracker: Any = jobtracker(me=JOBTRACKER, secret=_SECRET, **{"expiry_s": 10 * self._cluster.heartbeat_s, **parameters})
         self._machine = machine_of(self.jobtracker)
+        # As at a node, each submission has a tick of its own if the rules of an `ExtensibleJobTracker` read it.
+        supervisor = self._machine.supervisor
+        self._is_serial = supervisor is not None and "submit" in supervisor.serial_channels and hasattr(self.jobtracker, "matching_pause")
+        self._arrivals: list[tuple[Any, ...]] = []  # those submissions since the last tick
         self._agenda = SimulatedEventQueue()  # events on the JobTracker's clock
         self._script = SimulatedEventQueue()  # events on the scenario's clock
         self._skipped_s = 0.0  # the idle time so far, which is the difference between the two clocks
@@ -160,7 +164,11 @@ class Simulator:
         if faults := values_in(settings, types).faults:
             raise JobError(f"job {position + 1}: {'; '.join(faults)}", hint="give a value of the type that the class declares")
         terms = job.group, job.user, int(job.priority), int(job.maps), int(job.reduces), work.hosts
-        self._machine.deliver("submit", (JOBTRACKER, "client", position, *terms, b"", settings, sign(_SECRET, b"", settings)))
+        submission = (JOBTRACKER, "client", position, *terms, b"", settings, sign(_SECRET, b"", settings))
+        if self._is_serial:
+            self._arrivals.append(submission)
+        else:
+            self._machine.deliver("submit", submission)
 
     # -- time
 
@@ -193,8 +201,19 @@ class Simulator:
 
     # -- the JobTracker
 
+    def _admit_arrivals(self) -> None:
+        """Run a tick for each waiting submission. The jobs have come at the same time, so none gets a slot before all are there."""
+        for submission in sorted(self._arrivals):
+            self._machine.deliver("submit", submission)
+            self._receive(self.jobtracker.tick(now=self._agenda.now).sent)
+            self.jobtracker.matching_pause.insert("arrivals")
+        self.jobtracker.matching_pause.delete("arrivals")
+        self._arrivals.clear()
+
     def _tick(self) -> None:
         """Tick the JobTracker until it has no input and no pending changes."""
+        if self._arrivals:
+            self._admit_arrivals()
         for _ in range(_MAX_TICKS):
             self._receive(self.jobtracker.tick(now=self._agenda.now).sent)
             if not self._machine.pending() and not self._machine.has_input():

@@ -4,6 +4,7 @@
 - `steering`: which jobs may run, in which order, and where.
 - `lifecycle`: the ends of jobs and attempts.
 - `calls`: the subclass's own requests and queries.
+- `containment`: what becomes of a request or a job for which a user's rule has failed.
 
 A plain JobTracker has none of these rules, so it does not pay for them, and their names do not collide with those of a policy.
 """

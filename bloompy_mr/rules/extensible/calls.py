@@ -12,13 +12,10 @@ from bloompy import agg, channel, row, rule, scratch, table
 from bloompy.transports.addresses import owner_of
 from bloompy_mr.jobs.client_protocol import QUESTIONS
 from bloompy_mr.jobs.user_values import call_argument, call_outcome
-from bloompy_mr.rules.jobs import Jobs
-
-KEEP_REPLIES_S = 3600.0
-"""How long the reply to a request is stored. A client must give up its retries before that."""
+from bloompy_mr.rules.extensible.containment import KEEP_REPLIES_S, Containment
 
 
-class Calls(Jobs):
+class Calls(Containment):
     """Checks each call, shows it in `client_call` for one tick, and replies in the same tick."""
 
     __own_requests__: ClassVar[Mapping[str, Any]] = {}
@@ -73,4 +70,6 @@ class Calls(Jobs):
         self.extension_reply <~ (row(r) for r in replies)
         self.stored_call_reply <+ (row(r, time=self.now) for r in replies if not r.fault and self.is_own_request(r.name))
         self.extension_reply <~ (row(c, r) for c in self.extension_call for r in self.stored_call_reply(c))
+        self.extension_reply <~ (row(c, result=b"", error=self.settled_request["extension_call", c.client, c.reqid].error)
+                                 for c in self.extension_call)
         self.stored_call_reply <- (r for s in self.sweep for r in self.stored_call_reply if s.time - r.time > KEEP_REPLIES_S)

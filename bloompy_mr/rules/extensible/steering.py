@@ -6,11 +6,20 @@ The collections to fill have no key, so that the rows of several subclasses neve
 from __future__ import annotations
 
 from collections.abc import Iterable
+from decimal import Decimal
+from numbers import Real
 from typing import Any
 
-from bloompy import agg, row, rule, scratch
+from bloompy import agg, row, rule, scratch, table
 from bloompy_mr.rules.idle import Idle
 from bloompy_mr.rules.matching import speculative_rank
+
+
+def checked_priority(jobid: int, priority: Any) -> Any:
+    """Return a priority if it is a number. Any other value would fail only when the scheduler compares it with that of the next job."""
+    if not isinstance(priority, Real | Decimal) or priority != priority:
+        raise TypeError(f"priority_of has {priority!r:.200} for job {jobid}, but a priority must be a number")
+    return priority
 
 
 class Steering(Idle):
@@ -27,6 +36,8 @@ class Steering(Idle):
     # To fill: this running task may get a second attempt on this tracker, if a slot is free there.
     second_attempt = scratch("jobid, taskid, tracker")
 
+    # No task gets a slot. The simulator of policies inserts a row while it submits simultaneous jobs, one in each tick.
+    matching_pause = table("reason: str")
     # The lowest number in `priority_of`.
     least_priority = scratch("jobid -> priority")
     # An active job that is not postponed, with the priority that counts.
@@ -55,7 +66,7 @@ class Steering(Idle):
 
     @rule
     def steer_jobs(self) -> None:
-        self.least_priority <= (row(p, priority=agg.min(p.priority)) for p in self.priority_of)
+        self.least_priority <= (row(p, priority=agg.min(checked_priority(p.jobid, p.priority))) for p in self.priority_of)
         for j in self.active:
             if j not in self.postponed:
                 self.steered_job <= row(j, priority=self.least_priority[j].priority if j in self.least_priority else j.priority)
@@ -63,7 +74,7 @@ class Steering(Idle):
     @rule
     def steer_around_bars(self) -> None:
         self.steered_offer <= (row(o, trackers=agg.collect((excess, tracker, limit))) for o in self.offer if o not in self.postponed
-                               for excess, tracker, limit in o.trackers
+                               if not self.matching_pause for excess, tracker, limit in o.trackers
                                if tracker not in self.barred and (o.jobid, tracker) not in self.barred_for)
         # A failed task waits for a tracker on which it has not failed. It must not wait for a barred one.
         self.failed_on <= (row(f, b) for f in self.failures for b in self.barred)
