@@ -29,6 +29,8 @@ class Mistakes(Turns):
     suspect_read = scratch("session, reqid -> op, path, args")
     # A log entry that ends with this error. All replicas store the text `stored_error`.
     failed_entry = scratch("index -> session, reqid, acked, op, path, args, time, error, stored_error")
+    # Such an entry, if it is a client's write that has no answer yet.
+    blamed_write = scratch("session, reqid -> error, stored_error")
     # The number of the last dead letter that these rules have seen.
     last_dead_letter = table("-> no: int", default=0)
     # A later dead letter.
@@ -53,12 +55,12 @@ class Mistakes(Turns):
     @rule
     def answer_failed_entries(self) -> None:
         if self._ops.takes_turns:
-            for f in self.failed_entry:
-                # No rule knows this operation. So the decree only leaves the queue, and updates its session.
-                self.decree <= row(f, op=FAILED, args=())
-                if f.session not in OWN_SESSIONS and f not in self.answered and f not in self.stale:
-                    self.verdict <= row(f, code=RULE_FAILED, result=(failure_words(f.error),))
-                    self.answered <+ row(f, code=RULE_FAILED, result=(failure_words(f.stored_error),))
+            # No rule knows this operation. So the decree only leaves the queue, and updates its session.
+            self.decree <= (row(f, op=FAILED, args=()) for f in self.failed_entry)
+            self.blamed_write <= (row(f) for f in self.failed_entry
+                                  if f.session not in OWN_SESSIONS and f not in self.answered and f not in self.stale)
+            self.verdict <= (row(f, code=RULE_FAILED, result=(failure_words(f.error),)) for f in self.blamed_write)
+            self.answered <+ (row(f, code=RULE_FAILED, result=(failure_words(f.stored_error),)) for f in self.blamed_write)
 
     @rule
     def answer_or_fail_reads(self) -> None:
@@ -66,8 +68,8 @@ class Mistakes(Turns):
             self.due_read <= self.answerable_read
             self.due_read <= (p for p in self.postponed_read if p not in self.answerable_read)
             self.ready_read <= (r for r in self.due_read if "reads" not in self.blamed_work)
-            self.postponed_read <+- (r for b in self.blamed_work("reads") for r in self.answerable_read if r not in self.suspect_read)
             self.postponed_read <- (p for p in self.postponed_read if p in self.ready_read or p in self.suspect_read)
+            self.postponed_read <+- (r for b in self.blamed_work("reads") for r in self.answerable_read if r not in self.suspect_read)
             first = (row(request=agg.min((r.session, r.reqid))) for b in self.blamed_work("read") for r in self.due_read)
             self.suspect_read <= (r for f in first for session, reqid in [f.request] for r in self.due_read((session, reqid)))
             for r in self.suspect_read:
