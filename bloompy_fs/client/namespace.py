@@ -259,7 +259,7 @@ class NamespaceOperations(ClientConnection):
         Raises:
             WrongArgument: an argument is missing, unknown or invalid, or the partitions' results need `merge=`.
             FsError: the NameNode has refused the request. The errno is ENOSYS if a NameNode lacks the operation, and EAGAIN until all its
-                replicas have it. It is ENODATA if a read has no result, and EBADMSG if a result cannot be sent.
+                replicas have it. It is ENODATA if a read has no result, and EBADMSG if a rule fails or a result cannot be sent.
         """
         from bloompy_fs.client.declared_calls import call_declared  # Imported late, because other clients need no declarations.
 
