@@ -20,5 +20,16 @@ COMPARISONS: dict[str, list[str]] = {
 }
 """The comparisons in the order of `results.md`, each with the programs whose versions the page names."""
 
-GUARDS = ["instructions", "cliffs", "data_path", "campaign_speed", "simulated_stack", "lineage", "policies", "networks", "inference"]
+GUARDS = [
+    "instructions",
+    "guarded_writes",
+    "cliffs",
+    "data_path",
+    "campaign_speed",
+    "simulated_stack",
+    "lineage",
+    "policies",
+    "networks",
+    "inference",
+]
 """Each of these fails if a figure is past its limit. A limit on a time leaves room for the noise of a shared machine."""

@@ -28,17 +28,21 @@ class GuardedRules:
         program: these rules and their collections.
         tables: the *guarded* tables, which these rules read or change.
         scratches: the other collections of `program` that `<+` fills.
+        stored_tables: the durable tables that these rules change.
         reads_clock: whether one of the rules reads `self.now`, `self.step` or `self.rand`.
         ticks_after_input: how many idle ticks the node tries at most, after a tick with input.
         ticks_after_idle: the same after an idle tick.
+        feeding_rules: the rules of the user whose rows one of bloompy's rules in `program` reads.
     """
 
     program: Program
     tables: frozenset[str]
     scratches: frozenset[str]
+    stored_tables: frozenset[str]
     reads_clock: bool
     ticks_after_input: int
     ticks_after_idle: int
+    feeding_rules: tuple[Rule, ...]
 
 
 _GUARDED: dict[int, GuardedRules | None] = {}
@@ -103,15 +107,18 @@ class _IdleTick:
             ticks = 1
         program = self._program
         collections = tuple(collection for collection in program.collections if collection.name in names)
+        read_by_us = {read.collection for rule in rules if not _is_users(rule) for read in self._reads(rule)}
         return GuardedRules(
             # The name keeps the two programs apart in the disk cache. `whole` would keep the user's class alive.
             evolve(program, name=f"{program.name} (ahead)", collections=collections, rules=tuple(rules), whole=None),
             tables=frozenset(names & self._tables),
             scratches=frozenset(names & self._carried),
+            stored_tables=frozenset(name for name in _heads(rules) if program.by_name[name].durable),
             reads_clock=any(map(reads_tick, rules)),
             ticks_after_input=ticks,
             # An idle tick only continues a chain that was followed when it began, unless a server takes a request from its queue.
             ticks_after_idle=ticks if any(map(_is_servers, self._rules)) else 1,
+            feeding_rules=tuple(rule for rule in self._rules if _is_users(rule) and rule.head in read_by_us),
         )
 
     def _guards(self, runnable: Sequence[Rule]) -> list[Rule]:

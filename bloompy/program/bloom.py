@@ -257,9 +257,10 @@ class Bloom:
         scopes = rule_scopes(cls)
         helpers = bound_helpers(cls, params, Bloom)
         message_checks: dict[str, Callable[[Any], None]] = {}
+        storage_checks: dict[str, Callable[[Any], object]] = {}
 
         def make_environment(address: str) -> Environment:
-            return Environment(address, scopes, params, helpers, debug, profile, message_checks)
+            return Environment(address, scopes, params, helpers, debug, profile, message_checks, storage_checks)
 
         if cls.__has_tick_values__:
             warn_if_impure(cls, lambda: make_environment(me), parameters)

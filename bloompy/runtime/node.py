@@ -57,7 +57,7 @@ from bloompy.transports.client_transport import ClientTransport, SenderTransport
 from bloompy.transports.credentials import GivenTLS, Secret
 from bloompy.transports.descriptor_budget import BUDGET, LOOP_DESCRIPTORS, NODE_DESCRIPTORS
 from bloompy.transports.frame_codec import FrameCodec
-from bloompy.transports.message_checks import check_messages_in_ticks
+from bloompy.transports.message_checks import check_messages_in_ticks, check_stored_rows_ahead
 from bloompy.transports.peer_reports import PeerReports
 from bloompy.transports.tcp import TcpTransport
 from bloompy.transports.user_authorization import Allows, check_frame
@@ -409,6 +409,8 @@ class Node(NodeLifecycle, Generic[P]):
         if self._on_invariant == "log":
             machine.evaluator.on_violation = self._log_violation
         check_messages_in_ticks(machine)
+        if group is not None or hasattr(self._store, "path"):  # A store in memory takes any value.
+            check_stored_rows_ahead(machine)
         try:
             self._open_store()
         except Exception as error:  # A rehearsal runs the user's rules.

@@ -52,7 +52,7 @@ from bloompy.sim.store_reserve import StoreReserve
 from bloompy.sim.tasks import Task
 from bloompy.stores.durable_table_schemas import tables_of
 from bloompy.transports.frame_codec import FrameCodec
-from bloompy.transports.message_checks import check_messages_in_ticks
+from bloompy.transports.message_checks import check_messages_in_ticks, check_stored_rows_ahead
 
 if TYPE_CHECKING:
     from bloompy.sim.cluster_invariants import Watchdog
@@ -249,6 +249,7 @@ class SimHost:
         counters = Counters(clock=self.own_clock.now, pace=UnwatchedPace())
         transport = SimTransport(self, limits, self.sim.layouts)
         check_messages_in_ticks(machine_of(program))
+        check_stored_rows_ahead(machine_of(program))
         self._create_drivers(SimCodec(self._codec(limits), transport), transport, store, limits, counters)
         transport.receiver = self.front
         self.transport = transport

@@ -1,9 +1,10 @@
-"""Lets a tick fail before its commit if it derives a message with an instance that would not arrive equal."""
+"""Lets a tick fail before its commit if it derives a message that would not arrive equal, or leads to a row that no store takes."""
 
 from __future__ import annotations
 
 from functools import partial
 
+from bloompy.analysis.guarded_rules import guarded_rules
 from bloompy.engine.machine import Machine
 from bloompy.schema import PlainRow
 from bloompy.transports.row_codec import RowCodec
@@ -16,6 +17,13 @@ def check_messages_in_ticks(machine: Machine) -> None:
         if schema.has_class_columns and collection.kind == "channel" and schema.address is not None:
             check = partial(_check, RowCodec(collection.name, schema), schema.address, machine.me)
             machine.environment.message_checks[collection.name] = check
+
+
+def check_stored_rows_ahead(machine: Machine) -> None:
+    """Give a machine a check for each durable table that the ticks which it runs ahead can change. Its store must encode rows."""
+    guarded = guarded_rules(machine.program)
+    for name in guarded.stored_tables if guarded is not None else ():
+        machine.environment.storage_checks[name] = RowCodec(name, machine.program.schemas[name]).encode
 
 
 def _check(codec: RowCodec, address_column: int, me: str, row: PlainRow) -> None:

@@ -117,6 +117,5 @@ def test_real_ticks_confirm_each_verdict(seeds: Seeds) -> None:
                 if is_foreseeable:
                     counts["accepted"] += 1
                     assert not fails_when_idle(program, accepted, 1), f"tick {number} is harmful in {text}"
-    print(counts)
     if seeds.are_fixed:
         assert min(counts["refused"], counts["accepted"]) > 5

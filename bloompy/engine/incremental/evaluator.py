@@ -28,7 +28,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from attrs import evolve
 
-from bloompy.analysis.guarded_rules import guarded_rules
+from bloompy.analysis.guarded_rules import GuardedRules, guarded_rules
 from bloompy.engine.columnar.lazy_relation import LazyRelation
 from bloompy.engine.incremental.general_path import NextChanges, follow_moves, rerun_rules, run_all_rules, run_components
 from bloompy.engine.incremental.instance_state import InstanceState
@@ -120,16 +120,14 @@ class IncrementalEvaluator:
         if guarded is None:
             return
         if state.next_state_check is None:
-            new_scout = partial(self._new_scout, guarded.program)
+            new_scout = partial(self._new_scout, guarded)
             state.next_state_check = NextStateCheck(guarded, state, new_scout, lambda: self.on_violation is None)
         state.next_state_check.forget()
         state.transaction.durable = state.next_state_check if self._looks_ahead else state.durable_tables
 
-    def _new_scout(self, program: Program) -> IncrementalEvaluator:
-        """Return an evaluator that runs the guarded rules ahead of this one. It stores nothing, and no profile counts its work."""
-        scout = IncrementalEvaluator(program, evolve(self.environment, profile=False), self._brief)
-        scout._state.transaction.durable = None
-        return scout
+    def _new_scout(self, guarded: GuardedRules) -> IncrementalEvaluator:
+        """Return an evaluator that runs the guarded rules ahead of this one. No profile counts its work."""
+        return IncrementalEvaluator(guarded.program, evolve(self.environment, profile=False), self._brief)
 
     @property
     def _check(self) -> NextStateCheck | None:
@@ -223,7 +221,11 @@ class IncrementalEvaluator:
     def replace_pending(self, moves: Mapping[str, Moved]) -> None:
         """Let the next tick change the tables by `moves`, in place of all pending changes. `NextStateCheck` steers its scout with this."""
         state = self._state
-        state.carried.replace({}, moves)
+        if self.pending():
+            state.carried.replace({}, moves)
+        else:
+            # The requests of standing rules have no effect now. They can stay, which saves collecting all their rows again.
+            state.carried.moves = moves
         # The node's own evaluator calls the same functions, which may have filled their caches. It also notices real changes of these.
         watch = state.backlog.watch
         if watch is not None and watch.own:

@@ -9,15 +9,16 @@ The scout is never rolled back. Its views follow from its tables, so it is enoug
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING
 
 from bloompy.analysis.guarded_rules import GuardedRules
 from bloompy.engine.incremental.durable_tables import DurableTables
-from bloompy.engine.rows.next_state_errors import try_idle_ticks
+from bloompy.engine.rows.next_state_errors import check_storable, try_idle_ticks
 from bloompy.engine.rows.table_change_applier import Moved, durable_changes
-from bloompy.engine.rows.tick_types import Commit, PlainRow, TickBatch
+from bloompy.engine.rows.tick_types import Commit, PlainRow, Tick, TickBatch
 from bloompy.errors import InvariantViolation
 from bloompy.schema import Key
 
@@ -53,6 +54,7 @@ class NextStateCheck(DurableTables):
         self._backlog = state.backlog
         self._new_scout = new_scout
         self._enforces_invariants = enforces_invariants
+        self._check_storable = partial(check_storable, guarded, state.graph.environment)
         self._tables = sorted(guarded.tables)
         self._scratches = sorted(guarded.scratches)
         self._filled_at_once = [name for name in self._tables if name in state.graph.prepared.component_numbers]
@@ -100,7 +102,7 @@ class NextStateCheck(DurableTables):
             raise
 
     def _prepare(self, batch: TickBatch, moves: Mapping[str, Moved]) -> None:
-        """Do the work that grows with the tables in the ticks that have such work anyway, so that no write waits for it."""
+        """Handle a tick that computes views from scratch. The first one also fills the scout, so that no write has to wait for that."""
         if self._backlog.stale_components:
             self.forget()  # A function or constant has changed, so the views of the scout are stale, too.
         elif self._backlog.is_first_tick and any(self._relations[name].rows for name in self._tables):
@@ -129,30 +131,29 @@ class NextStateCheck(DurableTables):
         self.note_moves(moves)
         if self._doubtful or self._scout is None:
             self._moves = {}
-            scout = self._scout or self._start_scout()
+            scout, corrections = self._scout_and_corrections()
+            scout.replace_pending({})
             self._follows = True
             with suppress(Exception):  # The keys then stay doubtful, and the next check meets the error if it still exists.
-                scout.follow(self._corrections(scout), TickBatch(batch.step, batch.now, batch.rand))
+                scout.follow(corrections, TickBatch(batch.step, batch.now, batch.rand))
                 self._doubtful = {}
 
     def _run_ahead(self, batch: TickBatch, most_ticks: int, pause_s: float) -> None:
         """Give the scout the next state, and let it run idle ticks until no change is pending."""
-        scout = self._scout or self._start_scout()
+        scout, corrections = self._scout_and_corrections()
         scout.on_violation = None if self._enforces_invariants() else _ignore
         if self._follows:
             scout.lead({}, {})
             self._follows = False
-        scout.replace_pending(self._corrections(scout))
+        scout.replace_pending(corrections)
         events = self._scratch_rows
         has_scratch_rows = bool(events)
         for ahead in range(1, most_ticks + 1):
-            tick = scout.tick(TickBatch(batch.step + ahead, batch.now + ahead * pause_s, batch.rand, {}, events))
+            tick = scout.tick(TickBatch(batch.step + ahead, batch.now + ahead * pause_s, batch.rand, {}, events), self._check_storable)
             if ahead == 1:
                 self._doubtful = {}
             if self._filled_by_scout:
-                inserted, _ = tick.changes_of(self._filled_by_scout)
-                for name in self._filled_by_scout:
-                    self._doubt_rows(name, inserted.get(name, ()))
+                self._doubt_derived_rows(tick, corrections)
             # Rows from `<+` vanish from their scratches after one tick, and the rules must bear that, too.
             if not (scout.pending() or has_scratch_rows):
                 break
@@ -170,8 +171,10 @@ class NextStateCheck(DurableTables):
         self._scout = scout
         return scout
 
-    def _corrections(self, scout: IncrementalEvaluator) -> dict[str, Moved]:
-        """Return the changes that turn the tables of the scout into the next state."""
+    def _scout_and_corrections(self) -> tuple[IncrementalEvaluator, dict[str, Moved]]:
+        """Return the scout, and the changes that turn its tables into the next state."""
+        is_new = self._scout is None
+        scout = self._scout or self._start_scout()
         corrections: dict[str, Moved] = {}
         for name, keys in self._doubtful.items():
             rows = self._relations[name].rows
@@ -180,18 +183,35 @@ class NextStateCheck(DurableTables):
             wrong = {}
             for key in keys:
                 row = moved[key] if key in moved else rows.get(key)
-                if row != held.get(key):
+                held_row = held.get(key)
+                if row != held_row:
                     wrong[key] = row
+                elif not (row is held_row or is_new or _have_same_types(row, held_row)):
+                    # The scout has an equal row from a refused request. Views do not notice if an equal row replaces it.
+                    self.forget()
+                    return self._scout_and_corrections()
             if wrong:
                 corrections[name] = wrong
-        return corrections
+        return scout, corrections
 
     def _doubt(self, changes: Mapping[str, Moved]) -> None:
         for name in changes:
             self._doubtful.setdefault(name, {}).update(changes[name])
 
-    def _doubt_rows(self, table: str, rows: Iterable[PlainRow]) -> None:
-        self._doubt({table: dict.fromkeys(map(self._relations[table].key, rows))})
+    def _doubt_derived_rows(self, tick: Tick, corrections: Mapping[str, Moved]) -> None:
+        """Doubt the rows that `<=` has put into tables of the scout. The node's next tick may have input, and never derive them."""
+        inserted, _ = tick.changes_of(self._filled_by_scout)
+        for name in self._filled_by_scout:
+            keys = map(self._relations[name].key, inserted.get(name, ()))
+            # A row that a correction has deleted may be back at once. The tick does not report it as inserted.
+            self._doubt({name: dict.fromkeys([*keys, *corrections.get(name, ())])})
+
+
+def _have_same_types(first: object, second: object) -> bool:
+    """Return whether two equal values also have the same type, item by item. A rule can fail for `1.0`, and not for `1`."""
+    if type(first) is tuple and type(second) is tuple:
+        return all(map(_have_same_types, first, second))
+    return type(first) is type(second)
 
 
 def _ignore(violation: InvariantViolation) -> None:

@@ -25,7 +25,7 @@ from bloompy.analysis.guarded_rules import GuardedRules, guarded_rules
 from bloompy.analysis.stratification import strata
 from bloompy.engine.reference.query import NestedLoopQuery
 from bloompy.engine.rows import endless_recursion_check
-from bloompy.engine.rows.next_state_errors import try_idle_ticks
+from bloompy.engine.rows.next_state_errors import check_storable, try_idle_ticks
 from bloompy.engine.rows.rule_tally import RuleCounts, RuleTally
 from bloompy.engine.rows.tick_types import (
     Commit,
@@ -272,6 +272,7 @@ class Naive:
         """Raise the error of a guarded rule in the ticks without input that would follow, if this tick has changed what they read."""
         tables = self._next_tables(guarded, new_state)
         carried = {name: pending for name, pending in new_state.pending.items() if name in guarded.scratches}
+        commit = partial(check_storable, guarded, self.environment)
 
         def run_ahead(batch: TickBatch, most_ticks: int, pause_s: float) -> None:
             scout = Naive(guarded.program, self.environment)
@@ -280,7 +281,7 @@ class Naive:
             scout._state = evolve(scout._state, pending=carried)
             for ahead in range(1, most_ticks + 1):
                 has_scratch_rows = not guarded.tables.issuperset(scout._state.pending)
-                scout.tick(TickBatch(batch.step + ahead, batch.now + ahead * pause_s, batch.rand))
+                scout.tick(TickBatch(batch.step + ahead, batch.now + ahead * pause_s, batch.rand), commit)
                 if not (scout.pending() or has_scratch_rows):
                     break
 

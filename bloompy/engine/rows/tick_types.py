@@ -46,6 +46,8 @@ class Environment:
         debug: whether to check every derived row against its schema.
         profile: whether to count and time every rule.
         message_checks: by channel, a function that raises an error for a derived row that cannot be sent. A node adds these.
+        storage_checks: by durable table, a function that raises an error for rows that cannot be stored. A node adds these for the
+            ticks that it runs ahead, which reach no store.
     """
 
     me: str
@@ -55,6 +57,7 @@ class Environment:
     debug: bool = False
     profile: bool = False
     message_checks: dict[str, Callable[[PlainRow], None]] = field(factory=dict)
+    storage_checks: dict[str, Callable[[list[PlainRow]], object]] = field(factory=dict)
 
 
 @define

@@ -32,7 +32,7 @@ from bloompy.sim.node import SimNode
 from bloompy.sim.node_host import Make, SimHost
 from bloompy.sim.tasks import Answer
 from bloompy.stores.durable_table_schemas import tables_of
-from bloompy.transports.message_checks import check_messages_in_ticks
+from bloompy.transports.message_checks import check_messages_in_ticks, check_stored_rows_ahead
 
 _StagedCall = tuple[Collection, str, Sequence[StagedRow]]
 
@@ -85,6 +85,7 @@ class ReplicaSetHost(SimHost):
         if sim.pool is not None:
             sim.pool.serve(self.machine)
             check_messages_in_ticks(self.machine)  # A replica may get this evaluator from the pool later.
+            check_stored_rows_ahead(self.machine)
         self.machine.evaluator.on_violation = lambda violation: None  # The replicas report it.
         self.machine.intercept = self._pass_on
         self.machine.on_stage = lambda: None  # This tells the program that it must not tick by itself.
