@@ -7,6 +7,8 @@ A value is the tuple (time, data, count, change):
 - `count` is the number of commands in `data`.
 - `change` is a membership change, or ().
 
+A *verdict* has the count 0, so it has no command to apply. Its `data` holds an error, and the data of the command that has failed.
+
 Each command is encoded separately when it is proposed. So a command that cannot be encoded fails only its own request.
 """
 
@@ -29,6 +31,7 @@ NO_OP: tuple[float, bytes, int, tuple[Any, ...]] = (0.0, b"", 0, ())
 
 _PLAIN: Decoder[Any] = Decoder(tuple[tuple[str, int, PlainValue], ...])
 _COMMANDS: Decoder[tuple[tuple[str, int, Any], ...]] = Decoder(tuple[tuple[str, int, Any], ...])
+_VERDICT: Decoder[tuple[str, bytes]] = Decoder(tuple[str, bytes])
 _ENCODED: Decoder[tuple[tuple[str, int, Raw], ...]] = Decoder(tuple[tuple[str, int, Raw], ...])
 
 
@@ -70,3 +73,18 @@ def commands_of(value: tuple[float, bytes, int, tuple[Any, ...]]) -> tuple[tuple
     except ValidationError:
         # The fast decoder accepts only plain values. Other values need `unpack`.
         return tuple([(session, number, unpack(command)) for session, number, command in _COMMANDS.decode(data)])
+
+
+def amended_value(value: tuple[float, bytes, int, tuple[Any, ...]], error: str) -> tuple[float, bytes, int, tuple[Any, ...]]:
+    """Return the value that replaces a failed one: a verdict if it has a single command, and otherwise an empty value."""
+    time, data, count, _ = value
+    return time, ENCODER.encode((error, data)) if count == 1 else b"", 0, ()
+
+
+def failed_commands(value: tuple[float, bytes, int, tuple[Any, ...]]) -> tuple[tuple[str, int, Any, str], ...]:
+    """Return the (session, number, command, error) in a verdict. The result is empty for any other value."""
+    time, data, count, _ = value
+    if count or data in (b"", ENCODER.encode([])):
+        return ()
+    error, failed = _VERDICT.decode(data)
+    return tuple([(*command, error) for command in commands_of((time, failed, 1, ()))])

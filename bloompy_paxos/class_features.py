@@ -7,6 +7,8 @@ from bloompy.user_code.ownership import Owner, owner_of
 
 CLASS = "class:"
 """A feature that stands for a class of the user's has this prefix, followed by the name of the class."""
+VERDICTS = "verdicts"
+"""The feature with which a log entry can fail (`rules/wings/verdicts.py`). Only replicas of a user's class announce it."""
 
 
 def class_feature(cls: type) -> str:

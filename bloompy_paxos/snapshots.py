@@ -18,11 +18,12 @@ If a column's type names classes, the first and the last rule also convert the r
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from functools import lru_cache
+from functools import lru_cache, wraps
 from typing import Any
 
 import attrs
 
+from bloompy import Bloom
 from bloompy.base.source_span import UNKNOWN, Span
 from bloompy.ir.equality_condition_classes import equal
 from bloompy.ir.nodes import (
@@ -46,6 +47,7 @@ from bloompy.ir.nodes import (
 from bloompy.schema import PlainRow
 from bloompy.schema.sendable_types import has_classes
 from bloompy_paxos.boxed_rows import RowBoxes
+from bloompy_paxos.class_features import users_classes
 from bloompy_paxos.state_tables import StateTables, tables_named, warn_of_unreplicated_tables
 
 LABEL = "snapshots"
@@ -151,6 +153,22 @@ class Snapshots(StateTables, RowBoxing, stages=[classmethod(_snapshots)]):
     def __init_subclass__(cls, **options: Any) -> None:
         super().__init_subclass__(**options)
         warn_of_unreplicated_tables(cls)
+
+    @classmethod
+    def __implicit_declarations__(cls, declarations: dict[str, Any], owners: dict[str, type]) -> None:
+        """Add the rules with which a mistake in a user's class fails only one request."""
+        if users_classes(cls):
+            from bloompy_paxos.fallible_programs import add_failure_rules  # imported late, because our own classes do not need it
+
+            add_failure_rules(cls, declarations, owners)
+
+    @wraps(Bloom.__init__, assigned=())  # type: ignore[misc]  # It keeps the signature for `help`.
+    def __init__(self, *arguments: Any, **named: Any) -> None:
+        super().__init__(*arguments, **named)
+        if f"{self.LOG}.verdict_count" in self.program_ir.by_name:
+            from bloompy_paxos.fallible_programs import set_verdict_params  # imported late, as above
+
+            set_verdict_params(self)
 
     @staticmethod
     def __replica_comparison__() -> object:

@@ -87,6 +87,9 @@ def merge_declarations(cls: type, body: Mapping[str, Declaration], root: type) -
     if mirror is not None:
         declarations[MIRROR] = mirror
         owners[MIRROR] = cls
+    # A base class may give only some of its subclasses further declarations. Like the mirror, they never become class attributes.
+    if (add_implicit := getattr(cls, "__implicit_declarations__", None)) is not None:
+        add_implicit(declarations, owners)
     return declarations, owners
 
 

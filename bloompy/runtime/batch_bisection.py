@@ -16,6 +16,7 @@ from bloompy.engine.machine import Machine
 from bloompy.engine.rows.tick_types import Expiry, KeyChange, PlainRow, Tick, TickBatch
 from bloompy.errors import IncompatibleVersion
 from bloompy.interfaces import StoreFull
+from bloompy.runtime.blame import Blame
 from bloompy.schema import Key
 
 DEAD_LETTER_TABLE = "dead_letter"
@@ -122,6 +123,7 @@ class Bisection:
         self._tick = tick
         self._queue_results = queue_results
         self._set_aside = set_aside
+        self._blame = Blame(machine, tick, queue_results, set_aside)
         self.parts: list[BatchPart] = []
 
     def next_batch(self) -> TickBatch:
@@ -135,12 +137,15 @@ class Bisection:
     def step(self, batch: TickBatch, error: Exception) -> None:
         """Take one step in the search for the input that made a batch fail.
 
+        In a program with a log, an entry or a read may be at fault instead (`blame.py`).
         A batch of several units is split into halves, which run as the next ticks.
         A single unit is tried once more on its own. If it fails again, it is moved to `dead_letter`.
 
         Raises:
             Exception: the error of a tick that fails without any input. No message is at fault then, so the node must end.
         """
+        if self._blame.takes_over(batch):
+            return
         suspects = split_into_units(batch)
         if not suspects:
             self._queue_results(self._tick_amended(batch, error))
@@ -154,20 +159,22 @@ class Bisection:
 
         # First run a tick without the suspect. If that fails too, the suspect is not at fault, and the error ends the node.
         without_suspect = batch_of(self._machine, BatchPart([], dead_letter_changes(batch), batch.now))
-        self._queue_results(self._tick_supervised(without_suspect))
+        self._queue_results(self._tick_supervised(self._blame.holding(without_suspect)))
         try:
-            tick = self._tick_supervised(batch_of(self._machine, BatchPart(suspects, {}, batch.now)))
+            tick = self._tick_supervised(self._blame.holding(batch_of(self._machine, BatchPart(suspects, {}, batch.now))))
         except (IncompatibleVersion, StoreFull):
             raise
         except Exception as retry_error:
             culprit = suspects[0]
             self._set_aside(culprit.collection, culprit.row, retry_error)
+            self._blame.report_message(culprit.collection, culprit.row, retry_error, batch.now)
             if isinstance(culprit.change, Expiry):
                 # The expiry of a row made the tick fail, so we restart the row's time to live. Otherwise the row would expire again at
                 # once, and every tick would fail.
                 self._machine.keep(culprit.collection, culprit.key, batch.now)
         else:
             self._queue_results(tick)
+        self._blame.catch_up(batch.now)
 
     def _tick_supervised(self, batch: TickBatch) -> Tick:
         """Run a tick with at most one unit. If it fails, let the program's supervisor amend it."""

@@ -8,9 +8,13 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, TypeAlias, cast
 
+from bloompy.engine.machine import Machine
 from bloompy.program import Bloom, machine_of
+from bloompy.runtime.blame import LOCAL_ERRORS
 from bloompy.schema import PlainRow
 from bloompy_paxos.backups.snapshot_data_types import Tables
+from bloompy_paxos.batches import NO_OP
+from bloompy_paxos.class_features import users_classes
 from bloompy_paxos.state_tables import StateTables, state_tables
 
 Entry: TypeAlias = tuple[float, bytes, int, tuple[Any, ...]]
@@ -18,7 +22,7 @@ Entry: TypeAlias = tuple[float, bytes, int, tuple[Any, ...]]
 
 
 def replayed(
-    program: type[Bloom], tables: Tables, entries: Sequence[Entry], parameters: Mapping[str, Any] | None = None
+    program: type[Bloom], tables: Tables, entries: Sequence[Entry], parameters: Mapping[str, Any] | None = None, undecided: int = 0
 ) -> dict[str, Sequence[PlainRow]]:
     """Apply log entries to a state, and return the tables of the resulting state.
 
@@ -27,6 +31,7 @@ def replayed(
         tables: the state, together with the matching tables `log.applied` and `log.config`.
         entries: the values of the slots that follow the last applied slot, in order.
         parameters: the params of the program.
+        undecided: how many of the last entries are only votes. If the user's rules fail on one, it is left out, as the leader would do.
     """
     names = state_tables(cast("type[StateTables]", program))
     state = {name: rows for name, rows in tables.items() if name in names}
@@ -37,15 +42,30 @@ def replayed(
         "log.applied": tables["log.applied"],
         "log.config": tables["log.config"],
         "log.truncated": [(applied,)],
-        "log.decided": list(enumerate(entries, applied + 1)),
     }
     replica = program(**(parameters or {}))
     machine = machine_of(replica)
     machine.restore({name: list(rows) for name, rows in (state | log).items()})
-    # A replica applies one entry per tick. A NameNode may need more ticks for commands that depend on each other.
-    for _ in entries:
-        replica.tick(0.0)
-    while machine.pending():
-        replica.tick(0.0)
+    machine.look_ahead()
+    machine.run(machine.batch({}, 0.0))
+    for slot, entry in enumerate(entries, applied + 1):
+        # A NameNode may need more ticks for commands that depend on each other.
+        _settle(machine)
+        try:
+            _learn(machine, slot, entry)
+        except Exception as error:
+            if isinstance(error, LOCAL_ERRORS) or slot <= applied + len(entries) - undecided or not users_classes(program):
+                raise
+            _learn(machine, slot, NO_OP)
+    _settle(machine)
     assert machine.rows("log.applied")[0].slot == applied + len(entries)
     return {name: [tuple(row) for row in machine.rows(name)] for name in names}
+
+
+def _learn(machine: Machine, slot: int, entry: Entry) -> None:
+    machine.run(machine.batch({"log.learn": [(machine.me, slot, entry)]}, 0.0))
+
+
+def _settle(machine: Machine) -> None:
+    while machine.pending():
+        machine.run(machine.batch({}, 0.0))

@@ -43,7 +43,7 @@ def survivor_backup(program: type[Bloom], tables: Tables, system: str, source: s
     last = _last_contiguous_slot(applied, voted_or_decided)
     entries = [voted_or_decided[slot] for slot in range(applied + 1, last + 1)]
     undecided = entries[_last_contiguous_slot(applied, decided) - applied :]
-    state = replayed(program, tables, entries, parameters)
+    state = replayed(program, tables, entries, parameters, len(undecided))
     origin = BackupOrigin(
         system,
         source,

@@ -7,6 +7,7 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from bloompy.engine.rows.tick_types import PlainRow, TickBatch
+from bloompy.runtime.blame import BLAMED_WORK
 from bloompy.schema import Key
 from bloompy_paxos.batches import commands_of
 from bloompy_paxos.comparison.state_digests import (
@@ -82,7 +83,7 @@ class _Replica:
     def _has_rows_of_the_test(self, batch: TickBatch) -> bool:
         """Return whether Python code has changed a state table, or has filled an input that is not the log's."""
         collections = self._program.program_ir.by_name
-        inputs = [name for name in batch.events if collections[name].kind in ("input", "scratch")]
+        inputs = [name for name in batch.events if collections[name].kind in ("input", "scratch") and name != BLAMED_WORK]
         return not self._rows.keys().isdisjoint(batch.changes) or any(not name.startswith(f"{self._program.LOG}.") for name in inputs)
 
     def _note_checkpoint(self, checkpoint: Checkpoint) -> None:

@@ -39,6 +39,16 @@ class MultiPaxos(Witnesses):
     condition = interface.output("-> role: str, leader: str, ballot: tuple, decided: int, applied: int, first: int, "
                                  "members: tuple, peers: tuple")
 
+    # The next four collections work only in the log of a user's class (`wings/verdicts.py`).
+    # A command on which the leader's rules have failed. It comes in place of a `decree`, and the program must not apply it.
+    failed_decree = interface.output("session: str, number: int -> command, time: float, error: str")
+    # This command in `propose` needs a slot of its own.
+    propose_alone = interface.input("session: str, number: int")
+    # The program cannot take a slot in this tick.
+    apply_later = interface.input("why")
+    # No entry may fail yet, because some member would not understand that.
+    verdicts_barred = interface.input("why")
+
     # The highest slot in this node's log, in a tick with an `inquiry`.
     newest_slot = scratch("-> slot", default=0)
     # The column `peers` of the status. Only the leader fills it.

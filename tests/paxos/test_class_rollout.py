@@ -163,7 +163,7 @@ def test_a_state_machine_of_the_users_never_runs_without_its_rules():
 
 
 def test_a_class_that_only_joins_others_may_change_its_name():
-    assert deployed(Both)(members=("a",), log_features=("own",)).log_features == ("own", "class:Shouting", "class:Journal")
+    assert deployed(Both)(members=("a",), log_features=("own",)).log_features == ("own", "class:Shouting", "class:Journal", "verdicts")
     assert missing_classes(["pipelines", "class:Journal", "class:Shouting"], Journal) == ["Shouting"]
     assert deployed(ReplicatedKeyValueStore) is ReplicatedKeyValueStore
 

@@ -1,0 +1,47 @@
+"""Gives a user's replicated class the rules with which a mistake fails only one request. Our own classes do not pay for those rules."""
+
+from __future__ import annotations
+
+from functools import cache
+from typing import Any
+
+from bloompy.declarations import ModuleDeclaration
+from bloompy.program.inheritance import DECLARATIONS, Declaration
+from bloompy.program.start_params import set_params
+from bloompy_paxos.class_features import VERDICTS
+from bloompy_paxos.editions import edition_of
+from bloompy_paxos.rules.multipaxos import MultiPaxos
+from bloompy_paxos.rules.wings.verdicts import Verdicts
+
+
+def add_failure_rules(cls: Any, declarations: dict[str, Declaration], owners: dict[str, type]) -> None:
+    """Change the merged declarations of a class: its log gets the rules of `Verdicts`, and a state machine those of `FailedRequests`."""
+    log = declarations.get(cls.LOG)
+    if not (isinstance(log, ModuleDeclaration) and issubclass(log.program, MultiPaxos) and "log_features" in declarations):
+        return
+    extended = declarations[cls.LOG] = ModuleDeclaration(_with_verdicts(log.program), log.parameters, log.span, log.was)
+    extended.name = log.name
+
+    from bloompy_paxos.rules.wings.failed_requests import FailedRequests, with_failed_requests  # It inherits from our caller.
+
+    if issubclass(cls, FailedRequests.__bases__):
+        for name, declaration in vars(FailedRequests).items():
+            if isinstance(declaration, DECLARATIONS) and name not in declarations:
+                declarations[name] = declaration
+                owners[name] = FailedRequests
+        cls._stages = (with_failed_requests, *(stage for stage in cls._stages if stage is not with_failed_requests))
+
+
+@cache
+def _with_verdicts(log: Any) -> type:
+    """Return a log that has the rules of `Verdicts`, too. The methods of a user's log override those of `Verdicts`."""
+    if issubclass(Verdicts, log):
+        return Verdicts
+    namespace = {"__module__": log.__module__, "__qualname__": log.__qualname__, "__generated__": (_with_verdicts, log)}
+    return type(log.__name__, (log, Verdicts), namespace)
+
+
+def set_verdict_params(program: Any) -> None:
+    """Give a new instance, whose log has verdicts, the feature for them and the edition of its class."""
+    features = tuple(dict.fromkeys((*program.log_features, VERDICTS)))
+    set_params(program, {"log_features": features, f"{program.LOG}.code_edition": edition_of(type(program))})
