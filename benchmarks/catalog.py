@@ -23,6 +23,7 @@ COMPARISONS: dict[str, list[str]] = {
 GUARDS = [
     "instructions",
     "guarded_writes",
+    "subclassed_store",
     "cliffs",
     "data_path",
     "campaign_speed",

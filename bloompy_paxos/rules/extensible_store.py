@@ -3,8 +3,8 @@
 The plain store applies many commands in one tick. That is easy only because a put reads nothing. Here the leader gives each command a log
 entry of its own, and a replica applies one entry in each tick. So every command sees all effects of the commands before it.
 
-The log can still hold entries with many puts and deletes, from the time when the group ran the plain store. These rules apply such an
-entry exactly as the plain store does, so both kinds of replica can be in one group during a rolling restart.
+Only puts and deletes that no rule of the subclass reads still share an entry (`shared_slots.py`). These rules apply such an entry
+exactly as the plain store does, so both kinds of replica can be in one group during a rolling restart.
 """
 
 from typing import Any
@@ -12,10 +12,15 @@ from typing import Any
 from bloompy import agg, interface, invariant, module, param, row, rule, scratch, table
 from bloompy.errors import ParameterError, WireError
 from bloompy.transports.value_codec import encoded
+from bloompy_paxos.batches import Command
+from bloompy_paxos.class_features import CLASS
 from bloompy_paxos.entry_sizes import request_fault
 from bloompy_paxos.reply_codes import with_reply_codes
 from bloompy_paxos.rules.kvs import ReplicatedKeyValueStore
+from bloompy_paxos.rules.wings.adoption import ADOPTION
 from bloompy_paxos.rules.wings.listing import ListingStore
+from bloompy_paxos.shared_slots import shared_batch, with_shared_slots
+from bloompy_paxos.unread_writes import unread_writes
 
 OWN_SESSION = "own commands"
 """The session of the log entries that come from `to_propose`."""
@@ -51,7 +56,7 @@ class ReadableStore(ListingStore):
         self.content <= self.store
 
 
-class ExtensibleStore(ReplicatedKeyValueStore, stages=[with_reply_codes]):
+class ExtensibleStore(ReplicatedKeyValueStore, stages=[with_reply_codes, with_shared_slots]):
     """The replicated key-value store, as a base for your own commands, queries, indexes and checks.
 
         from bloompy import rule
@@ -76,8 +81,8 @@ class ExtensibleStore(ReplicatedKeyValueStore, stages=[with_reply_codes]):
         group.ask("ann", "write", ("copy", "x", "y"))
         assert group.get("bob", "y") == 1
 
-    Each command has a tick of its own, so it is atomic, and sees the effects of all earlier commands. The price is a log entry for each
-    command: with many concurrent clients, the plain store commits several times as many.
+    Each command that your rules can see has a tick of its own, so it is atomic, and sees the effects of all earlier commands.
+    The price is a log entry for each. Puts and deletes that none of your rules reads share their entries, as in the plain store.
 
     Collections for subclasses, beside those of `ReplicatedState`:
         stored: the keys and their values, before the command of this tick. A missing key has the value None.
@@ -92,7 +97,7 @@ class ExtensibleStore(ReplicatedKeyValueStore, stages=[with_reply_codes]):
         ParameterError: if `batch_commands` is not 1.
     """
 
-    # The maximum number of commands in one slot.
+    # The maximum number of commands in a slot that the rules of a subclass can see.
     batch_commands = param(1)
     # The store that holds the data, under the same table names as in the base class.
     kvs = module(ReadableStore)
@@ -128,6 +133,11 @@ class ExtensibleStore(ReplicatedKeyValueStore, stages=[with_reply_codes]):
         if is_operation(command, "put", 3) and self._boxed(command) != command:
             return _ONLY_PLAIN_VALUES
         return super().refusal(kind, command, session)
+
+    def _batch_for_slot(self, commands: tuple[Command, ...], most: int, most_bytes: int) -> tuple[Command, ...]:
+        """Return the commands for the next slot, from the front of the leader's queue."""
+        unread = unread_writes(self.__class__, ExtensibleStore)
+        return shared_batch(commands, unread, most_bytes) if unread and len(commands) > most else commands[:most]
 
     @rule
     def through_the_log(self) -> None:
@@ -178,6 +188,13 @@ class ExtensibleStore(ReplicatedKeyValueStore, stages=[with_reply_codes]):
         # No client awaits these commands. They have the kind "sweep", for which the base class keeps neither a session nor an answer.
         self.log.propose <= ((OWN_SESSION, 0, ("", 0, "sweep", self._boxed(p.command))) for p in self.to_propose if self.log.leading)
         self.command <= ((d.index, d.command[3], d.time) for d in self.log.decree(session=OWN_SESSION) if d.command[2] == "sweep")
+
+    @rule
+    def displacing_shared_slots(self) -> None:
+        # A new class may read the writes to which an earlier leader has given a shared slot. That slot may still be decided, even if
+        # this leader knows nothing of it, but it is among the next `window` slots. So sweeps fill these, and the adoption comes later.
+        self.log.propose <= (("", number, ("", 0, "sweep", None)) for e in self.adoption.entry
+                             if e.session.startswith(ADOPTION + CLASS) and not self.log.is_new for number in range(self.window))
 
     @invariant
     def only_commands_change_keys(self) -> None:

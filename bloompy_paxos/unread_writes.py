@@ -1,0 +1,91 @@
+"""Finds the built-in writes that no rule of a user's `ExtensibleStore` reads. Only those may share a slot of the log, and so a tick.
+
+We imagine a tick whose commands are all puts, or all deletes. A rule of the user reads them if it can see one of these commands or its
+changes, or can add to them. So does a view or an invariant of `stored`, which may fail for the state between two puts.
+A query or a timer that reads `stored` does not count, because it comes between two slots in any case. If in doubt, a rule reads them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import lru_cache
+from typing import Any
+
+from attrs import evolve
+
+from bloompy.analysis.dependencies import references
+from bloompy.analysis.ignored_rows import ANY, ignores_rows
+from bloompy.ir.nodes import Program, Rule, Scan, Select
+from bloompy.program.instance_setup import rule_scopes
+from bloompy.user_code.ownership import is_our_file
+
+_WRITES = (("put", ANY, ANY), ("delete", ANY))
+
+_UNAFFECTED = frozenset({"query", "sweep", "adoption.adopted", "log.leader", "log.leading", "log.member"})
+"""The inherited collections whose rows do not depend on puts and deletes."""
+_WITHOUT_EFFECT = frozenset({"result", "to_propose"})
+"""The inherited collections that a rule can fill without an effect on the commands that it does not see."""
+
+
+@lru_cache(maxsize=32)
+def unread_writes(cls: Any, base: Any) -> frozenset[str]:
+    """Return the names of the built-in writes that the subclass `cls` of the store `base` does not read."""
+    program = cls.program_ir
+    rules = [rule for rule in program.rules if rule.scope and rule.kind != "bootstrap" and not is_our_file(rule.span.file)]
+    scopes = rule_scopes(cls)
+    names = {rule.scope: {**scopes[rule.scope].globals, **scopes[rule.scope].closure} for rule in rules}
+    ticks = (_TickOfWrites(command, program, base.program_ir, names) for command in _WRITES)
+    return frozenset(tick.command[0] for tick in ticks if not any(map(tick.is_read_by, rules)))
+
+
+class _TickOfWrites:
+    """A tick in which all commands look like `command`.
+
+    Args:
+        program, base: the user's store, and the store from which it inherits.
+        names: the Python names that the user's rules can see, by `Rule.scope`.
+    """
+
+    def __init__(self, command: tuple[Any, ...], program: Program, base: Program, names: Mapping[str, Mapping[str, Any]]) -> None:
+        self.command = command
+        self._program = program
+        self._inherited = base.by_name.keys()
+        self._names = names
+        # For the user's rules, these collections are empty in this tick. `is_read_by` checks that for `command`.
+        self._empty = self._with_views({"command", "to_delete" if command[0] == "put" else "to_put"})
+        timers = {collection.name for collection in program.collections if collection.kind == "periodic"}
+        # These collections have rows only for a query, a timer, or another kind of command.
+        self._occasional = self._with_views({"query", *timers, *self._empty})
+
+    def is_read_by(self, rule: Rule) -> bool:
+        """Return whether a rule of the user may be able to tell that several such commands share the tick."""
+        if not ignores_rows(rule, "command", {"command": self.command}, self._names[rule.scope]):
+            return True
+        if rule.head in self._inherited and rule.head not in _WITHOUT_EFFECT and not _needs_one_of(rule, self._empty):
+            return True
+        inherited_reads = (_reads_before(rule, self._empty) & self._inherited) - self._empty - _UNAFFECTED
+        return bool(inherited_reads - {"stored"}) or "stored" in _reads_before(rule, self._occasional)
+
+    def _with_views(self, names: set[str]) -> set[str]:
+        """Return some collections, and the user's views that are empty whenever all of these are."""
+        kinds = {collection.name: collection.kind for collection in self._program.collections if collection.name not in self._inherited}
+        rules = [rule for rule in self._program.rules if kinds.get(rule.head) in ("scratch", "temporary")]
+        while True:
+            filled_anyway = {rule.head for rule in rules if rule.operator not in ("<=", "=") or not _needs_one_of(rule, names)}
+            further = {rule.head for rule in rules} - filled_anyway - names
+            if not further:
+                return names
+            names = names | further
+
+
+def _needs_one_of(rule: Rule, names: set[str]) -> bool:
+    """Return whether a rule derives nothing while these collections are empty."""
+    return any(read.required and read.collection in names for read in references(rule, {}))
+
+
+def _reads_before(rule: Rule, names: set[str]) -> set[str]:
+    """Return the collections that a rule reads before its first `for` over one of these, or all that it reads if there is none."""
+    body = rule.query.body
+    end = next((i for i, clause in enumerate(body) if isinstance(clause, Scan) and clause.collection in names), None)
+    beginning = rule if end is None else evolve(rule, query=Select((), body[:end]))
+    return {read.collection for read in references(beginning, {})}
