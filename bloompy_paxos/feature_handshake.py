@@ -11,9 +11,9 @@ from collections.abc import Callable
 from attrs import evolve
 
 from bloompy.errors import IncompatibleVersion
-from bloompy.transports.greeting import FIRST_VERSION, Greeting
+from bloompy.transports.greeting import FIRST_VERSION, Greeting, version_key
 from bloompy.transports.tcp import TcpTransport
-from bloompy_paxos.class_features import CLASS
+from bloompy_paxos.class_features import CLASS, VERDICTS
 from bloompy_paxos.restore_fencing import is_from_replica
 from bloompy_paxos.rules.multipaxos import MultiPaxos
 from bloompy_paxos.rules.wings.adoption import Adoption
@@ -66,7 +66,9 @@ class FeatureHandshake:
 
     def _check_features(self, address: str, greeting: Greeting) -> None:
         """Raise IncompatibleVersion if the greeting lacks a feature that the group has adopted."""
-        if lacking := sorted({row.feature for row in self._adoption.adopted} - set(greeting.features)):
+        # Our own classes understand `VERDICTS` without announcing it.
+        understood = {*greeting.features, VERDICTS} if version_key(greeting.version) >= (0, 4) else {*greeting.features}
+        if lacking := sorted({row.feature for row in self._adoption.adopted} - understood):
             if classes := [feature.removeprefix(CLASS) for feature in lacking if feature.startswith(CLASS)]:
                 message = f"the replica at {address} lacks the class {', '.join(classes)}, which its group uses"
                 raise IncompatibleVersion(message, hint=f"start {address} with the same --program or program= as the other members")

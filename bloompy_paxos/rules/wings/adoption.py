@@ -16,7 +16,7 @@ from typing import NoReturn
 from bloompy import Bloom, interface, invariant, param, row, rule, scratch, table
 from bloompy.base.version import version
 from bloompy.errors import IncompatibleVersion
-from bloompy_paxos.class_features import CLASS
+from bloompy_paxos.class_features import CLASS, VERDICTS
 
 ADOPTION = "adopt:"
 """The entry that adopts a feature has this prefix as its session, followed by the name of the feature."""
@@ -79,7 +79,8 @@ class Adoption(Bloom):
         if feature.startswith(CLASS) and feature not in self.features:
             message = f"the group uses the class {feature.removeprefix(CLASS):.80}, which this replica lacks"
             raise IncompatibleVersion(message, hint="start it with the same --program or program= as the other members")
-        return feature in self.features or stop_at(f"the adoption of the feature {feature!r:.80}")
+        # A group may return to one of our own classes, whose entries never fail.
+        return feature in (*self.features, VERDICTS) or stop_at(f"the adoption of the feature {feature!r:.80}")
 
     @rule
     def wait_for_all_members(self) -> None:

@@ -62,18 +62,22 @@ class Inquests(Amendments):
         return *super().group(founded), self.code_edition
 
     @rule
-    def remembering_editions(self) -> None:
+    def remembering_earlier_votes(self) -> None:
         for f in self.floor:
             # These rows reach the disk together with the new promise, before a new vote can replace an old one.
             if f.ballot > self.promised.ballot:
                 self.earlier_vote <+ ((v.slot, v.ballot[:2], self.leader_edition[v.ballot[:2]].edition) for v in self.vote
                                       if v.slot > self.applied.slot and (v.slot, v.ballot[:2]) not in self.earlier_vote)
                 self.leader_edition <- (e for e in self.leader_edition)
+        self.earlier_vote <- (v for p in self.pulse for v in self.earlier_vote if v.slot <= self.applied.slot)
+
+    @rule
+    def remembering_editions(self) -> None:
+        for f in self.floor:
             if f.ballot not in self.leader_edition:
                 self.leader_edition <+ ((f.ballot, self.code_edition) for b in self.begins(ballot=f.ballot))
                 self.leader_edition <+ ((f.ballot, edition_in(m.group)) for m in self.p1a(ballot=f.ballot))
                 self.leader_edition <+ ((f.ballot, edition_in(m.group)) for m in self.heartbeat(ballot=f.ballot))
-        self.earlier_vote <- (v for p in self.pulse for v in self.earlier_vote if v.slot <= self.applied.slot)
 
     @rule
     def being_careful(self) -> None:
