@@ -181,6 +181,7 @@ class ExtensibleStore(ReplicatedKeyValueStore, stages=[with_reply_codes, with_sh
                 if r not in self.premature and not self.log.cramped and not self.log.decree(session=r.session, number=r.number):
                     self.proposed_write <+- row(r, b)
         self.proposed_write <- ((d.session, d.number) for d in self.log.decree)
+        self.proposed_write <- ((d.session, d.number) for d in self.log.failed_decree)
         self.proposed_write <- (p for s in self.sweep for p in self.proposed_write)
 
     @rule
@@ -193,8 +194,11 @@ class ExtensibleStore(ReplicatedKeyValueStore, stages=[with_reply_codes, with_sh
     def displacing_shared_slots(self) -> None:
         # A new class may read the writes to which an earlier leader has given a shared slot. That slot may still be decided, even if
         # this leader knows nothing of it, but it is among the next `window` slots. So sweeps fill these, and the adoption comes later.
-        self.log.propose <= (("", number, ("", 0, "sweep", None)) for e in self.adoption.entry
-                             if e.session.startswith(ADOPTION + CLASS) and not self.log.is_new for number in range(self.window))
+        for e in self.adoption.entry:
+            for b in self.log.leading:
+                is_first_leader = self.log.is_new and b.ballot[0] == 1
+                if e.session.startswith(ADOPTION + CLASS) and not is_first_leader:
+                    self.log.propose <= (("", number, ("", 0, "sweep", None)) for number in range(self.window))
 
     @invariant
     def only_commands_change_keys(self) -> None:
