@@ -24,6 +24,7 @@ GUARDS = [
     "instructions",
     "guarded_writes",
     "subclassed_store",
+    "subclassed_namenode",
     "cliffs",
     "data_path",
     "campaign_speed",

@@ -28,6 +28,7 @@ from bloompy_fs.common.log_entry_compatibility import FEATURES, PIPELINES
 from bloompy_fs.common.operations import MEMBERS, UNKNOWN
 from bloompy_fs.common.unlogged_changes import refuse_change, reporting_doubtful_changes
 from bloompy_fs.rules.several.upgrading import Upgrading, stop_beside
+from bloompy_paxos.class_features import VERDICTS
 from bloompy_paxos.multipaxos import MultiPaxos
 from bloompy_paxos.rules.wings.adoption import ADOPTION, Adoption, stop_at
 from bloompy_paxos.snapshots import Snapshots
@@ -97,6 +98,8 @@ class ReplicatedNameNode(
     confirmed = scratch("session, reqid -> op, path, args, id, upto")
     # A statement of the user changes a replicated table, perhaps for a read or a timer. `request` is its (session, reqid), or else ().
     doubtful_change = scratch("table, place, needs_timer, request")
+    # Has a row if locks have blocked all queued entries in the last tick. Only a further entry can change that.
+    queue_is_stuck = table("why: str")
     # Tells a DataNode about members of this group.
     fellows = channel("@address: str, nn: str, members: tuple")
     # The address at which this replica first ran. Its store belongs to that address.
@@ -179,6 +182,23 @@ class ReplicatedNameNode(
                          for d in self.log.decree if d.command is not None for acked, op, path, args in [self.unpacked(d.command)])
         # While the log installs a snapshot, no entry is applied.
         self.replacing <= self.log.restoring
+
+    @rule
+    def agree_on_failed_entries(self) -> None:
+        # The log can replace an entry by its error only in the tick of its slot. So an entry that a user's rules watch must not wait in
+        # the queue: it gets a slot of its own, and the log holds that slot back until the earlier entries are applied.
+        if self._ops.takes_turns:
+            self.log.propose_alone <= ((p.session, p.reqid) for p in self.entry if p.op not in self._ops.sharing_ticks)
+            self.log.apply_later <= ("entries wait" for f in self.first_waiting_entry if not self.queue_is_stuck)
+            self.queue_is_stuck <- (s for s in self.queue_is_stuck if self.due_entry or not self.queue)
+            self.queue_is_stuck <+ (s for s in self.queue_may_stall if self.queue and not self.due_entry)
+            # A failed entry uses up no index. If a class fails at its adoption, the group goes on without it.
+            self.failed_entry <= (row(d, index=0, reqid=d.number, acked=acked, op=op, path=path, args=args, stored_error=d.error)
+                                  for d in self.log.failed_decree if d.command is not None
+                                  for acked, op, path, args in [self.unpacked(d.command)])
+            # Replicas of 0.3.0 know no failed entries. And unless the class forbids it, they let the writes of a slot share a tick.
+            self.log.verdicts_barred <= (a.node for a in self.adoption.awaited(feature=VERDICTS))
+            self.before_turns <= (p for p in self.adoption.pending(VERDICTS) if not self.ONE_WRITE_PER_TICK)
 
     @rule
     def adopting_features(self) -> None:
