@@ -83,6 +83,7 @@ class ExtensibleStore(ReplicatedKeyValueStore, stages=[with_reply_codes, with_sh
 
     Each command that your rules can see has a tick of its own, so it is atomic, and sees the effects of all earlier commands.
     The price is a log entry for each. Puts and deletes that none of your rules reads share their entries, as in the plain store.
+    If a rule raises an error, or a view or an invariant cannot take a change, only that request fails, with `RequestRefused`.
 
     Collections for subclasses, beside those of `ReplicatedState`:
         stored: the keys and their values, before the command of this tick. A missing key has the value None.
@@ -151,7 +152,7 @@ class ExtensibleStore(ReplicatedKeyValueStore, stages=[with_reply_codes, with_sh
 
     @rule
     def judging_the_changes(self) -> None:
-        # These changes would fail the tick at every replica, and so stop the group.
+        # These changes would fail the tick in our own rules. A rejection tells the client more.
         counted = (row(key=p.key, values=agg.count()) for p in self.to_put)
         self.rejected <= ("it gives one key several values" for c in counted if c.values > 1)
         self.rejected <= (reason for p in self.to_put for reason in [why_unstorable(p.key, p.value)] if reason)
