@@ -22,6 +22,7 @@ from bloompy.base.human_readable_text import counted
 from bloompy.base.limits import Limits
 from bloompy.base.throttled_failure_log import only_watches
 from bloompy.engine.machine import Machine
+from bloompy.engine.rows.next_state_errors import is_from_next_state
 from bloompy.errors import AuthenticationError, InvariantViolation, StoreError, TransportError, UsageError
 from bloompy.errors.rule_notes import rule_note
 from bloompy.explainer.child_process_proxy import Explainer
@@ -578,7 +579,8 @@ class Node(NodeLifecycle, Generic[P]):
     def _fail(self, error: BaseException) -> None:
         """Record the error that ended the node, and wake up all callers that wait for the node. The driver calls this."""
         machine = self._machine
-        if self._store is not None and not machine.step and self._has_stored_rows():
+        # A replica may have the row only in its log, and meet it again a few ticks after its start.
+        if self._store is not None and (not machine.step or is_from_next_state(error)) and self._has_stored_rows():
             add_stored_row_hint(error, machine.program)
         rule = rule_note(error)
         details = "\n".join([rule and f", {rule}", *stored_row_lines(error)])

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from bloompy import Bloom, bootstrap, channel, interface, invariant, rule, table
+from bloompy import Bloom, bootstrap, channel, interface, invariant, loopback, rule, table
 from bloompy.checker.reports.counterexample_explanation import ModelProvenance
 from bloompy.checker.reports.counterexample_trace import trace_run
 from bloompy.errors import CounterexampleFound, UsageError
@@ -62,16 +62,18 @@ class Unlucky(Bloom):
 
 
 class Fragile(Bloom):
-    """Fails in the second tick after it gets a 0."""
+    """Fails in the second tick after it gets a 0. A node cannot foresee that, because the rule depends on whether a message comes."""
 
     put = interface.input("n: int")
+    pardon = loopback("n: int")
     seen = table("n: int")
     half = table("n: float")
 
     @rule
     def keep(self):
         self.seen <+ self.put
-        self.half <= (1 / s.n for s in self.seen)
+        self.pardon <~ (p.n for p in self.put if p.n < 0)
+        self.half <= (1 / s.n for s in self.seen if not self.pardon)
 
 
 def requiring(model, kind, *predicates):

@@ -71,7 +71,8 @@ class ObservedSimulation(Simulation):
 
     def __init__(self, scenario: Scenario, draw: Callable[[], float], pool: EvaluatorPool, **options) -> None:
         dead_letters = "allow" if scenario.dead_letters == "drop" else "fail"
-        super().__init__(trace=False, pool=pool, dead_letters=dead_letters, allow="separate classes", **options)
+        super().__init__(trace=False, pool=pool, dead_letters=dead_letters, allow=("separate classes", *scenario.allow), **options)
+        self.audit.has_end = True  # A model treats invariants as a test does, and not as a script.
         self.scenario = scenario
         self.moves: list[Move] = []
         self.has_failed = False

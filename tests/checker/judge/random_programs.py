@@ -50,6 +50,7 @@ COLLECTIONS = {
     "reply": 'channel("@client, id -> a")',
     "owed": 'scratch("client, id")',
     "wish": 'interface.input("to, client, id -> a")',
+    "view": 'scratch("k -> a")',
     "outcome": 'interface.output("id -> a")',
 }
 """A program declares only those collections that its rules name, and the first few."""
@@ -156,6 +157,22 @@ INVARIANTS = [
     ["cluster: ((s.a, o.a) for s in self.last for o in self.last if s.a < o.a)"],
 ]
 
+DEFERRING = [
+    ["self.kept <+ (t.a for t in self.told)"],
+    ["self.kept <+ (t.a for t in self.told)", "self.kept <- (p.a for p in self.put)"],
+    ["self.kept <+ (p.a for p in self.put)", "self.kept <+ (t.a for t in self.told)"],
+    ["self.later <+ (t.a for t in self.told)", "self.kept <+ (x.a for x in self.later)"],
+]
+
+CONSTRAINING = [
+    ["self.view <= ((k.a, 2 // k.a) for k in self.kept)"],
+    ["self.view <= ((k.a, 2 // (k.a - 1)) for k in self.kept)"],
+    ["self.view <= ((0, k.a) for k in self.kept)"],
+    ["invariant: (k for k in self.kept if k.a == 1)"],
+    ["invariant: ((k.a, o.a) for k in self.kept for o in self.kept if k.a < o.a)"],
+]
+"""These rules cannot bear some of the rows that `DEFERRING` leaves for later ticks."""
+
 # These themes use the classes of `tests/random/user_classes.py`. `value_of` can put an address inside a value.
 
 SENDING_CLASSES = [
@@ -239,6 +256,14 @@ def random_programs_with_one_input(number: int) -> Programs:
     """Return programs whose ticks take one input each."""
     random = Random(f"programs with one input {number}")
     return compiled(*_random_statements(random), attributes='    __batch__ = "message"\n')
+
+
+@lru_cache(maxsize=8)
+def random_programs_with_constraints(number: int) -> Programs:
+    """Return programs whose views and invariants refuse some input."""
+    random = Random(f"programs with constraints {number}")
+    statements = [statement for themes in (SENDING, STORING + REACTING, DEFERRING, CONSTRAINING) for statement in random.choice(themes)]
+    return compiled(statements, statements)
 
 
 def _random_statements(random: Random) -> tuple[list[str], list[str]]:

@@ -11,7 +11,13 @@ from attrs import frozen
 from bloompy import Bloom
 from bloompy.sim.exploring import Model
 from bloompy.testing.clients import Ask, Refused
-from tests.checker.judge.random_programs import Programs, random_programs, random_programs_with_classes, random_programs_with_one_input
+from tests.checker.judge.random_programs import (
+    Programs,
+    random_programs,
+    random_programs_with_classes,
+    random_programs_with_constraints,
+    random_programs_with_one_input,
+)
 
 SCENARIOS_PER_PROGRAM = 4
 """Compiling a program takes a good part of the time for judging a model, so this many consecutive seeds share one."""
@@ -109,6 +115,7 @@ class Scenario:
     atomic: bool = False
     draws: tuple[float, ...] = (0.5,)
     dead_letters: str = "fail"
+    allow: tuple[str, ...] = ()
     until_s: float | None = None
     skew_s: float = 0
     delay_s: float | None = None
@@ -121,7 +128,7 @@ class Scenario:
     @property
     def options(self) -> dict[str, Any]:
         names = "network", "loss", "duplication", "batch", "atomic", "draws", "dead_letters", "until_s", "skew_s", "delay_s", "step_s"
-        return {name: getattr(self, name) for name in names}
+        return {name: getattr(self, name) for name in (*names, "allow")}
 
     @property
     def checks_ends(self) -> bool:
@@ -159,10 +166,11 @@ class Scenario:
         return "\n".join([*map(str, parts), self.programs.source])
 
 
-def random_scenario(seed: int, with_classes: bool = False, takes_one_input: bool = False) -> Scenario:
+def random_scenario(seed: int, with_classes: bool = False, takes_one_input: bool = False, with_constraints: bool = False) -> Scenario:
     """Return the scenario of a seed. It draws all options together, but seldom so many that the model gets large."""
     random = Random(f"scenario {seed}")
     generate = random_programs_with_classes if with_classes else random_programs
+    generate = random_programs_with_constraints if with_constraints else generate
     programs = (random_programs_with_one_input if takes_one_input else generate)(seed // SCENARIOS_PER_PROGRAM)
     is_timed = programs.reads_clock or (programs.depends_on_time and random.random() < 0.65)
     topology = random.choice(["pair", "pair", "pair", "star"] if is_timed else ["pair", "pair", "ring", "star", "star", "funnel"])
@@ -188,6 +196,8 @@ def random_scenario(seed: int, with_classes: bool = False, takes_one_input: bool
         "draws": random.choice([(0.1, 0.9), (0.1, 0.9), (0.5,)]),
         "dead_letters": random.choice(["fail", "drop"]),
     }
+    if with_constraints and random.random() < 0.7:
+        options |= {"dead_letters": "drop", "allow": ("refusing invariants",)}
     if is_timed:
         options["until_s"] = random.choice([2, 2, 3])
         options["delay_s"] = random.choice([1, 1, 1, None])

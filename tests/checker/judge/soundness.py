@@ -55,10 +55,11 @@ def judge_seed(
     with_classes: bool = False,
     takes_one_input: bool = False,
     with_clients: bool = False,
+    with_constraints: bool = False,
 ) -> None:
     """Let a judge compare the scenario of a seed. The search may refuse a program that never finishes its pending work."""
     try:
-        judge(client_scenario(seed) if with_clients else random_scenario(seed, with_classes, takes_one_input), counts)
+        judge(client_scenario(seed) if with_clients else random_scenario(seed, with_classes, takes_one_input, with_constraints), counts)
     except UsageError as error:
         if "has pending changes" not in error.message and "Time cannot pass" not in error.message:
             raise

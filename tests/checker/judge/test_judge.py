@@ -119,6 +119,15 @@ def test_programs_with_classes(judge, seeds):
 
 
 @pytest.mark.slow
+@pytest.mark.campaign(size=6)
+@pytest.mark.parametrize("judge", [judge_soundness, judge_counterexample, judge_variants])
+def test_programs_whose_views_and_invariants_refuse_input(judge, seeds):
+    counts = judged(judge, seeds, with_constraints=True)
+    if seeds.are_fixed:
+        assert counts.total() > counts["models that are refused"] + counts["models that are too large"] + counts["models that are skipped"]
+
+
+@pytest.mark.slow
 @pytest.mark.campaign(size=6, regressions=[41, 103, 401])
 @pytest.mark.parametrize("judge", [judge_soundness, judge_counterexample, judge_variants, judge_liveness])
 def test_programs_that_take_one_input(judge, seeds):

@@ -51,6 +51,7 @@ class OneNode:
         assert batch.now >= self.machine.now or batch.step == 1, f"the time goes back in tick {batch.step}"
         has_restarted = program is not self.program
         tick = self.run(batch, program)
+        assert not self.machine.evaluator.waiting().get("probe.unbearable"), f"the next tick cannot bear the rows of tick {batch.step}"
         # A restart sends all standing rows in its first tick. A new leader sends them right after it.
         if not has_restarted and (difference := differences(as_sets(led.tick.sent), as_sets(tick.sent))):
             raise AssertionError(f"tick {batch.step} at {led.member} has sent other rows than one node: {difference}")
@@ -65,14 +66,15 @@ class OneNode:
         self.states[batch.step] = program, as_sets({name: self.machine.read(name).values() for name in collections})
         self.expiries[batch.step] = dict(self.machine.dues().get("probe.hold", {}))
 
-    def run(self, batch, program):
-        """Check the timers and expiries in a batch, and run it."""
+    def run(self, batch, program, looks_ahead=False):
+        """Check the timers and expiries in a batch, and run it. Looking ahead takes the reference evaluator twice as long."""
         events = dict(batch.events)
         if program is not self.program:
             events |= self._restart(program, batch.now)
         elif batch.step == 1:
             self.machine.take(batch.now)  # This starts the timers.
         self._check_input(batch)
+        self.machine.look_ahead(looks_ahead)
         return self.machine.run(TickBatch(batch.step, batch.now, batch.rand, batch.changes, events))
 
     def _restart(self, program, now):

@@ -57,6 +57,7 @@ MISTAKES = {
     "a takeover sends no standing rows": Mistake(Leader._send_standing_rows, "self._outgoing(standing)", "{}"),
     "a takeover repeats messages to itself": Mistake(Leader._take_over, "to_itself=not is_same_version", "to_itself=True"),
     "a takeover forgets waiting calls": Mistake(CallRecords.__init__, "kind == _WAITING", "False"),
+    "a leader does not look ahead": Mistake(Leader.__init__, "look_ahead()", "look_ahead(False)"),
     "an entry has no lifetimes": Mistake(MachineTables.renewed_lifetimes, "self._renewed.items()", "()"),
     "an entry is one tick ahead": Mistake(Leader._finish, "evaluator.read(name).get(key)", "moved[key]"),
     "an entry lacks the earlier pending changes": Mistake(Leader._begin, "self._state.progress.ticks.pending", "False"),

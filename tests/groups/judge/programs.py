@@ -6,7 +6,7 @@ import re
 import warnings
 from random import Random
 
-from bloompy import Bloom, agg, channel, expired, interface, loopback, migration, module, periodic, row, rule, scratch, table
+from bloompy import Bloom, agg, channel, expired, interface, invariant, loopback, migration, module, periodic, row, rule, scratch, table
 from tests.groups.keyed_programs import ClassGenerator, Generator
 from tests.random.campaign import case
 from tests.random.compare import _class_or_error
@@ -50,14 +50,26 @@ class Common(Wire):
     hold = table("no", ttl_s=1.3)
     released = expired(hold)
     age = scratch("no -> seconds")
+    unbearable = table("kind")
+    fragile = scratch("-> value")
 
     @rule
     def serving(self):
-        self.calls <+- ((r.client, self.calls[r.client].times + 1) for r in self.request if 1 // (r.delay + 1) >= 0)
+        self.calls <+- ((r.client, self.calls[r.client].times + 1) for r in self.request)
         self.reply <~ ((r.client, self.calls[r.client].times + 1) for r in self.request if r.delay == 0)
         self.postponed <+- ((r.client, self.calls[r.client].times + 1) for r in self.request if r.delay > 0)
         self.reply <~ (row(p) for b in self.beat for p in self.postponed)
         self.postponed <- (p for b in self.beat for p in self.postponed)
+
+    @rule
+    def refusing(self):
+        """A request with a negative delay fails: in its own tick, in a view, in the key of that view, or in an invariant."""
+        self.unbearable <+ (kind for r in self.request if r.delay < 0 for kind in [self.calls[r.client].times % 4] if 1 / (3 - kind))
+        self.fragile <= (value / u.kind for u in self.unbearable if u.kind < 2 for value in (1, 2))
+
+    @invariant
+    def bearable(self):
+        (u for u in self.unbearable if u.kind == 2)
 
     @rule
     def keeping_busy(self):
@@ -145,7 +157,7 @@ def random_versions(seed, with_classes=False):
         steps = [generator.operations(ME) for _ in range(STEPS)]
     if with_classes:
         text += ARCHIVE
-    # A row with NaN does not equal its own copy, so the test could not compare it. A simulation reports a violated invariant.
+    # A row with NaN does not equal its own copy, so the test could not compare it. A random invariant would refuse most input.
     if "nan" in repr(steps) or "@invariant" in text:
         return text, None, []
     random = Random(seed)

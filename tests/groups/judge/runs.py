@@ -3,6 +3,7 @@
 - each committed tick is one that the single node runs, with the same messages;
 - whenever a replica has changed its state, readers there see the node's rows after a committed tick, and it sends only committed rows;
 - no input comes twice, and all of it comes, unless its member went down first;
+- a request that a view, its key or an invariant cannot bear fails, and changes nothing;
 - each call takes effect once, and `ask` sees all calls that were answered before;
 - in the end, all replicas have caught up, and a restore from any of their disks gives the node's rows.
 """
@@ -75,7 +76,8 @@ class Run:
         self.tasks = []  # the callers and the askers, all of which must come to an end
         self.left = set()  # (channel, row) for each message that a replica has sent
         latency_s = 0.02 if self.is_slow else 0.001
-        self.sim = Simulation(seed, faults=FAULTS, trace=False, dead_letters="allow", allow="undeliverable", pool=POOL, latency_s=latency_s)
+        allow = ("undeliverable", "refusing invariants")
+        self.sim = Simulation(seed, faults=FAULTS, trace=False, dead_letters="allow", allow=allow, pool=POOL, latency_s=latency_s)
 
     def patches(self):
         yield patch.object(ticks, "MAX_FOLLOW_UPS", 1 if self.is_slow else 100)
@@ -278,7 +280,7 @@ class Run:
         assert host is not None and hasattr(error, "batch"), repr(error)  # noqa: PT018 - either way, the error is ours
         self.take_ticks([led for led in host._unproposed if led.batch.step > self.node.machine.step])
         with pytest.raises(Exception) as caught:  # noqa: PT011 - a tick with several errors may raise any one of them
-            self.node.run(error.batch, type(host.served))
+            self.node.run(error.batch, type(host.served), looks_ahead=True)
         assert not isinstance(caught.value, AssertionError), caught.value
 
 
