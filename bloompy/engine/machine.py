@@ -119,7 +119,7 @@ class Machine:
         self.given_params: tuple[str, ...] = ()
         self.resent_channels: tuple[str, ...] = ()
         self.transfer_inputs: tuple[str, ...] = ()
-        self.supervisor: Supervisor | None = None
+        self.supervisor: Supervisor[Machine] | None = None
         self.clock = clock
         self.step = 0
         self.now = 0.0

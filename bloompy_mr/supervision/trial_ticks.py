@@ -58,7 +58,8 @@ def needed_items(items: list[T], suffice: Callable[[list[T]], bool]) -> list[T]:
     """
     needed: list[T] = []
     while items and not (needed and suffice(needed)):
-        too_few, enough = 0, len(items)
+        too_few = 0
+        enough = len(items)
         while enough - too_few > 1:
             middle = (too_few + enough) // 2
             if suffice(needed + items[:middle]):

@@ -147,7 +147,8 @@ def test_a_bad_request_changes_nothing_and_each_good_one_counts_once(stage: Stag
     }
     errors = stage.send(*expected)
     assert [error.partition(":")[0] for error in errors] == list(expected.values())
-    assert "Faulty.serve" in errors[0] and "test_mistakes.py:" in errors[0]
+    assert "Faulty.serve" in errors[0]
+    assert "test_mistakes.py:" in errors[0]
     assert len(stage.server.dead_letter) == 11
     stage.restart()
     assert stage.send(*expected) == errors
@@ -167,7 +168,9 @@ def test_a_rule_that_fails_later_harms_no_other_job(stage: Stage) -> None:
     stage.restart()
     stage.sim.run(for_s=20)
     server = stage.server
-    assert not server.live and not server.job_code and len(server.tracker) == 3
+    assert not server.live
+    assert not server.job_code
+    assert len(server.tracker) == 3
     for job in server.job:
         end = server.over[job.jobid]
         assert (end.status, end.error[:4]) == (("FAILED", "Zero") if job.name in steered else ("SUCCEEDED", "")), job
