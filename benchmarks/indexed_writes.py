@@ -1,4 +1,4 @@
-"""Prints as JSON the CPU seconds of a write at a node with a unique index and an invariant. `guarded_writes` runs this with two releases."""
+"""Prints as JSON the CPU seconds of a write at a node with a unique index and an invariant. `guarded_writes` runs this script."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ class Users(Bloom):
 
 
 async def cpu_per_write_s(request: str, writers: int, rows: int, rounds: int) -> float:
-    """Return the CPU time of a write in the best round. The callers are in the node's process, so no network hides the work of the rules."""
+    """Return the CPU time of a write in the best round. The callers are in the node's process, so no network hides the cost."""
     users = Users()
     users.mail.insert(*((user, f"{user}@old") for user in range(rows)))
 

@@ -104,10 +104,10 @@ def test_an_expired_row_frees_its_key(start: Any) -> None:
 
 def test_a_failed_commit_takes_no_key(start: Any) -> None:
     def fail(changes: DurableChanges) -> None:
-        raise OSError
+        raise OSError("the disk is full")
 
     machine = start("self.typed <+ self.put; self.view <= ((d.v, d.k) for d in self.data)")
-    with pytest.raises(OSError):
+    with pytest.raises(OSError, match="full"):
         machine.run(machine.batch({"put": [("a", 1)]}, 1.0), fail)
     run(machine, 2, put=("b", 1))
 
@@ -253,7 +253,8 @@ def test_a_store_does_not_run_its_next_command_ahead() -> None:
             self.result <= ((q.request, 100 // q.command[1]) for q in self.query)
 
     guarded = guarded_rules(Shares.program_ir)
-    assert guarded is not None and guarded.tables == {"kvs.store"}
+    assert guarded is not None
+    assert guarded.tables == {"kvs.store"}
     assert guarded_rules(ExtensibleStore.program_ir) is None
 
 

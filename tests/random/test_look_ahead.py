@@ -89,7 +89,7 @@ def test_evaluators_refuse_the_same_ticks(seeds: Seeds) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=8)
+@pytest.mark.campaign(size=14)
 def test_real_ticks_confirm_each_verdict(seeds: Seeds) -> None:
     """Both evaluators take the guarded rules from one analysis. So here the judge is the whole program, which really runs the next ticks."""
     counts = Counter[str]()

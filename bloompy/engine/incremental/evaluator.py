@@ -121,7 +121,9 @@ class IncrementalEvaluator:
             return
         if state.next_state_check is None:
             new_scout = partial(self._new_scout, guarded)
-            state.next_state_check = NextStateCheck(guarded, state, new_scout, lambda: self.on_violation is None)
+            state.next_state_check = NextStateCheck(
+                guarded, state.graph, state.carried, state.backlog, new_scout, lambda: self.on_violation is None
+            )
         state.next_state_check.forget()
         state.transaction.durable = state.next_state_check if self._looks_ahead else state.durable_tables
 

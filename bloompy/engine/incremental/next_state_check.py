@@ -12,21 +12,40 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from bloompy.analysis.guarded_rules import GuardedRules
+from bloompy.engine.evaluator_protocols import Evaluator
+from bloompy.engine.incremental.backlog import Backlog
+from bloompy.engine.incremental.carried_changes import CarriedChanges
 from bloompy.engine.incremental.durable_tables import DurableTables
+from bloompy.engine.incremental.update_graph import UpdateGraph
 from bloompy.engine.rows.next_state_errors import check_storable, try_idle_ticks
 from bloompy.engine.rows.table_change_applier import Moved, durable_changes
 from bloompy.engine.rows.tick_types import Commit, PlainRow, Tick, TickBatch
 from bloompy.errors import InvariantViolation
 from bloompy.schema import Key
 
-if TYPE_CHECKING:
-    from bloompy.engine.incremental.evaluator import IncrementalEvaluator
-    from bloompy.engine.incremental.instance_state import InstanceState
-
 _NO_ROWS: Moved = {}
+
+
+class Scout(Evaluator, Protocol):
+    """What the check needs of its `IncrementalEvaluator`."""
+
+    def replace_pending(self, moves: Mapping[str, Moved]) -> None:
+        """Let the next tick change the tables by `moves`, in place of all pending changes."""
+
+    def carried_over(self) -> tuple[Mapping[str, Moved], dict[str, list[PlainRow]]]:
+        """Return the pending changes of each table, and the rows that `<+` leaves for each scratch."""
+
+    def follow(self, moves: Mapping[str, Moved], batch: TickBatch) -> Tick:
+        """Change the tables, and update only the views."""
+
+    def lead(self, moves: Mapping[str, Moved], carried: Mapping[str, list[PlainRow]]) -> None:
+        """Prepare the first tick after `follow`."""
+
+    def reset(self) -> bool:
+        """Go back to the initial state. Return False if that is not possible."""
 
 
 class NextStateCheck(DurableTables):
@@ -36,7 +55,7 @@ class NextStateCheck(DurableTables):
 
     Args:
         guarded: the rules to run ahead.
-        state: the relations and pending changes of the node.
+        graph, carried, backlog: the relations of the node, its pending changes, and what it must compute from scratch.
         new_scout: creates an evaluator for `guarded.program`.
         enforces_invariants: returns whether a violation fails a tick. Otherwise the tick that really has it reports it.
     """
@@ -44,24 +63,26 @@ class NextStateCheck(DurableTables):
     def __init__(
         self,
         guarded: GuardedRules,
-        state: InstanceState,
-        new_scout: Callable[[], IncrementalEvaluator],
+        graph: UpdateGraph,
+        carried: CarriedChanges,
+        backlog: Backlog,
+        new_scout: Callable[[], Scout],
         enforces_invariants: Callable[[], bool],
     ) -> None:
-        super().__init__(state.graph.prepared, state.graph.relations)
+        super().__init__(graph.prepared, graph.relations)
         self._guarded = guarded
-        self._carried = state.carried
-        self._backlog = state.backlog
+        self._carried = carried
+        self._backlog = backlog
         self._new_scout = new_scout
         self._enforces_invariants = enforces_invariants
-        self._check_storable = partial(check_storable, guarded, state.graph.environment)
+        self._check_storable = partial(check_storable, guarded, graph.environment)
         self._tables = sorted(guarded.tables)
         self._scratches = sorted(guarded.scratches)
-        self._filled_at_once = [name for name in self._tables if name in state.graph.prepared.component_numbers]
+        self._filled_at_once = [name for name in self._tables if name in graph.prepared.component_numbers]
         immediate_heads = {rule.head for rule in guarded.program.rules if rule.operator == "<="}
         self._filled_by_scout = [name for name in self._tables if name in immediate_heads]
-        self._scout: IncrementalEvaluator | None = None
-        self._spare_scout: IncrementalEvaluator | None = None
+        self._scout: Scout | None = None
+        self._spare_scout: Scout | None = None
         self._follows = False  # whether the scout has last run as a follower
         # By table, the keys at which the scout may differ from the next state. The inner dicts are sets with a fixed order.
         self._doubtful: dict[str, dict[Key, object]] = {}
@@ -162,7 +183,7 @@ class NextStateCheck(DurableTables):
             has_scratch_rows = bool(scratch_rows)
             events = {}
 
-    def _start_scout(self) -> IncrementalEvaluator:
+    def _start_scout(self) -> Scout:
         """Return a scout that has the rows of the guarded tables as they are now. The two evaluators share the tuples."""
         spare = self._spare_scout
         scout = spare if spare is not None and spare.reset() else self._new_scout()
@@ -171,7 +192,7 @@ class NextStateCheck(DurableTables):
         self._scout = scout
         return scout
 
-    def _scout_and_corrections(self) -> tuple[IncrementalEvaluator, dict[str, Moved]]:
+    def _scout_and_corrections(self) -> tuple[Scout, dict[str, Moved]]:
         """Return the scout, and the changes that turn its tables into the next state."""
         is_new = self._scout is None
         scout = self._scout or self._start_scout()
