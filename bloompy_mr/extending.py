@@ -69,6 +69,11 @@ class ExtensibleJobTracker(FcfsJobTracker, Supervised, Admission, Lifecycle, Cal
         cls.__open_calls__ = frozenset(opened.union(*(getattr(base, "__open_calls__", ()) for base in cls.__bases__)))
         super().__init_subclass__(**options)
 
+    @classmethod
+    def __single_rows__(cls) -> tuple[str, ...]:
+        """Return the collections with at most one request in a tick. The compiler warns of no lost update in a loop over them."""
+        return ("client_call", "arrival", "arrival_value")
+
 
 def _with_inherited(cls: type, attribute: str, keyword: str, declared: Mapping[str, Any]) -> dict[str, Any]:
     """Check the types in a class keyword, and return them with those that the bases have in `attribute`."""

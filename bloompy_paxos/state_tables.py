@@ -16,7 +16,9 @@ from bloompy.base.source_span import UNKNOWN, Span
 from bloompy.errors import DeclarationError
 from bloompy.ir.migration_rules import MIGRATED
 from bloompy.ir.nodes import Program, Scan
+from bloompy.program.class_cache import cached_per_class
 from bloompy.user_code.ownership import Owner, is_our_file, owner_of
+from bloompy_paxos.request_collections import OF_STATE_MACHINES, RequestCollections
 
 
 class StateTables(Bloom):
@@ -27,7 +29,8 @@ class StateTables(Bloom):
         local: names of tables or inner modules of which each replica has its own rows.
 
     Both add to the names given by base classes. Defining the class raises DeclarationError if a name does not exist, if both keywords
-    have it, or if a table of the state is not durable.
+    have it, or if a table of the state is not durable. It gives a SyntaxWarning if a timer, a read, the clock or anything else that
+    differs between replicas can reach the state, or the outcome of a write.
     """
 
     LOG: ClassVar[str] = "log"
@@ -45,6 +48,12 @@ class StateTables(Bloom):
         # Our own classes assemble their programs only on first use, and this check would use them.
         if owner_of(cls) is not Owner.BLOOMPY:
             _check_local_names(cls)
+            _warn_of_local_causes(cls)
+
+    @classmethod
+    def __request_collections__(cls) -> RequestCollections:
+        """Return where a subclass sees and answers requests."""
+        return OF_STATE_MACHINES
 
 
 def _class_statement() -> Span:
@@ -129,7 +138,32 @@ def _valid_state_names(program: Program, log: str) -> list[str]:
     )
 
 
-# --- the warning -------------------------------------------------------------------------------------------------
+# --- the warnings ------------------------------------------------------------------------------------------------
+
+
+def _warn_of_local_causes(cls: type[StateTables]) -> None:
+    """Warn of each statement that can make replicas differ. Do not repeat the warnings of a base class."""
+    reported = {span for base in cls.__bases__ if issubclass(base, StateTables) for span in _local_causes(base)}
+    for span, text in _local_causes(cls).items():
+        if span not in reported:
+            warnings.warn_explicit(text, SyntaxWarning, file_for_warnings(span.file), span.line)
+
+
+@cached_per_class
+def _local_causes(cls: Any) -> dict[Span, str]:
+    """Return the text of the warning for each statement that can make replicas differ."""
+    if owner_of(cls) is Owner.BLOOMPY:
+        return {}
+    from bloompy_paxos.local_causes import LocalCauses  # imported late, because our own servers do not need it
+
+    collections = cls.program_ir.by_name
+    state = set(state_tables(cls))
+    if not hasattr(cls, "__replica_comparison__"):
+        # The class has no replicas yet. Once it is combined with a class that has them, these tables are replicated, too.
+        state.update(unnamed_tables(cls))
+    tables = (name for name, collection in collections.items() if collection.kind == "table")
+    local = {table for table in tables if any(_is_within(table, name) for name in cls._local_names)}
+    return dict(LocalCauses(cls, cls.__request_collections__(), state, local).warnings())
 
 
 def warn_of_unreplicated_tables(cls: type[StateTables]) -> None:

@@ -55,7 +55,7 @@ def kind_of(names: MethodNames, node: ast.expr, first_column: nodes.Expression) 
             return NameKind.SET
         case ast.List() | ast.ListComp():
             return NameKind.LIST
-    return NameKind.ROW if is_row(names, node) else _of_expression(names, first_column)
+    return NameKind.ROW if is_row(names, node) else kind_of_expression(names, first_column)
 
 
 def is_row(names: MethodNames, node: ast.expr) -> bool:
@@ -94,7 +94,7 @@ def _common(kinds: Iterable[NameKind]) -> NameKind:
     return different.pop() if len(different) == 1 else NameKind.UNKNOWN
 
 
-def _of_expression(names: MethodNames, expression: nodes.Expression) -> NameKind:
+def kind_of_expression(names: MethodNames, expression: nodes.Expression) -> NameKind:
     """Return the kind of a compiled expression.
 
     The kind of a param is that of its default. The kind of a global is that of its current value.
@@ -112,7 +112,7 @@ def _of_expression(names: MethodNames, expression: nodes.Expression) -> NameKind
 def _of_template(names: MethodNames, node: ast.expr, parts: tuple[nodes.Expression, ...]) -> NameKind:
     """Return the kind of one node in a template such as "_0 + _1". The holes `_0`, `_1`, … stand for the expressions in `parts`."""
     if (number := hole(node)) is not None:
-        return _of_expression(names, parts[number])
+        return kind_of_expression(names, parts[number])
     match node:
         case ast.Tuple() | ast.List() | ast.Set() | ast.Dict() | ast.ListComp() | ast.SetComp() | ast.DictComp():
             return NameKind.CONTAINER

@@ -9,6 +9,7 @@ import inspect
 from collections.abc import Iterator, Mapping
 from types import FunctionType
 from typing import TYPE_CHECKING, cast
+from weakref import WeakKeyDictionary
 
 import attrs
 
@@ -30,6 +31,9 @@ from bloompy.user_code.ownership import is_our_file
 
 if TYPE_CHECKING:
     from bloompy.program.class_protocol import ProgramClass
+
+_LOST_UPDATES: WeakKeyDictionary[type, set[Span]] = WeakKeyDictionary()
+"""For each class, the statements for which it has had a warning of a lost update."""
 
 
 def compile_rule_methods(cls: type[ProgramClass], collections: Mapping[str, nodes.Collection], root: type) -> dict[str, CompiledMethod]:
@@ -131,21 +135,27 @@ def method_scope_name(name: str, method: RuleMethod) -> str:
 def warn_of_surprises(cls: type[ProgramClass], program: nodes.Program) -> None:
     """Warn of lost updates, misread flags and accidental overrides, before the stages run. Do not repeat the warnings of a base class."""
     from bloompy.lang.mistakes.flags import flags_tested_for_rows
-    from bloompy.lang.mistakes.lost_updates import lost_updates
+    from bloompy.lang.mistakes.lost_updates import TickSharing, lost_updates
     from bloompy.lang.mistakes.suspicious_code import issue_warning
 
     own_rules = [rule for method in cls._own_rules.values() for rule in method.rules]
-    shares_ticks = not takes_one_input(cls)
+    sharing = None if takes_one_input(cls) else TickSharing.of(cls)
+    reported = {span for base in cls.__mro__[1:] for span in _LOST_UPDATES.get(base, ())}
     for name, declaration in cls._declared.items():
         if not isinstance(declaration, RuleMethod) or declaration.scope != "node":
             continue
         method = compiled_method(cls, name)
         is_own = cls._owners[name] is cls
-        if not (is_own or method.flag_tests or method.block_loops):
+        # A subclass can make an inherited rule lose updates: it may fill that rule's scratch from messages, or let them share ticks.
+        may_lose_updates = is_own or not is_our_file(declaration.function.__code__.co_filename)
+        if not (may_lose_updates or method.flag_tests):
             continue
         findings = [*flags_tested_for_rows(program, method, program.rules if is_own else own_rules, checks_defaults=is_own)]
-        if method.block_loops and shares_ticks and (is_own or ("__batch__" in vars(cls) and takes_one_input(cls._owners[name]))):
-            findings += lost_updates(program, method, getattr(cls, "__single_rows__", tuple)())
+        if sharing is not None and may_lose_updates:
+            for span, text in lost_updates(program, method, sharing):
+                if span not in reported:
+                    _LOST_UPDATES.setdefault(cls, set()).add(span)
+                    findings.append((span, text))
         if is_own:
             findings += _accidental_overrides(cls, name, declaration)
         for span, text in dict.fromkeys(findings):

@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any
 
+from bloompy.base.source_span import Span
 from bloompy.engine.evaluator_protocols import Evaluator
 from bloompy.engine.incremental.evaluator import IncrementalEvaluator
 from bloompy.engine.machine import Machine
@@ -37,6 +38,8 @@ class EvaluatorPool:
         # The unused evaluators, by the id of their program and by address. Each evaluator keeps its program alive, so the id stays valid.
         # The program that was returned last comes last.
         self._unused: dict[int, dict[str, list[IncrementalEvaluator]]] = {}
+        # The statements that have had a warning of a half write. So a campaign warns once, and not in each run.
+        self.reported_half_writes: set[Span] = set()
 
     def serve(self, machine: Machine) -> None:
         """Let a new machine take its evaluator from this pool. The simulation calls this."""

@@ -297,6 +297,7 @@ class SimHost:
             self.sim.pool.serve(machine)
         self._watch_invariants(machine)
         machine.on_tick = self._on_tick
+        self.sim.watch_writes(self, program)
         if self.sim.notes.is_on:
             machine.on_insert_staged = partial(self._note_insert, self.incarnation, machine)
 

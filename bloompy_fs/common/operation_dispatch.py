@@ -28,6 +28,7 @@ from bloompy_fs.common.operation_catalog import OperationCatalog, catalog_of, fe
 from bloompy_fs.common.operation_description import Operation
 from bloompy_fs.common.operations import PREFIX as PREFIX
 from bloompy_fs.common.session_names import user_of
+from bloompy_paxos.request_collections import OF_STATE_MACHINES, RequestCollections
 from bloompy_paxos.state_tables import StateTables
 
 FROM = "attempt"
@@ -115,6 +116,36 @@ class Operations(StateTables, stages=[classmethod(declared)]):
                     vars(member)["_is_replaceable"] = True
         named = [*state] if isinstance(state, Iterable) and not isinstance(state, str) else [state]
         super().__init_subclass__(state=[*named, *cls._ops.per_file], **options)
+
+    # The next members describe the NameNode to the checks that warn the author of a subclass.
+
+    __own_ticks_hint__ = "remove ONE_WRITE_PER_TICK = False from the class"
+
+    @classmethod
+    def __request_collections__(cls) -> RequestCollections:
+        """Return where a subclass sees and answers requests."""
+        return RequestCollections(
+            reads=cls._ops.reads,
+            operations={
+                **{f"{PREFIX}{op}": frozenset({op}) for op in cls._ops.of_clients},
+                **dict.fromkeys((FROM, "checked_request", "allowed", "within"), cls._ops.of_clients),
+                **dict.fromkeys(("write_outcome", "removed"), cls._ops.writes),
+            },
+            outcomes=("result", "refused_request", "fault"),
+            local=(*OF_STATE_MACHINES.local, "leads", "datanode", "located", "roomy", "hold"),
+            all_writes="write_outcome",
+            proposals="own_request",
+        )
+
+    @classmethod
+    def __single_rows__(cls) -> tuple[str, ...]:
+        """Return the collections whose rows belong to at most one write in a tick."""
+        return () if getattr(cls, "ONE_WRITE_PER_TICK", None) is False else (*cls.__request_rows__(), "found", "within")
+
+    @classmethod
+    def __request_rows__(cls) -> Mapping[str, str]:
+        """Return the collections with a row for each write, and the column in which the writes of one tick differ."""
+        return dict.fromkeys((FROM, "checked_request", "allowed", "write_outcome", *(f"{PREFIX}{op}" for op in cls._ops.writes)), "path")
 
     # The generated rules call the following methods.
 

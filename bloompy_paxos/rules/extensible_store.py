@@ -100,6 +100,8 @@ class ExtensibleStore(ReplicatedKeyValueStore, stages=[with_reply_codes, with_sh
 
     # The maximum number of commands in a slot that the rules of a subclass can see.
     batch_commands = param(1)
+    # The rows of these scratches are changes of the state.
+    __write_hooks__ = ("to_put", "to_delete")
     # The store that holds the data, under the same table names as in the base class.
     kvs = module(ReadableStore)
 

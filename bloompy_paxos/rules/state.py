@@ -143,6 +143,9 @@ class ReplicatedState(Snapshots, CommandClasses, Service, state=("answered", "se
     # A read that this replica answers in this tick.
     asked = scratch("request, client, session, number, command")
 
+    # The remedy that the warning of a lost update names.
+    __own_ticks_hint__ = "write batch_commands = param(1) in the class"
+
     @classmethod
     def __single_rows__(cls) -> tuple[str, ...]:
         """Return the collections with at most one row in a tick. The compiler warns of no lost update in a loop over them."""

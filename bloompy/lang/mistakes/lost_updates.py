@@ -1,44 +1,139 @@
-"""Warns if a `for` block over messages changes a table by what it reads there, as in `self.n <+- self.n.value + 1`.
+"""Warns if a loop over messages changes a table by what it reads there, as in `self.n <+- self.n.value + 1`.
 
 The loop looks as if each message saw the change of the one before. But all messages of a tick see the old rows. That is harmless if each
 message has rows of its own, so there is no warning if the key of the table includes the key of the message.
+
+A `for` block suggests an order, so any read of the table counts there. A comprehension must add to a running total.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
+from typing import NamedTuple
 
 from attrs import evolve
 
 from bloompy.analysis.dependencies import Reference, references
 from bloompy.base.source_span import Span
 from bloompy.ir import nodes
+from bloompy.ir.equality_condition_classes import EquivalenceClasses, column, equalities
+from bloompy.ir.rewrite import replaced
 from bloompy.ir.walk import target_names
 from bloompy.lang.compiled_method import CompiledMethod
 from bloompy.lang.correlated_subquery_variables import outer_uses
 from bloompy.lang.mistakes.determined_rows import Determined
+from bloompy.lang.mistakes.running_totals import adds_to_total, takes_each_row
 from bloompy.lang.symbol_table import shown
+from bloompy.user_code.ownership import is_our_file
 
 _INPUT_KINDS = ("channel", "loopback", "stdio", "input")
 _VIEW_KINDS = ("scratch", "output", "temporary")
 
 
-def lost_updates(program: nodes.Program, method: CompiledMethod, single_rows: tuple[str, ...] = ()) -> Iterator[tuple[Span, str]]:
-    """Yield the place and the text of each warning for one method. The collections in `single_rows` have one row in a tick."""
+class TickSharing(NamedTuple):
+    """What a server says about the requests that share its ticks.
+
+    Attributes:
+        single_rows: the collections with one request in a tick.
+        request_rows: collections of requests, each with a column in which the requests of one tick differ.
+        hint: how to give each request a tick of its own.
+    """
+
+    single_rows: tuple[str, ...]
+    request_rows: Mapping[str, str]
+    hint: str
+
+    @classmethod
+    def of(cls, program_class: type) -> TickSharing:
+        """Read the optional members `__single_rows__`, `__request_rows__` and `__own_ticks_hint__` of a class."""
+        return cls(
+            getattr(program_class, "__single_rows__", tuple)(),
+            getattr(program_class, "__request_rows__", dict)(),
+            getattr(program_class, "__own_ticks_hint__", 'write __batch__ = "message" in the class'),
+        )
+
+
+def lost_updates(program: nodes.Program, method: CompiledMethod, sharing: TickSharing) -> Iterator[tuple[Span, str]]:
+    """Yield the place and the text of each warning for one method."""
     for rule in method.rules:
         if rule.operator not in ("<+", "<+-") or (table := program.by_name[rule.head]).kind != "table" or table.schema.lattices:
             continue
-        loops = [clause for clause in rule.query.body if isinstance(clause, nodes.Scan) and clause.span in method.block_loops]
-        loops = [loop for loop in loops if loop.collection not in single_rows]
-        if loops and _reads(program, rule, table.name):
-            key = [rule.query.head[i] for i in table.schema.key_indexes]
-            free_loops = Determined(program.by_name, rule.query.body, key, program.rules).free_loops
-            for loop in loops:
-                if loop in free_loops and _has_inputs(program, loop.collection) and not _is_idempotent(program, method, rule, loop, key):
-                    message = f"two rows of {shown(loop.collection)} in one tick both see the old {table.name}"
-                    hint = 'write __batch__ = "message" in the class, or combine the rows outside the loop, with len, sum, min or max'
-                    yield rule.span, f"{message}; {hint}"
-                    break
+        is_total = adds_to_total(program, rule)
+        key = [rule.query.head[i] for i in table.schema.key_indexes]
+        for loop in (clause for clause in rule.query.body if isinstance(clause, nodes.Scan)):
+            if loop.span in method.block_loops:
+                is_lost = _block_loses(program, method, rule, loop, key, sharing)
+            else:
+                is_lost = is_total and _comprehension_loses(program, rule, loop, sharing)
+            if is_lost and not _has_own_key(program, rule, loop, key, sharing):
+                message = f"two rows of {shown(loop.collection)} in one tick both see the old {table.name}"
+                hint = "combine the rows outside the loop, with len, sum, min or max"
+                # If requests have ticks of their own already, these rows are other events.
+                yield rule.span, f"{message}; {hint}" if sharing.single_rows else f"{message}; {sharing.hint}, or {hint}"
+                break
+
+
+def _block_loses(
+    program: nodes.Program, method: CompiledMethod, change: nodes.Rule, loop: nodes.Scan, key: list[nodes.Expression], sharing: TickSharing
+) -> bool:
+    """Return whether two messages in a `for` block can change the same row by what they read in its table."""
+    if (
+        not _reads(program, change, change.head)
+        or loop not in Determined(program.by_name, change.query.body, key, program.rules).free_loops
+    ):
+        return False
+    sources = _reached(program, [loop.collection], lambda read: read.scanned, ends=sharing.single_rows)
+    return any(_is_shared(program, name, sharing) for name in sources) and not _is_idempotent(program, method, change, loop, key)
+
+
+def _comprehension_loses(program: nodes.Program, change: nodes.Rule, loop: nodes.Scan, sharing: TickSharing) -> bool:
+    """Return whether two messages can give the same new total. Different totals conflict, and the node then splits the tick."""
+    variables = [*target_names(loop.target)]
+    visited = set[str]()
+
+    def has_several(rule: nodes.Rule, scan: nodes.Scan, given: list[nodes.Expression]) -> bool:
+        name = scan.collection
+        source = program.by_name[name]
+        if name in visited or name in sharing.single_rows or not takes_each_row(program, rule, name, change.head):
+            return False
+        visited.add(name)
+        determined = Determined(program.by_name, rule.query.body, given)
+        # The rows of a server's own view stand for events, whatever rules have made them.
+        if _is_shared(program, name, sharing) or (is_our_file(source.span.file) and not is_our_file(rule.span.file)):
+            sources = _reached(program, [name], lambda read: read.scanned, ends=sharing.single_rows)
+            return scan in determined.free_loops and any(_is_shared(program, each, sharing) for each in sources)
+        if source.kind not in _VIEW_KINDS or not source.schema.key_indexes:
+            return False
+        known = [i for i in range(source.schema.width) if column(scan, i, source.schema) in determined]
+        views = (view for view in program.rules if view.head == name)
+        loops = ((view, inner) for view in views for inner in view.query.body if isinstance(inner, nodes.Scan))
+        return any(has_several(view, inner, [view.query.head[i] for i in known]) for view, inner in loops)
+
+    key = [change.query.head[i] for i in program.schemas[change.head].key_indexes]
+    if loop not in Determined(program.by_name, change.query.body, key).free_loops:
+        return False
+    # The messages also conflict if another rule puts different values of theirs into a table with one row.
+    upserts = (rule for rule in program.rules if rule.operator == "<+-" and not program.schemas[rule.head].key_indexes)
+    stored = [value for rule in upserts if rule.query.body == (loop,) for value in rule.query.head if isinstance(value, nodes.Field)]
+    amounts = tuple(replaced(value, lambda node: nodes.Const(None) if node in key else None) for value in change.query.head)
+    return has_several(change, loop, [*key, *stored, *outer_uses(amounts, variables)])
+
+
+def _is_shared(program: nodes.Program, collection: str, sharing: TickSharing) -> bool:
+    """Return whether several messages or requests can arrive in a collection in one tick."""
+    return collection not in sharing.single_rows and (
+        program.by_name[collection].kind in _INPUT_KINDS or collection in sharing.request_rows
+    )
+
+
+def _has_own_key(program: nodes.Program, rule: nodes.Rule, loop: nodes.Scan, key: list[nodes.Expression], sharing: TickSharing) -> bool:
+    """Return whether the key comes from the column in which the requests of a tick differ, as `self.found[t.path].fid` does."""
+    schema = program.schemas[loop.collection]
+    distinct = [column(loop, schema.index[name], schema) for name in set(sharing.request_rows.values()) if name in schema.index]
+    classes = EquivalenceClasses(equalities(rule.query.body))
+    rows = [value.row for part in key for value in classes.equal(part) if isinstance(value, nodes.Field)]
+    row_keys = [row.key if isinstance(row, nodes.Lookup) else nodes.Field(row, program.schemas[row.collection].names[0], 0) for row in rows]
+    return any(classes.same(value, own) for value in (*key, *row_keys) for own in distinct)
 
 
 def _is_idempotent(
@@ -74,11 +169,13 @@ def _has_inputs(program: nodes.Program, collection: str) -> bool:
     return any(program.by_name[name].kind in _INPUT_KINDS for name in _reached(program, [collection], lambda read: read.scanned))
 
 
-def _reached(program: nodes.Program, collections: list[str], is_followed: Callable[[Reference], bool]) -> list[str]:
-    """Return these collections, and all that the views among them read within a tick."""
+def _reached(
+    program: nodes.Program, collections: list[str], is_followed: Callable[[Reference], bool], ends: tuple[str, ...] = ()
+) -> list[str]:
+    """Return these collections, and all that the views among them read within a tick. Do not look behind the views in `ends`."""
     reached = [*dict.fromkeys(collections)]
     for name in reached:
-        if program.by_name[name].kind in _VIEW_KINDS:
+        if program.by_name[name].kind in _VIEW_KINDS and name not in ends:
             rules = (rule for rule in program.rules if rule.head == name and rule.operator in ("<=", "="))
             reads = (read for rule in rules for read in references(rule, {}) if read.collection not in reached)
             reached += dict.fromkeys(read.collection for read in reads if is_followed(read))

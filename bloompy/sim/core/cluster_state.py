@@ -14,12 +14,13 @@ from typing import Literal, Protocol, TypeAlias
 
 from bloompy.base.human_readable_text import counted, time_text
 from bloompy.base.limits import Limits
+from bloompy.base.source_span import Span
 from bloompy.engine.rows.tick_types import PlainRow, Tick, TickBatch
 from bloompy.errors import ClusterViolation, InvariantViolation, UsageError
 from bloompy.groups.addresses import Layout
 from bloompy.groups.shape import single_node_class
 from bloompy.machine.interface import Machine
-from bloompy.program import Bloom
+from bloompy.program import Bloom, machine_of
 from bloompy.recording.trace_events import EventKind
 from bloompy.runtime.batch_option import Batching
 from bloompy.sim.argument_checks import check_choice, check_count, check_seconds
@@ -30,6 +31,8 @@ from bloompy.sim.coroutines.stdlib.escape_warnings import EscapeWatch, is_watche
 from bloompy.sim.coroutines.stdlib.sources import TaskSources
 from bloompy.sim.evaluator_pool import EvaluatorPool
 from bloompy.sim.faults import NO_FAULTS, Faults, check_faults
+from bloompy.sim.half_writes import MISSING_ROWS
+from bloompy.sim.half_writes.write_rules import write_rules_of
 from bloompy.sim.home_thread import HomeThread
 from bloompy.sim.network import Network, SimFrame
 from bloompy.sim.node import SimNode
@@ -164,6 +167,7 @@ class VirtualCluster:
         self.ends_wait: Callable[[], bool] | None = None
         self._always: list[tuple[str, Callable[[], object]]] = []  # (name, check) for each call of `always`
         self.watchdogs: dict[type[Bloom], Watchdog] = {}
+        self._reported_half_writes: set[Span] = set() if pool is None else pool.reported_half_writes
         self._replica_comparisons: dict[object, ReplicaComparison] = {}  # by the method that has made each
         self.abandoned_nodes: dict[str, SimNode] = {}  # the nodes whose first start raised an error, by address
         self.operation_count = 0
@@ -436,6 +440,13 @@ class VirtualCluster:
         if node.shown_as is None or node.shown_as.show_log:
             self.trace.programs[node.address] = node.program.program_ir
         self.notes.node("start" if node.incarnation == 1 else "restart", node)
+
+    def watch_writes(self, node: SimHost, program: Bloom) -> None:
+        """Begin to look for writes of a starting program that do only a part of their work."""
+        if not self.audit.allows(MISSING_ROWS) and (rules := write_rules_of(type(program))) is not None:
+            from bloompy.sim.half_writes.watch import HalfWriteWatch  # imported late, because few programs need it
+
+            HalfWriteWatch(machine_of(program), rules, self._reported_half_writes, lambda error: self.fail(error, node))
 
     def watch_replica(self, node: SimHost) -> FindDifference | None:
         """Begin to compare a starting node with the other replicas of its group. Return None if there is nothing to compare."""

@@ -155,6 +155,7 @@ class ReplicaHost(SimHost):
             self.sim.pool.serve(machine)
         self._watch_invariants(machine)
         machine.share_listeners(self.replica_set.machine)
+        self.sim.watch_writes(self, program)
         super()._take_program(self.replica.log)
 
     def _durable_tables(self) -> dict[str, Schema]:

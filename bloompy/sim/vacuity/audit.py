@@ -24,6 +24,7 @@ from bloompy.program import Bloom
 from bloompy.sim.argument_checks import allowed
 from bloompy.sim.cluster_invariants import blind_spots
 from bloompy.sim.coroutines import unsimulated_io
+from bloompy.sim.half_writes import MISSING_ROWS
 from bloompy.sim.refusing_invariants import REFUSING_INVARIANTS
 from bloompy.sim.replica_comparison import DIFFERENT_REPLICAS
 from bloompy.sim.vacuity import unreached_code
@@ -43,6 +44,7 @@ ALLOWED = (
     "separate classes",
     unsimulated_io.ALLOW,
     DIFFERENT_REPLICAS,
+    MISSING_ROWS,
     REFUSING_INVARIANTS,
 )
 """The names that `Simulation(allow=…)` accepts. Each turns off one kind of report."""
