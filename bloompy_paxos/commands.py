@@ -132,7 +132,7 @@ def status(client: Client, as_json: bool) -> None:
 
     The exit status is 1 if no majority follows a leader, or if the replicas belong to different groups.
     """
-    from bloompy_paxos.status import class_lines, different_groups, troubles_of
+    from bloompy_paxos.status import class_lines, different_groups, failure_lines, troubles_of
 
     statuses = client.status()
     leader = leader_of(statuses)
@@ -142,7 +142,7 @@ def status(client: Client, as_json: bool) -> None:
         write_table(
             [["replica", "role", "follows", "ballot", "decided", "applied", "lag", "log from", "version", "heard"], *_status_rows(statuses)]
         )
-        for line in (*_member_lines(statuses), *class_lines(statuses)):
+        for line in (*_member_lines(statuses), *class_lines(statuses), *failure_lines(statuses)):
             click.echo(line)
         for line in troubles_of(statuses):
             click.echo(line, err=True)

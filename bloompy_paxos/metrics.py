@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from bloompy.monitoring.metrics import Metric, gauge
+from bloompy.monitoring.metrics import Metric, counter, gauge
 from bloompy_paxos.rules.multipaxos import MultiPaxos
 
 
@@ -21,3 +21,6 @@ def log_metrics(log: MultiPaxos) -> Iterator[Metric]:
     yield gauge("bloompy_log_members", "The number of members of the group.", len(members))
     lag_by_member = {peer.node: max(applied - peer.applied, 0) for peer in log.peer if peer.node in members} if log.leading else {}
     yield gauge("bloompy_log_lag_slots", "At the leader: how many slots each member is behind.", lag_by_member, "member")
+    # Only the log of a user's class has verdicts.
+    failed = sum(count.total for count in getattr(log, "verdict_count", ()))
+    yield counter("bloompy_log_failed_commands_total", "Log entries that have failed, because your rules raised an error.", failed)

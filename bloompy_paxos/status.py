@@ -55,6 +55,7 @@ class Status:
         trouble: why the client could not connect to a silent replica, if the reason is known.
         custom_quorum: how many members must vote for a log entry, or 0 if a majority must.
         split_at: the slot at which it has seen that another member has applied other entries, or 0.
+        failed_commands: how many log entries had failed with an error of your rules, from its start until the client connected.
     """
 
     address: str
@@ -73,6 +74,7 @@ class Status:
     trouble: str = field(default="", eq=False)
     custom_quorum: int = field(default=0, eq=False)
     split_at: int = field(default=0, eq=False)
+    failed_commands: int = field(default=0, eq=False)
 
     @property
     def quorums(self) -> Quorums:
@@ -136,6 +138,12 @@ def class_lines(statuses: Iterable[Status]) -> list[str]:
     return [f"classes at {', '.join(addresses)}: {classes or 'none'}" for classes, addresses in replicas_by_classes.items()]
 
 
+def failure_lines(statuses: Iterable[Status]) -> list[str]:
+    """Return a line with the number of failed commands, if there are any."""
+    failed = max((status.failed_commands for status in statuses), default=0)
+    return [f"failed commands: {failed}; the leader's log and its table dead_letter have the errors"] if failed else []
+
+
 def status_of(address: str, row: Any, greeting: Greeting | None = None, trouble: str = "") -> Status:
     """Build a `Status` from a row of the channel `status`, and from the replica's `greeting` in the handshake.
 
@@ -154,4 +162,5 @@ def status_of(address: str, row: Any, greeting: Greeting | None = None, trouble:
         group=greeting.group,
         custom_quorum=greeting.custom_quorum,
         split_at=greeting.split_at or 0,
+        failed_commands=greeting.failed_commands,
     )

@@ -26,6 +26,7 @@ class Greeting:
         custom_quorum: at a replica, how many members must vote for a log entry. It is 0 if a majority must.
         split_at: at a replica, the slot at which it has seen that another member has another log, or 0.
             It is None if the peer compares no logs, as before version 0.4.0.
+        failed_commands: at a replica, how many log entries have failed with an error of the user's rules since its start.
     """
 
     version: str = version()
@@ -35,6 +36,7 @@ class Greeting:
     is_client: bool = False
     custom_quorum: int = 0
     split_at: int | None = None
+    failed_commands: int = 0
 
 
 def version_fault(own: Greeting, peer: Greeting) -> str:

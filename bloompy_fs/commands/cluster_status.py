@@ -248,11 +248,12 @@ def _check_namenodes(partitions: list[list[Standing]]) -> bool:
     Print warnings to standard error, for example about a partition without a leader.
     """
     from bloompy_fs.client.namenode_status import leader_among
-    from bloompy_paxos.status import different_groups, troubles_of
+    from bloompy_paxos.status import different_groups, failure_lines, troubles_of
 
     group_warnings = [warning for statuses in partitions if (warning := different_groups(statuses))]
     troubles = [trouble for statuses in partitions for trouble in troubles_of(statuses)]
-    for line in [*troubles, *group_warnings]:
+    failures = [line for statuses in partitions for line in failure_lines(statuses)]
+    for line in [*troubles, *group_warnings, *failures]:
         click.echo(line, err=True)
     leaderless = [number for number, statuses in enumerate(partitions) if leader_among(statuses) is None]
     for number in leaderless:

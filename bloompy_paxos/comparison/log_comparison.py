@@ -88,9 +88,13 @@ class LogComparison:
         return Health(False, f"the log has split: {difference}; {SPLIT_REMEDY}")
 
     def announce(self, greeting: Greeting) -> Greeting:
-        """Tell members that this replica takes reports, and tell the status commands of a split."""
+        """Tell members that this replica takes reports, and tell the status commands of a split and of failed entries."""
         split_at = min(self._splits().values(), default=0)
-        return greeting if greeting.split_at == split_at else evolve(greeting, split_at=split_at)
+        verdicts = f"{self._log}.verdict_count"
+        failed = sum(count.total for count in self._machine.rows(verdicts)) if verdicts in self._machine.program.by_name else 0
+        if (greeting.split_at, greeting.failed_commands) == (split_at, failed):
+            return greeting
+        return evolve(greeting, split_at=split_at, failed_commands=failed)
 
     def run_round(self) -> None:
         """Forget the members that were removed, and ask the others."""

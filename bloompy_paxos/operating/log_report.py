@@ -7,7 +7,7 @@ from typing import Any
 
 from bloompy.tools.output import data_of
 from bloompy_paxos.operating.running_system import StatusReport
-from bloompy_paxos.status import Status, class_lines, different_groups
+from bloompy_paxos.status import Status, class_lines, different_groups, failure_lines
 
 
 def log_report(partitions: dict[int, Sequence[Status]], find_leader: Callable[[Sequence[Status]], str | None]) -> StatusReport:
@@ -25,6 +25,7 @@ def log_report(partitions: dict[int, Sequence[Status]], find_leader: Callable[[S
             elif status.version:
                 report.remarks.append(f"{status.address} runs, but is not a member")
         report.remarks.extend(line for line in class_lines(statuses) if line not in report.remarks)
+        report.remarks.extend(failure_lines(statuses))
         if leader is None:
             report.problems.append(f"partition {partition} has no leader")
         if warning := different_groups(statuses):

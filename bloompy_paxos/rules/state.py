@@ -154,8 +154,8 @@ class ReplicatedState(Snapshots, CommandClasses, Service, state=("answered", "se
     def fits(self, kind: str, command: Any) -> bool:
         """Return whether the program can serve a request.
 
-        Override this method to reject bad commands before they are decided. If a decided command raised an error, it would fail at every
-        replica, again and again. Commands that are too large or contain a NaN are rejected anyway.
+        Override this method to reject bad commands before they are decided. That is cheaper than an error in a rule, which also fails
+        only its request. Commands that are too large or contain a NaN are rejected anyway.
 
         If this method returns False for a decided command, the replica stops. That can happen only if a replica of another version has
         proposed the command.

@@ -15,9 +15,16 @@ Each of the following files has one class, which inherits from the class in the 
 - `quorum_size`: lets a subclass choose other quorums than majorities.
 - `witnesses`: stops a replica that has lost its store.
 
+The log of a user's class also gets these three (`bloompy_paxos/fallible_programs.py`):
+
+- `amendments`: lets the leader replace a value that no replica has applied.
+- `inquests`: finds out whether an earlier leader, with other code, may have applied it.
+- `verdicts`: replaces an entry on which the user's rules fail. Of the three, begin with this file.
+
 More files add to the state machine instead of the log:
 
 - `adoption`: decides when replicas of different versions begin to use a new feature.
 - `rollout`: holds back the requests that need a user's class, until all replicas have it.
+- `failed_requests`: gives a client the error of the user's rules.
 - `listing`: lists the keys of the key-value store, page by page.
 """
