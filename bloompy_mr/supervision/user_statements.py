@@ -49,9 +49,9 @@ def steering_statements(program: Program) -> frozenset[str]:
 
 def _with_sources(collections: Iterable[str], rules: list[Rule]) -> set[str]:
     """Return these collections, and all from which the rules derive them."""
-    found = set(collections)
-    newest = found
+    reached = set(collections)
+    newest = reached
     while newest:
-        newest = {name for rule in rules if rule.head in newest for name in read_by(rule)} - found
-        found |= newest
-    return found
+        newest = {name for rule in rules if rule.head in newest for name in read_by(rule)} - reached
+        reached |= newest
+    return reached
