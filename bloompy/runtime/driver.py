@@ -84,6 +84,7 @@ from bloompy.runtime.mailbox import mailbox_for
 from bloompy.runtime.outbox import Outbox
 from bloompy.runtime.pending_asks import PendingAsks
 from bloompy.runtime.pending_call import PendingCall, ReplyFuture
+from bloompy.runtime.rehearsals import Rehearsals, wants_rehearsals
 from bloompy.runtime.reply_matching import PendingCalls
 from bloompy.runtime.reply_verdicts import OwnVerdicts
 from bloompy.runtime.tick_coalescing import TickCoalescer
@@ -225,6 +226,8 @@ class Driver:
         self._transport_paused = False  # the mailbox is full, so the transport does not read
         self._after_input: list[tuple[int, Callable[[], None]]] = []  # each function waits until `_taken_input` has reached its number
         self._turn_timer = TurnTimer(self, clock, self.turn)
+        if wants_rehearsals(machine.program):
+            self._tick = Rehearsals(machine, self._tick, self.set_aside).tick  # type: ignore[method-assign]  # Others pay for no test.
         self._bisection = Bisection(machine, self._tick, self._queue_results, self.set_aside)
 
         # The current group commit.

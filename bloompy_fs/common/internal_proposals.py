@@ -58,16 +58,20 @@ FAILED = "failed entry"
 
 TRANSACTIONS = "transactions"
 """The session of the steps of two-phase commit between partitions."""
+TURN = "take the turn"
+"""The operation with which a transaction makes other writes wait, so that its commit can be rehearsed."""
+CUE = "cue for an entry"
+"""Session and operation: apply an entry that has waited for a lock. The request number is the index of that entry."""
 RETURNED = "returned"
 """The session of the entries that give a chunk back to the partition that created it."""
 FORGET = "forget"
 """Session and operation: a participant in two-phase commit forgets the transactions that have ended."""
 
-OWN_SESSIONS = frozenset({OWN, TRANSACTIONS, RETURNED, FORGET, FORSAKE, LAPSE, REVOKE, RECOVERED, CLEAR, BALANCED, ACCESS, LEAP, ROOM})
+OWN_SESSIONS = frozenset({OWN, TRANSACTIONS, RETURNED, FORGET, FORSAKE, LAPSE, REVOKE, RECOVERED, CLEAR, BALANCED, ACCESS, LEAP, ROOM, CUE})
 """All internal sessions. Unlike the sessions of clients, they never acknowledge answers, and never expire."""
 
 OWN_OPERATIONS = frozenset({
-    EXPIRE, FOUND, LEAP, FORSAKE, LAPSE, REVOKE, RECOVERED, CLEAR, BALANCED, ACCESS, ROOM, FORGET, "decide", "end", "returned",
+    EXPIRE, FOUND, LEAP, FORSAKE, LAPSE, REVOKE, RECOVERED, CLEAR, BALANCED, ACCESS, ROOM, FORGET, TURN, CUE, "decide", "end", "returned",
 })  # fmt: skip
 """The operations of internal entries.
 
@@ -80,7 +84,7 @@ OWN_BARRIERS = frozenset({OWN, FORGET, ACCESS, CLEAR})
 These entries still wait for earlier entries, and later entries wait for them.
 """
 
-UNPLACED = frozenset({"decide", "end", "returned", LEAP})
+UNPLACED = frozenset({"decide", "end", "returned", LEAP, TURN, CUE})
 """The operations that need no check for conflicting paths.
 
 Each of them either touches no path, or belongs to a transaction that has already locked its paths. Separate rules decide when these

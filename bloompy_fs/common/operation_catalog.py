@@ -12,7 +12,7 @@ from bloompy import Bloom, frozendict
 from bloompy.errors import DeclarationError, InheritanceConflict
 from bloompy.user_code.ownership import Owner, owner_of
 from bloompy_fs.common.declarations import ACCESSES, is_per_file, operation_of
-from bloompy_fs.common.internal_proposals import ACCESS, ADOPT, OWN_OPERATIONS, OWN_SESSIONS, UNPLACED
+from bloompy_fs.common.internal_proposals import ACCESS, ADOPT, CUE, OWN_OPERATIONS, OWN_SESSIONS, TURN, UNPLACED
 from bloompy_fs.common.log_entry_compatibility import EARLIER_TABLES, EARLIER_WRITES
 from bloompy_fs.common.operation_description import Operation
 from bloompy_fs.common.operations import DIRECTORY, EVERYWHERE, FILE, NOTHING, PREFIX, SOMETHING, TEXT_LIMIT, Route
@@ -34,6 +34,12 @@ def catalog_of(cls: type[Any]) -> OperationCatalog:
 def feature_of_class(cls: type) -> str:
     """Return the feature that stands for a user's class, or "" for one of bloompy's."""
     return "" if owner_of(cls) is Owner.BLOOMPY else class_feature(cls)
+
+
+def _with_whole_moves(ops: frozenset[str]) -> frozenset[str]:
+    """If a set has one of the operations that move a file between partitions, add the others."""
+    moves = {"rename", "give", "take"}
+    return ops | moves if ops & moves else ops
 
 
 class OperationCatalog:
@@ -111,6 +117,13 @@ class OperationCatalog:
         """The operations whose log entries need no tick of their own."""
         if self._one_write_per_tick is not None:
             self.sharing_ticks = frozenset() if self._one_write_per_tick else OWN_OPERATIONS.union(self.operations)
+
+    def note_interfering(self, interfering: frozenset[str]) -> None:
+        """Complete the catalog of a user's class in partitions. `interfering` has the operations that change what its rules use."""
+        self.rehearsed = _with_whole_moves(self.shares - self.unwatched)
+        """The operations whose transactions need a rehearsal (`several/rehearsing.py`)."""
+        self.held_by_turns = tuple(sorted(_with_whole_moves(interfering) - {CUE} | {TURN, ADOPT}))
+        """The operations that wait from a rehearsal until its decision."""
 
     def _where(self, condition: Callable[[Operation], object]) -> frozenset[str]:
         """Return the names of the operations that meet a condition."""

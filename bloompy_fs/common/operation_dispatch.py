@@ -41,6 +41,7 @@ _OPTIONAL_VIEWS = ("checked_request", "write_outcome")
 _HOOKS = (
     *("belonging", "refused_request", "own_request", "unadopted_feature", "before_turns", "queue_may_stall", "doubtful_change"),
     *("barred_from_chain", "barred_from_copy", "without_target"),
+    *("uncued_entry", "parked_entry", "needs_rehearsal", "before_rehearsals"),
 )
 """Only subclasses fill these collections."""
 
@@ -84,7 +85,10 @@ def declared(cls: type[Operations], program: Program) -> Program:
     if catalog.takes_turns:
         from bloompy_fs.common.watched_operations import RequestFlow  # bloompy's own servers start faster without it.
 
-        catalog.note_unwatched(RequestFlow(cls, program).unwatched_operations())
+        flow = RequestFlow(cls, program)
+        catalog.note_unwatched(flow.unwatched_operations())
+        if "running_rehearsal" in program.by_name:
+            catalog.note_interfering(flow.interfering_operations())
     return program
 
 

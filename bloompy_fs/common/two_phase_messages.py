@@ -72,6 +72,14 @@ def share_fault(catalog: OperationCatalog, number: int, op: str, path: str, args
     return catalog.operations[op].arguments_fault(path, args) if op in catalog.shares else "ENOSYS"
 
 
+def rehearsal_number(tx: int) -> int:
+    """Return the number of the instruction to rehearse a transaction.
+
+    No real step has this number, but it looks like a prepare. So a partition of 0.3.0 answers ENOSYS, as for any unknown operation.
+    """
+    return STEPS * (-1 - tx) + PREPARE
+
+
 def with_words(code: str, result: tuple[Any, ...]) -> str:
     """Return the code for a decision to abort: the errno name of a vote, then a space and the vote's message, if it has one."""
     return " ".join((code, *map(str, result)))

@@ -72,6 +72,30 @@ class RequestFlow:
                     unvisited += self._rules_by_head[name]
         return unwatched
 
+    def interfering_operations(self) -> frozenset[str]:
+        """Return the operations that can change a table which the user's rules read or change for the share of a transaction."""
+        steps = self._catalog.shares | {"decide"}
+        unvisited = []
+        for rule in filter(is_users_rule, self._program.rules):
+            if (causes := self.causes_of(rule)) is None or causes & steps:
+                unvisited += [rule.head, *(reference.collection for reference in references(rule, {}))]
+        interfering: set[str] = set()
+        visited = {"", "leads"}
+        while unvisited:
+            name = unvisited.pop()
+            # The rows of a request itself are safe, because its paths are locked.
+            if name in visited or self._causes_in(name) is not None:
+                continue
+            visited.add(name)
+            for rule in self._rules_by_head[name]:
+                if (causes := self.causes_of(rule)) is not None:
+                    interfering |= causes
+                    continue
+                for reference in references(rule, {}):
+                    interfering |= self._causes_in(reference.collection) or set()
+                    unvisited.append(reference.collection)
+        return frozenset(interfering - (self._catalog.reads - OWN_OPERATIONS) - {USERS_TIMER})
+
     def causes_of(self, rule: Rule) -> frozenset[str] | None:
         """Return the operations for whose requests a rule may derive rows, and perhaps `USERS_TIMER`.
 

@@ -17,10 +17,10 @@ after all other partitions have declared that none of their files has the chunk.
 from bloompy import channel, row, rule, scratch, table
 from bloompy_fs.common.internal_proposals import RETURNED
 from bloompy_fs.placement import home_of, index_of
-from bloompy_fs.rules.several.transactions import Transactions
+from bloompy_fs.rules.several.rehearsing import Rehearsing
 
 
-class Lending(Transactions):
+class Lending(Rehearsing):
     """Records which chunks are lent to other partitions, and gives back the chunks of other partitions."""
 
     # A borrowed chunk that no file here uses any more. Its home has not yet confirmed the return.

@@ -3,7 +3,7 @@
 from bloompy import agg, row, rule, scratch, table
 from bloompy_fs.common.operations import MEMBERS
 from bloompy_fs.rules.several.backing_up import BackingUp
-from bloompy_fs.rules.several.replicated import ReplicatedNameNode
+from bloompy_fs.rules.several.cues import Cues
 
 
 class PartitionedNameNode(BackingUp):
@@ -16,9 +16,7 @@ class PartitionedNameNode(BackingUp):
     """
 
 
-class ReplicatedPartition(
-    ReplicatedNameNode, BackingUp, state=("transaction", "share", "decision", "prepared", "horizon", "lent", "returning")
-):
+class ReplicatedPartition(Cues):
     """One of several NameNodes that form a partition.
 
     Its members change as those of any replicated NameNode do. A later member has no `members`, but the same `partitions` as the first ones.

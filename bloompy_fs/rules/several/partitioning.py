@@ -75,7 +75,15 @@ class Partitioning(NameNode):
         # locked. So no client sees a change on one partition, and then misses it on another.
         self.lock_in <= ((parent_of(k.path),) for k in self.lock)
         self.peek <= self.ready_read
-        self.peek <= self.delayed
+        if self._ops.takes_turns:
+            # A user's rule may fail for a read that has waited, too. So that read passes through `wings/mistakes.py` again.
+            for d in self.delayed:
+                if any(self.lock(path=over) for over in lineage(d.path)) or (d.op in self._ops.at_contents and d.path in self.lock_in):
+                    self.barred <= row(d)
+                else:
+                    self.answerable_read <= d
+        else:
+            self.peek <= self.delayed
         self.barred <= (row(r) for r in self.peek for over in lineage(r.path) if self.lock(path=over))
         self.barred <= (row(r) for r in self.peek if r.op in self._ops.at_contents and r.path in self.lock_in)
         self.delayed <+ (r for r in self.peek if r in self.barred)

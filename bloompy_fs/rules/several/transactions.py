@@ -12,7 +12,7 @@ Each step is an entry in the log of its partition:
 3. Decide, at the coordinator: after all votes have arrived, or after a timeout, this entry commits or aborts the transaction for good.
    The client gets its answer.
 4. Decide, at each participant: after a commit, it applies its share by the ordinary rules of that operation. It unlocks the paths.
-   It cannot refuse any more, so all checks belong to the steps before.
+   It cannot refuse any more, so all checks belong to the steps before. `rehearsing.py` adds such steps for a user's subclass.
 5. End: when all participants have confirmed, the coordinator deletes its records.
 
 The steps prepare, decide and end of transaction number T are the requests 3T, 3T + 1 and 3T + 2 of the session `TRANSACTIONS`.
@@ -25,7 +25,8 @@ puts conflicting transactions into one order. At a participant, a transaction ca
 """
 
 from bloompy import agg, channel, invariant, param, periodic, row, rule, scratch, table
-from bloompy_fs.common.internal_proposals import FORGET, OWN_BARRIERS, RETURNED, TRANSACTIONS
+from bloompy_fs.common.extension_checks import RULE_FAILED, failure_words
+from bloompy_fs.common.internal_proposals import FAILED, FORGET, OWN_BARRIERS, RETURNED, TRANSACTIONS, TURN
 from bloompy_fs.common.log_entry_compatibility import EARLIER_WRITES
 from bloompy_fs.common.operations import paths_sought
 from bloompy_fs.common.paths import ROOT, TRASH, lineage, name_of, parent_of
@@ -123,6 +124,10 @@ class Transactions(Moving):
     prompted = scratch("tx")
     # The transaction must abort with this error code, usually because a partition has voted no.
     objection = scratch("tx -> code", default="")
+    # The votes do not suffice to commit this transaction, because a user's rules watch it. `Rehearsing` fills it.
+    needs_rehearsal = scratch("tx")
+    # Has a row while a replica of this partition may know no rehearsals.
+    before_rehearsals = scratch("feature")
     # The file that this transaction moves. The file's old partition has sent the file's metadata with its vote.
     freight = scratch("tx -> cargo", default=())
     # The decision that the coordinator proposes in this tick.
@@ -245,7 +250,7 @@ class Transactions(Moving):
         # Check this again when the entry is applied. A prepare may reach the log twice, or after the abort, or after the transaction is
         # forgotten. It must not take locks then, because no later entry would release them.
         self.trial <= (row(d, tx=d.reqid // STEPS) for d in self.decree(session=TRANSACTIONS)
-                       if d.reqid % STEPS == PREPARE and d not in self.answered
+                       if d.reqid % STEPS == PREPARE and d.op != FAILED and d not in self.answered
                        and (TRANSACTIONS, d.reqid + 1) not in self.answered and d.reqid >= STEPS * self.horizon.tx)
 
     @rule
@@ -254,7 +259,8 @@ class Transactions(Moving):
         for i in self.instruct:
             if i.op not in EARLIER_WRITES and i.number % STEPS == PREPARE and self.leads and (TRANSACTIONS, i.number) not in self.answered:
                 if i.op not in self._ops.shares or len(i.args) != len(self._ops.operations[i.op].sent):
-                    self.unloggable_share <= row(i, code="ENOSYS", result=())
+                    if not (i.op == TURN and self._ops.takes_turns and not self.before_rehearsals):
+                        self.unloggable_share <= row(i, code="ENOSYS", result=())
                 else:
                     self.unloggable_share <= (row(i, code=code, result=())
                                               for code in [share_fault(self._ops, i.number, i.op, i.path, i.args)] if code)
@@ -329,7 +335,8 @@ class Transactions(Moving):
         # Once all votes have arrived, commit unless a partition objects. If votes are still missing after the timeout, abort.
         self.resolved <= (row(t, commit=t not in self.objection, cargo=() if t in self.objection else self.freight[t].cargo,
                               code=self.objection[t].code)
-                          for p in self.prompted for t in self.transaction(p) if not self.missing(tx=t.tx))
+                          for p in self.prompted for t in self.transaction(p) if not self.missing(tx=t.tx)
+                          and (t not in self.needs_rehearsal or t in self.objection))
         self.resolved <= (row(t, commit=False, cargo=(), code=UNREACHED) for r in self.retry for t in self.transaction
                           if r.time - t.time > self.transaction_timeout_s and self.missing(tx=t.tx))
         # This is only a proposal. Conflicting decisions may reach the log, and the first one to be applied wins.
@@ -393,12 +400,14 @@ class Transactions(Moving):
     @rule
     def show_transactions_to_subclasses(self) -> None:
         # A write that needs a transaction ends at the coordinator: at once if it is hopeless, or else with the decision.
+        # If a user's rule has failed for it, no rule sees it again.
         self.write_outcome <= (row(b, index=b.tx, code=v.code, arguments=self._ops.named_arguments(b.op, b.args),
                                    target=added_path(b.op, b.path, v.code, v.result), user=user_of(b.session) or self.superuser.user)
                                for b in self.begins if b not in self.begun for v in self.verdict(b))
         self.write_outcome <= (row(t, index=t.tx, code=v.code, arguments=self._ops.named_arguments(t.op, self._ops.as_logged(t.op, t.args)),
                                    target=added_path(t.op, t.path, v.code, v.result), user=user_of(t.session) or self.superuser.user)
-                               for r in self.ruling for t in self.transaction(r) for v in self.verdict(t))
+                               for r in self.ruling if not r.code.startswith(f"{RULE_FAILED} {failure_words('')}")
+                               for t in self.transaction(r) for v in self.verdict(t))
 
     @rule
     def say_decide(self) -> None:

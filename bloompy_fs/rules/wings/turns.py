@@ -27,6 +27,8 @@ class Turns(Sessions):
     before_turns = scratch("feature")
     # Has a row while an entry may have to wait for a later one, such as the decision of a transaction. `queue` then has all entries.
     queue_may_stall = scratch("why")
+    # An entry that waits for a later one, even if it is not `blocked` (see `several/cues.py`).
+    uncued_entry = scratch("index")
     # The earliest entry in `waiting`.
     first_waiting_entry = scratch("-> index")
     # The earliest entry in `waiting` whose operation needs a tick of its own.
@@ -64,8 +66,10 @@ class Turns(Sessions):
         if self._ops.takes_turns:
             self.solo_entry <= (q.index for q in self.queue if q.op not in self._ops.sharing_ticks and not self.before_turns)
             self.first_solo_entry <= (agg.min(s.index) for s in self.solo_entry)
-            self.due_entry <= (q for q in self.queue if q.index < self.first_solo_entry.index and q not in self.blocked)
+            self.due_entry <= (q for q in self.queue if q.index < self.first_solo_entry.index and q not in self.blocked
+                               and q not in self.uncued_entry)
             # If a lock blocks the first solo entry, later entries must pass it. They do so one by one, and so in one order at all replicas.
-            self.first_unblocked_entry <= (agg.min(q.index) for s in self.first_solo_entry for q in self.queue if q not in self.blocked)
+            self.first_unblocked_entry <= (agg.min(q.index) for s in self.first_solo_entry for q in self.queue
+                                           if q not in self.blocked and q not in self.uncued_entry)
             self.due_entry <= (q for f in self.first_unblocked_entry for q in self.queue(f.index))
             self.waiting <+ (d for d in self.decided if d.index not in self.decree)

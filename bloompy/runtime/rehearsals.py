@@ -1,0 +1,83 @@
+"""Lets a program find out whether a tick would fail, before it promises to run that tick. Partitions do so before they commit.
+
+The program sends a row to its loopback `wanted_rehearsal`. Before that row arrives, the node runs a *rehearsal*: a tick whose only input
+is the same row in `running_rehearsal`, and in which all other work waits (`blame.py`). A rehearsal is always rolled back. If it has
+failed, the row arrives together with a row in `failed_rehearsal`, which has the row's first column and the error.
+
+The program must change a durable table in every rehearsal, because the node rolls the tick back by refusing its commit.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from bloompy.engine.machine import Machine
+from bloompy.engine.rows.tick_types import DurableChanges, PlainRow, Tick, TickBatch
+from bloompy.ir.nodes import Program
+from bloompy.runtime.blame import error_text, held_work
+from bloompy.stores.canonical_key_bytes import new_key_bytes
+from bloompy.transports.row_codec import RowCodec
+
+WANTED = "wanted_rehearsal"
+RUNNING = "running_rehearsal"
+FAILED = "failed_rehearsal"
+
+
+def wants_rehearsals(program: Program) -> bool:
+    """Return whether a rule of the program can ask for a rehearsal."""
+    return RUNNING in program.by_name and any(rule.head == WANTED for rule in program.rules)
+
+
+class _Passed(Exception):
+    """Rolls back a rehearsal that has reached its commit."""
+
+
+class Rehearsals:
+    """Runs the rehearsals that the input of a tick asks for, and then the tick.
+
+    Args:
+        machine: the running program.
+        tick: runs one tick for good.
+        set_aside: makes a dead letter of a row, with its error.
+    """
+
+    def __init__(self, machine: Machine, tick: Callable[[TickBatch], Tick], set_aside: Callable[[str, PlainRow, Exception], None]) -> None:
+        self._machine = machine
+        self._tick = tick
+        self._set_aside = set_aside
+        self._held_work = {name: tuple(rows) for name, rows in held_work(machine.program).items()}
+        self._codecs: dict[str, RowCodec] = {}
+
+    def tick(self, batch: TickBatch) -> Tick:
+        """Run one tick. The errors of its rehearsals are part of its input, so a recording replays without them."""
+        if WANTED not in batch.events:
+            return self._tick(batch)
+        errors = {row: error for row in batch.events[WANTED] if (error := self._error_of(row, batch)) is not None}
+        if not errors:
+            return self._tick(batch)
+        events = {**batch.events, FAILED: tuple((row[0], error_text(error)) for row, error in errors.items())}
+        tick = self._tick(TickBatch(batch.step, batch.now, batch.rand, batch.changes, events))
+        for row, error in errors.items():
+            self._set_aside("entry", row, error)
+        return tick
+
+    def _error_of(self, row: PlainRow, batch: TickBatch) -> Exception | None:
+        """Run a rehearsal. Even an error that other replicas may not get counts, because the program has promised nothing yet."""
+        try:
+            self._machine.run(TickBatch(batch.step, batch.now, batch.rand, {}, {**self._held_work, RUNNING: (row,)}), self._refuse_commit)
+        except _Passed:
+            return None
+        except Exception as error:
+            return error
+        raise AssertionError("a rehearsal has changed no durable table, so it was not rolled back")
+
+    def _refuse_commit(self, change: DurableChanges) -> None:
+        """Raise the error that a store would raise for these rows, or else `_Passed`."""
+        for name, rows in change.upserted.items():
+            schema = self._machine.program.by_name[name].schema
+            if name not in self._codecs:
+                self._codecs[name] = RowCodec(name, schema)
+            self._codecs[name].encode(rows)
+            for row in rows:
+                new_key_bytes(name, schema, row)
+        raise _Passed
