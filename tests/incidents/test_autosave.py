@@ -122,10 +122,11 @@ class Doomed(Bloom):
     @rule
     def rules(self):
         self.count <+ self.go
+        self.count <+ ((one.n + 1,) for one in self.count)
 
     @invariant
     def small(self):
-        (one for one in self.count if one.n > 2)
+        (one for one in self.count if one.n > 20)  # further than a node looks ahead
 
 
 def test_a_node_that_an_error_ends_saves_it(tmp_path: Path) -> None:

@@ -77,7 +77,7 @@ class Doomed(Bloom):
 
     @invariant
     def small(self):
-        (one for one in self.count if one.n > 2)
+        (one for one in self.count if one.n > 20)  # further than a node looks ahead
 
 
 def test_a_node_that_an_error_ends_keeps_its_recording() -> None:
@@ -87,7 +87,7 @@ def test_a_node_that_an_error_ends_keeps_its_recording() -> None:
         wait_for(lambda: node.state != "running", "its end")
     (window,) = RecordingReader(node.recorder.directory).windows()
     shutil.rmtree(node.recorder.directory)
-    assert [tick.inserted for tick in window.ticks] == [{"count": [(n,)]} for n in range(3)]
+    assert [tick.inserted for tick in window.ticks] == [{"count": [(n,)]} for n in range(20)]
     assert "small" in window.failures[0].error
     assert "small" in window.ended[1]
 

@@ -149,6 +149,7 @@ def test_what_fails_is_set_aside_and_all_else_takes_part(
 
 def test_a_tick_that_fails_without_input_ends_the_node_and_blames_no_message() -> None:
     rig = Rig(Doomed())
+    rig.driver.machine.look_ahead(False)  # as for an error that is too far ahead
     rig.run()
     rig.program.limit.insert((1,))
     rig.driver.turn()

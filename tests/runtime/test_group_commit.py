@@ -154,6 +154,7 @@ def test_after_a_failed_synchronisation_nothing_is_sent_tried_again_or_shown(sto
 
 def test_a_tick_that_ends_the_node_does_not_take_back_those_before_it(store: Counting) -> None:
     rig = started(Doomed(), store)
+    rig.driver.machine.look_ahead(False)  # as for an error that is too far ahead
     rig.program.limit.insert((3,))
     rig.run()
     assert [type(error) for error in rig.failures] == [ZeroDivisionError]
