@@ -5,7 +5,6 @@ from __future__ import annotations
 import errno
 from collections.abc import Callable, Iterator
 from contextlib import closing
-from functools import partial
 from typing import Any
 
 import pytest
@@ -155,9 +154,10 @@ def test_a_rehearsal_holds_until_the_commit_despite_restarts_and_other_writes(wo
     coordinator = world.leader(0)
     laggards = [address for address in participants if address != cluster.leader(1)][:1]
     transaction = world.begin("/0", "twin")
-    sim.must(partial(len, coordinator.rehearsal_vote), within_s=5)
+    sim.must(lambda: len(coordinator.rehearsal_vote) > 0, within_s=5)
     for address in coordinators + participants:
         cluster.kill_namenode(address)
+    sim.run(for_s=0.1)  # A decision that is on its way gets lost.
     for address in participants:
         if address not in laggards:
             cluster.start_namenode(address)
@@ -184,9 +184,30 @@ def test_others_go_on_while_a_vote_is_missing_and_a_read_that_has_waited_fails_a
     participant = world.cluster.leader(1)
     world.cluster.kill_namenode(participant)
     transaction = world.begin("/0/d", "everywhere")
-    world.sim.must(partial(len, world.leader(0).lock), within_s=5)
+    world.sim.must(lambda: len(world.leader(0).lock) > 0, within_s=5)
     world.label("/0/f", "local")
     reads = [world.begin("/0/d", text, Labels.to_divide) for text in ("read 0", "harmless")]
     world.sim.must(lambda: len(world.leader(0).delayed) == len(reads), within_s=5)
     world.cluster.start_namenode(participant)
     assert [code() for code in (transaction, *reads)] == ["", "EBADMSG", ""]
+
+
+@pytest.mark.parametrize("world", [1], indirect=True)
+def test_a_commit_waits_for_a_class_that_has_broken_since_its_rehearsal(world: World) -> None:
+    cluster = world.cluster
+    coordinator = world.leader(0)
+    participant = cluster.leader(1)
+
+    def restart(is_mended: bool) -> None:
+        cluster.kill_namenode(participant)
+        cluster.start_namenode(participant, is_mended=is_mended)
+
+    restart(is_mended=True)
+    transaction = world.begin("/0", "write 1")
+    world.sim.must(lambda: len(coordinator.rehearsal_vote) > 0, within_s=5)
+    restart(is_mended=False)
+    assert transaction() == ""
+    world.sim.must(lambda: len(cluster.namenodes[participant].dead_letter) > 0, within_s=5)
+    assert world.fs.exists("/1/f")
+    restart(is_mended=True)
+    assert world.labels() == {(0, "write 1"), (1, "write 1")}
