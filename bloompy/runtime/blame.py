@@ -6,11 +6,13 @@ are innocent. So the program and its modules may declare an input `blamed_work(w
     ("entry", "")       Apply no log entry in this tick.
     ("entry", error)    The next entry has failed when it was alone.
     ("trouble", error)  It has failed with an error that other replicas may not get. This row comes together with ("entry", "").
+    ("later", "")       The entry has failed only because a later tick could not bear its rows.
     ("reads", "")       Answer no read in this tick, but keep the reads.
     ("read", "")        Answer one of the kept reads nevertheless.
     ("read", error)     That read has failed.
 
 The program names that read, or the failed entry, in its scratch `suspect_work(what -> request)`. The request becomes a dead letter.
+A row "acknowledged" there says that the entry must not fail. Its error then ends the node.
 If a message itself is at fault, the program gets it in the input `blamed_message(channel, row -> error)`, and can tell the sender.
 """
 
@@ -20,6 +22,7 @@ from collections.abc import Callable
 from functools import cached_property
 
 from bloompy.engine.machine import Machine
+from bloompy.engine.rows.next_state_errors import is_from_next_state
 from bloompy.engine.rows.tick_types import PlainRow, Tick, TickBatch
 from bloompy.errors import IncompatibleVersion, StoreError
 from bloompy.ir.nodes import Program
@@ -104,11 +107,12 @@ class Blame:
         """Run the next entry without any input, so that its outcome depends only on the log, the state and the code."""
         if (error := self._attempt({"reads": ""}, now)) is not None:
             what = "trouble" if isinstance(error, LOCAL_ERRORS) else "entry"
-            self._fail("entry", error, {**_HELD, what: error_text(error)}, now)
+            timing = {"later": ""} if is_from_next_state(error) else {}
+            self._fail("entry", error, {**_HELD, **timing, what: error_text(error)}, now)
 
     def _fail(self, what: str, error: Exception, orders: dict[str, str], now: float) -> None:
         """Let the program fail a request, and make a dead letter of it. If the tick fails even so, the error ends the node."""
-        if self._attempt(orders, now) is not None:
+        if self._attempt(orders, now) is not None or self._suspects("acknowledged"):
             raise error
         for request in self._suspects(what):
             self._set_aside(what, request, error)

@@ -9,6 +9,7 @@ The new leader asks for them. It may amend the slot if no member has learned it,
 - The entry is known to fail in the ballot's edition. That is the usual case, since the new leader has the same edition.
 - The ballot's leader answers, and was *careful*: it has fsynced each entry's effects before the reply. So no crash made it forget one.
 - The edition is unknown, because the ballot is from release 0.3.0 or earlier, and all members answer.
+  That does not hold if only a later tick would fail. Such a release did not look ahead, so it has acknowledged the entry.
 
 Otherwise the log waits at this slot, until a replica leads that can apply the entry or has the missing edition.
 """
@@ -47,7 +48,11 @@ class Inquests(Amendments):
     failing_edition = table("slot: int, stamp: tuple, edition: str")
     # An `inquest_answer` that this leader has received.
     inquest_record = table("ballot: tuple, slot: int, member: str, suspects: frozenset, is_careful: bool")
+    # The entry of this slot fails here only because a view or an invariant cannot bear its rows. `verdicts.py` fills it.
+    unbearable_slot = table("slot: int")
 
+    # A leader that did not look ahead may have acknowledged this row of `unbearable_slot`.
+    acknowledged_slot = scratch("slot")
     # The leader of `ballot` wants to amend this tentative value. `verdicts.py` fills it.
     to_amend = scratch("ballot, slot -> value")
     # The members that have answered the inquest about that slot.
@@ -117,5 +122,8 @@ class Inquests(Amendments):
                                 for leader, edition in r.suspects
                                 if not self.inquest_record(ballot=i.ballot, slot=i.slot, member=leader, is_careful=True)
                                 and (edition or not i.members.issuperset(self.config.members)))
+        # Another member may just have missed the ballot's edition. A leader lacks its own only if it had none.
+        self.acknowledged_slot <= (u for u in self.unbearable_slot for r in self.inquest_record(slot=u.slot)
+                                   if (r.member, "") in r.suspects)
         self.amendable <= (a for a in self.to_amend for i in self.inquest_members(a) for c in self.config
-                           if self.is_elected_by(i.members, c.members, c.coming) and not self.suspect_leader)
+                           if self.is_elected_by(i.members, c.members, c.coming) and not (self.suspect_leader or self.acknowledged_slot))

@@ -78,6 +78,14 @@ class Verdicts(Inquests, stages=[with_blame]):
         self.failed_entry <- (f for f in self.failed_entry if f.slot <= self.applied.slot)
 
     @rule
+    def keeping_acknowledged_entries(self) -> None:
+        self.unbearable_slot <+ (e.slot for b in self.blamed_work("later") for e in self.next_entry)
+        self.unbearable_slot <- (u for u in self.unbearable_slot if u.slot <= self.applied.slot)
+        # Only mended rules can go on without losing that write. So the entry runs once more, and its error then ends the node.
+        self.failed_entry <- (a.slot for a in self.acknowledged_slot)
+        self.suspect_work <= (("acknowledged", ()) for b in self.blamed_work("later") if self.acknowledged_slot)
+
+    @rule
     def amending_failed_entries(self) -> None:
         # A ballot can amend a slot only once. If even the verdict fails, the next ballot empties the slot.
         self.to_amend <= (t for f in self.failed_entry if f.error and f.value[1] for b in self.leads(ballot=self.promised.ballot)
