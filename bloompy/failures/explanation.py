@@ -62,7 +62,12 @@ def failure_subjects(sim: SimulationCore, error: BaseException | None) -> Iterat
     if not len(sim.trace):
         return
     if isinstance(error, DeadLetter):
-        answers = () if error.letter is None else explain_dead_letter(cluster_of(sim), error.letter, sim.now, error.__cause__)
+        if error.letter is None:
+            return
+        address, collection, row = error.letter
+        # The trace shows the replicas of a partition as one node.
+        shown = sim.hosts[address].shown_as or sim.hosts[address]
+        answers = explain_dead_letter(cluster_of(sim), (shown.address, collection, row), sim.now, error.__cause__)
         for why in islice(answers, MAX_ROWS):
             yield FailureSubject(why, f"sim.why{(why.root.node, why.root.collection, why.root.row)!r}")
         return

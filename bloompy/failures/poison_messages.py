@@ -27,6 +27,8 @@ def explain_dead_letter(
     """
     node, collection, row = letter
     prover = cluster.prover(node, cluster.runs_of(node)[-1].incarnation)
+    if collection not in prover.program.schemas:  # A log entry or a read has failed, and not a message.
+        return
     names = prover.program.schemas[collection].names
     failed_tick = prover.replay.last + 1
     fact = Fact(node, prover.incarnation, failed_tick, collection, row, time, names)

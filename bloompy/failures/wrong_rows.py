@@ -12,8 +12,10 @@ from types import CodeType
 
 from attrs import Factory, define
 
+from bloompy.base.human_readable_text import short_place
 from bloompy.engine.provenance.answers import Fact, Why
-from bloompy.errors import ClusterViolation, InvariantViolation, NoProgress, UsageError
+from bloompy.errors import ClusterViolation, DeadLetter, InvariantViolation, NoProgress, UsageError
+from bloompy.errors.rule_notes import rule_lines
 from bloompy.failures.explanation import failure_subjects
 from bloompy.failures.run_steps import SteppedRun, without_times
 from bloompy.failures.stale_rows import stale_row_note
@@ -158,6 +160,9 @@ def _compare_with_twin(run: SteppedRun, held: dict[tuple[str, str], list[Fact]],
 
 def _ask_the_condition(run: SteppedRun, error: BaseException, wrong: WrongRows) -> None:
     """Add the rows to `wrong` that the error names, or that the source of the condition points to."""
+    if isinstance(error, DeadLetter) and (lines := rule_lines(error.__cause__ or error)):
+        rule, at, place = lines[0].partition(" at ")
+        wrong.lines += [rule + at + (place and short_place(place)), *lines[1 : 1 + _FEW_ROWS]]
     for subject in failure_subjects(run.sim, error):
         answer = subject.answer
         if not isinstance(answer, Why):

@@ -343,13 +343,11 @@ class CrossNodeProvenance(ABC):
         For example, its tick failed and the message became a dead letter.
         """
         deliveries = self._unread.get(fact.node, {}).get((fact.collection, fact.row), ())
-        messages = [self._message(event, fact) for event in deliveries]
-        return tuple(
-            derivation
-            for message in messages
-            if message.tick
-            for derivation in self.prover(message.source, message.incarnation).sent(fact, message)
-        )
+        derivations: list[Derivation] = []
+        for message in (self._message(event, fact) for event in deliveries):
+            by_rules = list(self.prover(message.source, message.incarnation).sent(fact, message)) if message.tick else []
+            derivations += by_rules or [Derivation(fact, "received", message=message, inserted_by=self.send_site(fact, message))]
+        return tuple(derivations)
 
     def _message(self, event: Event, fact: Fact) -> Message:
         """Return the `Message` by which a "deliver" event brought a fact. Its `tick` is 0 if the sending tick is unknown."""

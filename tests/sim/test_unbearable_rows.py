@@ -12,6 +12,7 @@ import pytest
 from bloompy import Bloom, Node, channel, interface, invariant, row, rule, scratch, table
 from bloompy.engine.machine import Machine
 from bloompy.errors import DeadLetter, DoubtfulTest, InvariantViolation, KeyConflict, RequestFailed
+from bloompy.search.failure_report import report_of
 from bloompy.search.running import run_once
 from bloompy.sim.exploring import Model
 from bloompy.stages import partitioned
@@ -129,6 +130,18 @@ def test_a_default_simulation_fails_and_names_the_rule(shape, seat):
         book(sim, ("eve", seat))
     assert type(caught.value.__cause__ or caught.value) is ERRORS[seat]
     assert names_the_rule("".join(traceback.format_exception_only(caught.value)))
+
+
+@pytest.mark.parametrize(("shape", "seat"), [("one", 0), pytest.param("both", 1, marks=pytest.mark.slow)])
+def test_the_report_of_a_campaign_names_the_rule_the_request_and_its_sender(shape, seat):
+    def campaign(sim):
+        opened(sim, CLASSES[shape])
+        book(sim, ("eve", seat))
+
+    report = str(report_of(run_once(campaign), "run 1 failed", "campaign"))
+    assert names_the_rule(report)
+    assert f"fails on book(office, client, Tosca, eve, {seat})" in report
+    assert "inserted from outside" not in report
 
 
 def test_allowing_dead_letters_does_not_silence_an_invariant():
