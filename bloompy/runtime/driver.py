@@ -226,8 +226,9 @@ class Driver:
         self._transport_paused = False  # the mailbox is full, so the transport does not read
         self._after_input: list[tuple[int, Callable[[], None]]] = []  # each function waits until `_taken_input` has reached its number
         self._turn_timer = TurnTimer(self, clock, self.turn)
+        # We replace the method, so that the ticks of other programs need no test for rehearsals.
         if wants_rehearsals(machine.program):
-            self._tick = Rehearsals(machine, self._tick, self.set_aside).tick  # type: ignore[method-assign]  # Others pay for no test.
+            self._tick = Rehearsals(machine, store, self._tick, self.set_aside).tick  # type: ignore[method-assign]
         self._bisection = Bisection(machine, self._tick, self._queue_results, self.set_aside)
 
         # The current group commit.

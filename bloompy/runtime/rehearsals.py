@@ -12,11 +12,10 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from bloompy.engine.machine import Machine
-from bloompy.engine.rows.tick_types import DurableChanges, PlainRow, Tick, TickBatch
+from bloompy.engine.rows.tick_types import Commit, DurableChanges, PlainRow, Tick, TickBatch
+from bloompy.interfaces import Store
 from bloompy.ir.nodes import Program
 from bloompy.runtime.blame import error_text, held_work
-from bloompy.stores.canonical_key_bytes import new_key_bytes
-from bloompy.transports.row_codec import RowCodec
 
 WANTED = "wanted_rehearsal"
 RUNNING = "running_rehearsal"
@@ -37,16 +36,23 @@ class Rehearsals:
 
     Args:
         machine: the running program.
+        store: the node's store. If it can refuse values, its method `check_values` must raise that error without writing.
         tick: runs one tick for good.
         set_aside: makes a dead letter of a row, with its error.
     """
 
-    def __init__(self, machine: Machine, tick: Callable[[TickBatch], Tick], set_aside: Callable[[str, PlainRow, Exception], None]) -> None:
+    def __init__(
+        self,
+        machine: Machine,
+        store: Store | None,
+        tick: Callable[[TickBatch], Tick],
+        set_aside: Callable[[str, PlainRow, Exception], None],
+    ) -> None:
         self._machine = machine
         self._tick = tick
         self._set_aside = set_aside
         self._held_work = {name: tuple(rows) for name, rows in held_work(machine.program).items()}
-        self._codecs: dict[str, RowCodec] = {}
+        self._check_values: Commit | None = getattr(store, "check_values", None)
 
     def tick(self, batch: TickBatch) -> Tick:
         """Run one tick. The errors of its rehearsals are part of its input, so a recording replays without them."""
@@ -72,12 +78,7 @@ class Rehearsals:
         raise AssertionError("a rehearsal has changed no durable table, so it was not rolled back")
 
     def _refuse_commit(self, change: DurableChanges) -> None:
-        """Raise the error that a store would raise for these rows, or else `_Passed`."""
-        for name, rows in change.upserted.items():
-            schema = self._machine.program.by_name[name].schema
-            if name not in self._codecs:
-                self._codecs[name] = RowCodec(name, schema)
-            self._codecs[name].encode(rows)
-            for row in rows:
-                new_key_bytes(name, schema, row)
+        """Raise the error that the store would raise for these rows, or else `_Passed`."""
+        if self._check_values is not None:
+            self._check_values(change)
         raise _Passed

@@ -263,8 +263,15 @@ class DiskStore:
             name: [_decode_row(codec, row) for _, row in sorted(stored_rows.get(name, {}).items())] for name, codec in self._codecs.items()
         }
 
+    def check_values(self, change: DurableChanges) -> None:
+        """Raise the error that `write` would raise for a value in these changes, but write nothing."""
+        self._entries_of(change)
+
     def write(self, change: DurableChanges) -> None:
         """Encode the changes of a tick and buffer them. They are not durable until `sync`."""
+        self._unsynced += self._entries_of(change)
+
+    def _entries_of(self, change: DurableChanges) -> list[_Entry]:
         entries: list[_Entry] = []
         for name, keys in change.deleted.items():
             entries += [(name, key_bytes(name, self._codecs[name].schema, key), None) for key in keys]
@@ -273,7 +280,7 @@ class DiskStore:
             for row in rows:
                 data = codec.encode((row,))
                 entries.append((name, new_key_bytes(name, codec.schema, row), data))
-        self._unsynced += entries
+        return entries
 
     def sync(self) -> None:
         """Append all buffered changes to the disk, as one transaction."""

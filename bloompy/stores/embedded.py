@@ -270,6 +270,10 @@ class EmbeddedStore:
 
     # -- writing
 
+    def check_values(self, change: DurableChanges) -> None:
+        """Raise the error that `write` would raise for a value in these changes, but write nothing."""
+        self._codec.encode(change)
+
     def write(self, change: DurableChanges) -> None:
         """Encode the changes of a tick, and make sure that the log has room for them.
 

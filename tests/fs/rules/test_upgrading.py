@@ -6,7 +6,7 @@ import pytest
 
 from bloompy.errors import IncompatibleVersion
 from bloompy.sim import Simulation
-from bloompy_fs.common.internal_proposals import OWN_OPERATIONS
+from bloompy_fs.common.internal_proposals import CUE, OWN_OPERATIONS, TURN
 from bloompy_fs.common.log_entry_compatibility import FEATURES
 from bloompy_fs.common.operation_catalog import catalog_of
 from bloompy_fs.partitioned import ReplicatedPartition
@@ -37,7 +37,7 @@ def test_every_new_kind_of_entry_belongs_to_a_feature():
     catalog = catalog_of(ReplicatedPartition)
     writes = {op: len(operation.names) for op, operation in catalog.operations.items() if op not in catalog.reads | catalog.needing_features}
     assert writes == ARGUMENTS_OF_0_1 | {"addchunk": 5, "renumber": 4, "announce": 2}
-    assert OWN_OF_0_1 | {"revoke", "recovered"} == OWN_OPERATIONS
+    assert OWN_OF_0_1 | {"revoke", "recovered", TURN, CUE} == OWN_OPERATIONS  # The last two wait for the feature `VERDICTS`.
     assert all(catalog.is_known(op, tuple(range(1_000))) for op in OWN_OPERATIONS), "they have any number of arguments"
 
 
