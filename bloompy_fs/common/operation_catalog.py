@@ -73,7 +73,7 @@ class OperationCatalog:
         """The name of the class that declares each operation."""
         self.is_extended = bool(users_classes)
         """Whether the class or a base comes from a user."""
-        self.takes_turns = self.is_extended and hasattr(cls, "solo_entry")
+        self.takes_turns = self.is_extended and getattr(cls, "_TAKES_TURNS", False)
         """Whether the rules of `wings/turns.py` apply."""
         self._one_write_per_tick = getattr(cls, "ONE_WRITE_PER_TICK", None)
         self.rewrites = sum("rewritten" in vars(base) for base in cls.__mro__) > 1

@@ -10,7 +10,7 @@ If one of the last two steps fails, the node repeats it with the error. These ru
 no rule of the user sees it. Replicas must agree that an entry has failed, so their log decides that (`several/replicated.py`).
 """
 
-from bloompy import agg, row, rule, scratch, table
+from bloompy import agg, interface, row, rule, scratch, table
 from bloompy_fs.common.extension_checks import FAILED_EARLIER, RULE_FAILED, failure_words, request_in
 from bloompy_fs.common.internal_proposals import FAILED, OWN_SESSIONS
 from bloompy_fs.rules.wings.turns import Turns
@@ -20,7 +20,7 @@ class Mistakes(Turns):
     """Holds back, tries and fails requests as the node asks. bloompy's own classes drop these rules."""
 
     # The "read" that this tick tries or fails, or the "entry" that it fails. The node makes the dead letter from it.
-    suspect_work = scratch("what -> request: tuple")
+    suspect_work = interface.output("what -> request: tuple")
     # A read that could have been answered, but waits while the node looks for the cause of a failure.
     postponed_read = table("session: str, reqid: int -> op: str, path: str, args: tuple")
     # The reads in `answerable_read` and in `postponed_read`.

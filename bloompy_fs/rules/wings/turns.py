@@ -22,6 +22,8 @@ class Turns(Sessions):
 
     # With None, the writes that a subclass watches get a tick of their own. With True, all writes do. With False, none does.
     ONE_WRITE_PER_TICK: bool | None = None
+    # A subclass that only checks bloompy's own rules sets this to False, and so runs the same rules as the plain class.
+    _TAKES_TURNS = True
 
     # Has a row while other replicas may still let watched writes share a tick, so that this one must do the same.
     before_turns = scratch("feature")

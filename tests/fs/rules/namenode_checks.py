@@ -26,6 +26,8 @@ class Replica(ReplicatedNameNode, Watched):
 class WatchedShares(Lending):
     """What must hold at a partition, as long as no subclass adds checks."""
 
+    _TAKES_TURNS = False
+
     @invariant
     def no_committed_share_has_a_fault(self):
         (f for f in self.fault if f in self.irrevocable)

@@ -26,6 +26,8 @@ def lent(program: P, to: object) -> P:
 class Watched(NameNode):
     """The NameNode with what must always hold of it."""
 
+    _TAKES_TURNS = False
+
     litter = scratch("fid")
 
     @rule
