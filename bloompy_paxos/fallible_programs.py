@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import warnings
 from functools import cache
-from typing import Any
+from typing import Any, cast
 
 from bloompy.declarations import ModuleDeclaration
+from bloompy.errors import InheritanceConflict
 from bloompy.program.inheritance import DECLARATIONS, Declaration
 from bloompy.program.start_params import set_params
 from bloompy_paxos.class_features import VERDICTS
@@ -19,7 +21,7 @@ def add_failure_rules(cls: Any, declarations: dict[str, Declaration], owners: di
     log = declarations.get(cls.LOG)
     if not (isinstance(log, ModuleDeclaration) and issubclass(log.program, MultiPaxos) and "log_features" in declarations):
         return
-    extended = declarations[cls.LOG] = ModuleDeclaration(_with_verdicts(log.program), log.parameters, log.span, log.was)
+    extended = declarations[cls.LOG] = ModuleDeclaration(_with_verdicts(cast(Any, log.program)), log.parameters, log.span, log.was)
     extended.name = log.name
 
     from bloompy_paxos.rules.wings.failed_requests import FailedRequests, with_failed_requests  # It inherits from our caller.
@@ -38,7 +40,11 @@ def _with_verdicts(log: Any) -> type:
     if issubclass(Verdicts, log):
         return Verdicts
     namespace = {"__module__": log.__module__, "__qualname__": log.__qualname__, "__generated__": (_with_verdicts, log)}
-    return type(log.__name__, (log, Verdicts), namespace)
+    try:
+        return type(log.__name__, (log, Verdicts), namespace)
+    except InheritanceConflict as error:  # A log from an earlier release may use one of the names, and must keep working.
+        warnings.warn(f"an error in a rule will stop all writes until you rename this: {error.message}", SyntaxWarning, stacklevel=2)
+        return cast(type, log)
 
 
 def set_verdict_params(program: Any) -> None:

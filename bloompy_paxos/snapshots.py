@@ -19,7 +19,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from functools import lru_cache, wraps
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import attrs
 
@@ -162,13 +162,15 @@ class Snapshots(StateTables, RowBoxing, stages=[classmethod(_snapshots)]):
 
             add_failure_rules(cls, declarations, owners)
 
-    @wraps(Bloom.__init__, assigned=())  # type: ignore[misc]  # It keeps the signature for `help`.
-    def __init__(self, *arguments: Any, **named: Any) -> None:
-        super().__init__(*arguments, **named)
-        if f"{self.LOG}.verdict_count" in self.program_ir.by_name:
-            from bloompy_paxos.fallible_programs import set_verdict_params  # imported late, as above
+    if not TYPE_CHECKING:  # Type checkers keep the signature of `Bloom`.
 
-            set_verdict_params(self)
+        @wraps(Bloom.__init__, assigned=())  # It keeps the signature for `help`.
+        def __init__(self, *arguments: Any, **named: Any) -> None:
+            super().__init__(*arguments, **named)
+            if f"{self.LOG}.verdict_count" in self.program_ir.by_name:
+                from bloompy_paxos.fallible_programs import set_verdict_params  # imported late, as above
+
+                set_verdict_params(self)
 
     @staticmethod
     def __replica_comparison__() -> object:

@@ -2,11 +2,11 @@
 
 import pytest
 
-from bloompy import rule, table
+from bloompy import module, rule, table
 from bloompy.errors import DeadLetter
 from bloompy.program import machine_of
 from bloompy.sim import Simulation
-from bloompy_paxos import ReplicatedKeyValueStore, RequestRefused, SimulatedGroup
+from bloompy_paxos import MultiPaxos, ReplicatedKeyValueStore, RequestRefused, SimulatedGroup
 from bloompy_paxos.backups.offline_backup import survivor_backup
 from bloompy_paxos.editions import edition_of
 from bloompy_paxos.metrics import log_metrics
@@ -42,7 +42,13 @@ def test_a_default_simulation_fails_with_the_users_line(kind):
     assert any("Shares.sharing" in note and "shares.py" in note for note in caught.value.__notes__)
 
 
+class Unanimous(MultiPaxos):
+    def write_quorum(self, members):
+        return members
+
+
 class Odd(ReplicatedKeyValueStore, state=("size",)):
+    log = module(Unanimous)
     size = table("key -> n: int", durable=True)
 
     def fits(self, kind, command):
@@ -58,6 +64,7 @@ class Odd(ReplicatedKeyValueStore, state=("size",)):
         self.result <= ((q.request, range(1)) for q in self.query if q.command[0] == "range")
 
 
+@pytest.mark.slow
 def test_other_mistakes_in_a_subclass_of_the_plain_store():
     group = SimulatedGroup(Odd, sim=Simulation(dead_letters="allow"))
     for key, value in [("type", "text"), ("conflict", 1), ("unstorable", 1), ("unsendable", 1), ("arrival", 1), ("fits", 1)]:
@@ -69,6 +76,7 @@ def test_other_mistakes_in_a_subclass_of_the_plain_store():
     assert [row.key for row in group.elect().kvs.store] == ["good"]
 
 
+@pytest.mark.slow
 def test_a_local_error_decides_nothing():
     class Hungry(Shares):
         def allocate(self):
@@ -111,3 +119,12 @@ def test_the_edition_follows_helpers_and_constants():
 
 def test_the_plain_store_has_none_of_these_rules():
     assert not [name for name in ReplicatedKeyValueStore.program_ir.by_name if "blamed" in name or "tentative" in name]
+
+
+def test_a_log_may_already_use_a_name_of_these_rules():
+    class Earlier(MultiPaxos):
+        tentative = table("n")
+
+    with pytest.warns(SyntaxWarning, match="tentative"):
+        class WithEarlier(Shares):
+            log = module(Earlier)

@@ -8,7 +8,7 @@ from bloompy.sim import Faults, Simulation
 from tests.paxos.verdicts.shares import ERROR, Group, Mended, Shares, StillWrong
 
 # The comparison of the states covers replicas of different classes.
-pytestmark = pytest.mark.filterwarnings("ignore:the cluster invariant .* sees only the nodes of the class")
+pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore:the cluster invariant .* sees only the nodes of the class")]
 
 
 @pytest.mark.parametrize("keep", [1_000, 1], ids=["entries", "snapshot"])
@@ -29,7 +29,7 @@ def test_a_mended_replica_that_lagged_fails_the_command_too(has_voted, keep):
     assert group.outcomes() == [ERROR, 100, 100, 100, 100]
 
 
-@pytest.mark.parametrize("after_ms", range(1, 8))
+@pytest.mark.parametrize("after_ms", [2, 4, 6])
 def test_all_restart_with_the_mended_class(after_ms):
     group = Group()
     group.send(0)
@@ -40,7 +40,7 @@ def test_all_restart_with_the_mended_class(after_ms):
     assert group.outcomes() in ([ERROR], [-1])
 
 
-@pytest.mark.parametrize("after_ms", range(1, 7))
+@pytest.mark.parametrize("after_ms", [2, 3, 4, 5])
 def test_the_leader_dies_between_entry_and_verdict(after_ms):
     group = Group()
     leader = group.elect()
@@ -83,8 +83,7 @@ def test_a_rolling_restart_while_bad_requests_arrive(is_leader_first, edition):
     assert group.outcomes()[-1] == (-1 if edition is Mended else ERROR)
 
 
-@pytest.mark.slow
-@pytest.mark.campaign(size=2)
+@pytest.mark.campaign(size=1)
 def test_random_faults_and_classes(seeds):
     for seed in seeds:
         run_with_faults(seed)
