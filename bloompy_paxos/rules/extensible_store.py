@@ -137,7 +137,7 @@ class ExtensibleStore(ReplicatedKeyValueStore, stages=[with_reply_codes, with_sh
             return _ONLY_PLAIN_VALUES
         return super().refusal(kind, command, session)
 
-    def _batch_for_slot(self, commands: tuple[Command, ...], most: int, most_bytes: int) -> tuple[Command, ...]:
+    def _batch_for_slot(self: Any, commands: tuple[Command, ...], most: int, most_bytes: int) -> tuple[Command, ...]:
         """Return the commands for the next slot, from the front of the leader's queue."""
         unread = unread_writes(self.__class__, ExtensibleStore)
         return shared_batch(commands, unread, most_bytes) if unread and len(commands) > most else commands[:most]
@@ -197,11 +197,9 @@ class ExtensibleStore(ReplicatedKeyValueStore, stages=[with_reply_codes, with_sh
     def displacing_shared_slots(self) -> None:
         # A new class may read the writes to which an earlier leader has given a shared slot. That slot may still be decided, even if
         # this leader knows nothing of it, but it is among the next `window` slots. So sweeps fill these, and the adoption comes later.
-        for e in self.adoption.entry:
-            for b in self.log.leading:
-                is_first_leader = self.log.is_new and b.ballot[0] == 1
-                if e.session.startswith(ADOPTION + CLASS) and not is_first_leader:
-                    self.log.propose <= (("", number, ("", 0, "sweep", None)) for number in range(self.window))
+        # In a new group the adoption must come first, because after any other entry it would wait for members that are down.
+        self.log.propose <= (("", number, ("", 0, "sweep", None)) for e in self.adoption.entry
+                             if e.session.startswith(ADOPTION + CLASS) and not self.log.is_new for number in range(self.window))
 
     @invariant
     def only_commands_change_keys(self) -> None:

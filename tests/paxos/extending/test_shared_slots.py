@@ -115,6 +115,9 @@ def test_a_new_class_meets_no_shared_slot_of_an_earlier_leader() -> None:
     group = SimulatedGroup(Counters, sim=Simulation(allow="separate classes"))
     sim, first = group.sim, group.elect()
     replies_at_once(group, ("put", "x", 1), ("put", "y", 2))
+    # With a later vote, the followers store that they have applied an entry, so the group is no longer new.
+    for value in range(3):
+        group.put("ann", "x", value)
     others = [replica for replica in group.replicas if replica is not first]
     for replica in others:
         replica.crash()
@@ -139,3 +142,13 @@ def test_a_new_class_meets_no_shared_slot_of_an_earlier_leader() -> None:
     group.put("ann", "z", 3)
     sim.run(for_s=0.2)
     assert first.puts[()].n == len(first.stored) - 2
+
+
+@pytest.mark.slow
+def test_a_new_group_adopts_its_class_first_even_under_its_second_leader() -> None:
+    group = SimulatedGroup(deployed(Counters))
+    group.elect().crash()
+    leader = group.elect()
+    leader.adoption.greeting.upsert((leader.address, leader.program.log_features))
+    group.sim.run_until(lambda: leader.log.applied[()].slot)
+    assert "class:Counters" in leader.adoption.adopted
