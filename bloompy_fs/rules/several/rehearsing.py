@@ -5,7 +5,7 @@ The outcome may also depend on rows that no lock protects, such as a counter. So
 takes three more steps after all partitions have voted yes:
 
 1. It takes the *turn* at the coordinator, with a log entry. Only one transaction has the turn. Until its decision, all entries wait that
-   could change a table which the user's rules use. The entry also checks the share again, because such tables may have changed.
+   could change a table which the user's rules use. The entry also checks the share again if such tables may have changed.
 2. It takes the turn at the other participants. Each leader then *rehearses* the commit, with the real time and cargo, in a tick that
    the node rolls back (`bloompy.runtime.rehearsals`). Any error aborts the transaction, and goes to the client.
 3. The coordinator needs no rehearsal, because it is the first to apply the decision. If that fails, it aborts instead.
@@ -38,7 +38,9 @@ class Rehearsing(Transactions):
     # The same row, unless a restore has dropped its transaction.
     current_turn = scratch("-> tx, held_ops")
     # A transaction that takes the turn in this tick.
-    starting_turn = scratch("tx -> session, reqid, held_ops, time")
+    starting_turn = scratch("tx -> index, session, reqid, held_ops, time")
+    # Its share, if another entry has come since the vote.
+    rechecked_share = scratch("tx -> index, op, path, args")
     # An entry in `waiting` that also waits for a cue. Only replicas fill it (`cues.py`), but any partition may restore their backup.
     parked_entry = table("index: int", durable=True)
     # A transaction whose decision needs a tick of its own.
@@ -82,12 +84,13 @@ class Rehearsing(Transactions):
                                    if d not in self.answered and (tx in self.prepared or tx in self.transaction))
             self.taken_turn <- (t for r in self.ruling for t in self.taken_turn(tx=r.tx))
             self.answered <- ((TRANSACTIONS, STEPS * r.tx + END) for r in self.ruling)
+            self.rechecked_share <= (p for s in self.starting_turn for p in self.prepared(s.tx) if s.index > p.index + 1)
             for s in self.starting_turn:
                 self.taken_turn <+- row(s)
-                if s.tx not in self.prepared:
+                if s.tx not in self.rechecked_share:
                     self.answered <+ row(s, code="", result=())
                 # `Transactions.vote` stores the outcome of this second check.
-                for p in self.prepared(s.tx):
+                for p in self.rechecked_share(s.tx):
                     self.lookup <= ((path, parent_of(path), name_of(path)) for path in paths_sought(p.op, p.path, p.args))
                     self.trial <= row(s, index=p.index, op=p.op, path=p.path, args=self._ops.as_logged(p.op, p.args))
                     # The vote stores the share again, perhaps with the defaults of newer arguments.

@@ -43,6 +43,8 @@ class Labels(NameNode):
         for t in self.to_label:
             if 1 / self.divisor("check", t.text) and t.text.startswith("limited") and self.limited_count.total >= MOST_LIMITED:
                 self.refused_request <= row(t, code="EDQUOT", words="too many")
+            if t.text.startswith("scarce") and 1 / (MOST_LIMITED - len(self.file_label)) < 0:
+                self.refused_request <= row(t, code="EDQUOT", words="too many")
             if t in self.allowed:
                 self.file_label <+ (self.found[t.path].fid, t.text)
                 self.last_value <+- (1 / self.divisor("write", t.text) if self.divisor("value", t.text) else UNSTORABLE,)
@@ -140,11 +142,12 @@ def test_a_mistake_at_one_partition_changes_nothing_anywhere(world: World) -> No
     assert any("view 1" in repr(letter.row) and "/0" in repr(letter.row) for letter in world.leader(1).dead_letter)
 
 
-def test_a_limit_holds_for_concurrent_transactions(world: World) -> None:
+@pytest.mark.parametrize(("text", "error"), [("limited", "EDQUOT"), ("scarce", "EBADMSG")])
+def test_a_check_sees_all_concurrent_transactions(world: World, text: str, error: str) -> None:
     for number in range(6):
         world.fs.mkdir(f"/d{number}")
-    requests = [world.begin(f"/d{number}", f"limited {number}") for number in range(6)]
-    assert sorted(code() for code in requests) == [""] * MOST_LIMITED + ["EDQUOT"] * 3
+    requests = [world.begin(f"/d{number}", f"{text} {number}") for number in range(6)]
+    assert sorted(code() for code in requests) == [""] * MOST_LIMITED + [error] * 3
     assert len(world.labels()) == 2 * MOST_LIMITED
 
 
