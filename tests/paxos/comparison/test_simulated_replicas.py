@@ -155,6 +155,7 @@ def test_crashes_and_snapshots_are_no_alarm(seeds: Seeds) -> None:
 @pytest.mark.slow
 def test_namenodes_are_compared_when_their_queues_are_empty() -> None:
     class Signing(ReplicatedNameNode, state=("signature",)):
+        ONE_WRITE_PER_TICK = False  # Otherwise each write has its own slot, and none waits in the queue.
         signature = table("path: str -> by: str", durable=True)
 
         @rule
