@@ -17,7 +17,6 @@ from bloompy.runtime.reply_matching import PendingCalls
 from bloompy.runtime.reply_verdicts import OwnVerdicts, Verdict
 from bloompy.runtime.verdict_questions import VerdictQuestions
 from bloompy.schema import PlainRow, Schema
-from bloompy.transports.addresses import owner_of
 
 _MAX_HASHED_LENGTH = 10_000
 """A longer value is not an id, so we do not hash it to find a call."""
@@ -128,7 +127,8 @@ class CallNotices:
             if self._outbox.may_notify(client) and self._outbox.may_have_called(client, channel):
                 reason = type(error).__name__
                 # The text of an error can show rows. A user may not read them, and a recording must not keep private values.
-                if not owner_of(client) and not any(column.private for schema in program.schemas.values() for column in schema.columns):
+                is_user = bool(client.rpartition("@")[0])
+                if not is_user and not any(column.private for schema in program.schemas.values() for column in schema.columns):
                     reason += printable(f": {error!s:.2000}")
                 self._outbox.forward(client, UNSENT, [(client, FAILED_REQUEST + channel, _digests_of(declared.schema, row), reason)])
 
