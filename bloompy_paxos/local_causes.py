@@ -10,6 +10,7 @@ from collections.abc import Iterator, Set
 
 from bloompy import Bloom
 from bloompy.analysis.dependencies import expressions, references
+from bloompy.analysis.rule_authors import is_written_by_user
 from bloompy.base.source_span import Span
 from bloompy.ir.nodes import Rule, TickValue
 from bloompy.ir.program import plain_name
@@ -39,8 +40,7 @@ class LocalCauses:
     def __init__(self, cls: type[Bloom], requests: RequestCollections, state: Set[str], local: Set[str]) -> None:
         self._program = program = cls.program_ir
         self._requests = requests
-        # A generated rule may point at the user's declaration, but it has no scope.
-        self._rules = [rule for rule in program.rules if rule.scope and not is_our_file(rule.span.file)]
+        self._rules = [rule for rule in program.rules if is_written_by_user(rule)]
         self._ours = {collection.name for collection in program.collections if is_our_file(collection.span.file)}
         self._served = ServedOperations(cls, self._rules, requests, self._ours)
         self._changes = {*state, *getattr(cls, "__write_hooks__", ()), *self._writing_inputs(state)}

@@ -15,9 +15,9 @@ from attrs import evolve
 
 from bloompy.analysis.dependencies import references
 from bloompy.analysis.ignored_rows import ANY, ignores_rows
+from bloompy.analysis.rule_authors import is_users_rule
 from bloompy.ir.nodes import Program, Rule, Scan, Select
 from bloompy.program.instance_setup import rule_scopes
-from bloompy.user_code.ownership import is_our_file
 
 _WRITES = (("put", ANY, ANY), ("delete", ANY))
 
@@ -31,7 +31,7 @@ _WITHOUT_EFFECT = frozenset({"result", "to_propose"})
 def unread_writes(cls: Any, base: Any) -> frozenset[str]:
     """Return the names of the built-in writes that the subclass `cls` of the store `base` does not read."""
     program = cls.program_ir
-    rules = [rule for rule in program.rules if rule.scope and rule.kind != "bootstrap" and not is_our_file(rule.span.file)]
+    rules = [rule for rule in program.rules if is_users_rule(rule)]
     scopes = rule_scopes(cls)
     names = {rule.scope: {**scopes[rule.scope].globals, **scopes[rule.scope].closure} for rule in rules}
     ticks = (_TickOfWrites(command, program, base.program_ir, names) for command in _WRITES)

@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable, Sequence, Set
 from attrs import evolve, frozen
 
 from bloompy.analysis.dependencies import Reference, reads_tick, references
+from bloompy.analysis.rule_authors import is_written_by_user
 from bloompy.analysis.transient_collections import EVENTS
 from bloompy.ir.nodes import Program, Rule
 from bloompy.user_code.ownership import is_core_file, is_our_file
@@ -52,7 +53,7 @@ _GUARDED: dict[int, GuardedRules | None] = {}
 def guarded_rules(program: Program) -> GuardedRules | None:
     """Return the part of a program that a node runs ahead, or None if no rule of a user can make an idle tick fail."""
     if id(program) not in _GUARDED:
-        _GUARDED[id(program)] = _IdleTick(program).guarded_rules() if any(map(_is_users, program.rules)) else None
+        _GUARDED[id(program)] = _IdleTick(program).guarded_rules() if any(map(is_written_by_user, program.rules)) else None
         weakref.finalize(program, _GUARDED.pop, id(program), None)
     return _GUARDED[id(program)]
 
@@ -107,7 +108,7 @@ class _IdleTick:
             ticks = 1
         program = self._program
         collections = tuple(collection for collection in program.collections if collection.name in names)
-        read_by_us = {read.collection for rule in rules if not _is_users(rule) for read in self._reads(rule)}
+        read_by_us = {read.collection for rule in rules if not is_written_by_user(rule) for read in self._reads(rule)}
         return GuardedRules(
             # The name keeps the two programs apart in the disk cache. `whole` would keep the user's class alive.
             evolve(program, name=f"{program.name} (ahead)", collections=collections, rules=tuple(rules), whole=None),
@@ -118,25 +119,27 @@ class _IdleTick:
             ticks_after_input=ticks,
             # An idle tick only continues a chain that was followed when it began, unless a server takes a request from its queue.
             ticks_after_idle=ticks if any(map(_is_servers, self._rules)) else 1,
-            feeding_rules=tuple(rule for rule in self._rules if _is_users(rule) and rule.head in read_by_us),
+            feeding_rules=tuple(rule for rule in self._rules if is_written_by_user(rule) and rule.head in read_by_us),
         )
 
     def _guards(self, runnable: Sequence[Rule]) -> list[Rule]:
         """Return the rules that handle a user's rows, and can meet other rows in the next tick than in this one."""
         immediate = [*filter(_is_immediate, runnable)]
-        from_user = self._downstream(_heads(filter(self._brings_users_rows, self._rules)) | _heads(filter(_is_users, immediate)), immediate)
+        from_user = self._downstream(
+            _heads(filter(self._brings_users_rows, self._rules)) | _heads(filter(is_written_by_user, immediate)), immediate
+        )
         pending = _heads(filter(_is_pending, self._program.rules))
         changing = self._downstream(pending | _heads(filter(self._notices_missing_input, immediate)), immediate)
         return [
             rule
             for rule in runnable
-            if _is_users(rule) or self._reads_any(rule, from_user)
+            if is_written_by_user(rule) or self._reads_any(rule, from_user)
             if self._reads_any(rule, changing) or self._notices_missing_input(rule) or rule.head in changing
         ]
 
     def _brings_users_rows(self, rule: Rule) -> bool:
         """Return whether a rule of the user leaves rows for the next tick."""
-        return _is_users(rule) and (_is_pending(rule) or rule.head in self._tables)
+        return is_written_by_user(rule) and (_is_pending(rule) or rule.head in self._tables)
 
     def _with_sources(self, guards: Sequence[Rule], candidates: Sequence[Rule]) -> tuple[list[Rule], set[str]]:
         """Return the guards and all candidates that they depend on, in the order of the program, with the names of their collections."""
@@ -203,11 +206,6 @@ def _is_immediate(rule: Rule) -> bool:
 
 def _is_pending(rule: Rule) -> bool:
     return rule.operator in ("<+", "<-", "<+-")
-
-
-def _is_users(rule: Rule) -> bool:
-    """Return whether a user has written the rule. A rule that bloompy generates has no scope, even if it has a line of the user."""
-    return bool(rule.scope) and not is_our_file(rule.span.file)
 
 
 def _is_servers(rule: Rule) -> bool:

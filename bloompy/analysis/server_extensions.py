@@ -15,6 +15,7 @@ from bloompy.analysis.dependencies import references
 from bloompy.analysis.lint import Finding
 from bloompy.analysis.order import Point
 from bloompy.analysis.point_of_order_explanations import what
+from bloompy.analysis.rule_authors import is_written_by_user
 from bloompy.ir.nodes import Program, Rule
 from bloompy.user_code.ownership import is_our_file
 
@@ -30,19 +31,14 @@ def is_server(cls: type) -> bool:
 def for_extension(report: Report, bases: Sequence[Program]) -> Report:
     """Return the part of a report on which the author of the subclass can act. `report` already lacks what the `bases` have, too."""
     unordered = _reached_by_own_messages(report.program, bases)
-    own_points = [point for point in report.points if _is_written_by_user(point.rule)]
+    own_points = [point for point in report.points if is_written_by_user(point.rule)]
     points = [point for point in own_points if _reads(point.rule) & unordered]
-    points += [point for point in report.points if not _is_written_by_user(point.rule) and _is_caused_by(point, unordered)]
+    points += [point for point in report.points if not is_written_by_user(point.rule) and _is_caused_by(point, unordered)]
     notes = dict.fromkeys(_notes([point for point in own_points if not _reads(point.rule) & unordered]))
     filled = {rule.head for base in bases for rule in base.rules}
     findings = [finding for finding in report.findings if not _is_about_an_unused_hook(finding, filled)]
-    rules = tuple(judged for judged in report.rules if _is_written_by_user(judged.rule))
+    rules = tuple(judged for judged in report.rules if is_written_by_user(judged.rule))
     return evolve(report, rules=rules, points=tuple(points), findings=(*findings, *notes), same=())
-
-
-def _is_written_by_user(rule: Rule) -> bool:
-    """A generated rule points at the user's declaration, too, but it has no method's scope."""
-    return bool(rule.scope) and not is_our_file(rule.span.file)
 
 
 def _is_caused_by(point: Point, unordered: set[str]) -> bool:
@@ -59,7 +55,7 @@ def _reached_by_own_messages(program: Program, bases: Sequence[Program]) -> set[
     filled = {rule.head for rule in program.rules}
     added = [collection for collection in program.collections if collection.name not in inherited]
     reached = {each.name for each in added if each.kind in ("channel", "loopback") or each.kind == "input" and each.name not in filled}
-    own_rules = [rule for rule in program.rules if _is_written_by_user(rule)]
+    own_rules = [rule for rule in program.rules if is_written_by_user(rule)]
     while further := {rule.head for rule in own_rules if _reads(rule) & reached} - reached:
         reached |= further
     return reached
@@ -68,7 +64,7 @@ def _reached_by_own_messages(program: Program, bases: Sequence[Program]) -> set[
 def _notes(points: Sequence[Point]) -> Iterator[Finding]:
     """Yield a note for each point that one order of the requests does not solve."""
     for point in points:
-        if point.kind == "key" and (point.other is None or _is_written_by_user(point.other)):
+        if point.kind == "key" and (point.other is None or is_written_by_user(point.other)):
             yield Finding("note", "key", point.collection, what(point), _KEY_HINT, point.span)
         elif point.kind == "clock":
             yield Finding("note", "clock", point.collection, what(point), _CLOCK_HINT, point.span)

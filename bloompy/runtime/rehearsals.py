@@ -31,6 +31,23 @@ class _Passed(Exception):
     """Rolls back a rehearsal that has reached its commit."""
 
 
+def rehearse(machine: Machine, batch: TickBatch, check_values: Commit | None) -> Exception | None:
+    """Run a tick that changes a durable table, and roll it back. Return its error, or that of `check_values`, or else None."""
+
+    def refuse_commit(change: DurableChanges) -> None:
+        if check_values is not None:
+            check_values(change)
+        raise _Passed
+
+    try:
+        machine.run(batch, refuse_commit)
+    except _Passed:
+        return None
+    except Exception as error:  # The user's rules may raise anything.
+        return error
+    raise AssertionError("a rehearsal has changed no durable table, so it was not rolled back")
+
+
 class Rehearsals:
     """Runs the rehearsals that the input of a tick asks for, and then the tick.
 
@@ -69,16 +86,5 @@ class Rehearsals:
 
     def _error_of(self, row: PlainRow, batch: TickBatch) -> Exception | None:
         """Run a rehearsal. Even an error that other replicas may not get counts, because the program has promised nothing yet."""
-        try:
-            self._machine.run(TickBatch(batch.step, batch.now, batch.rand, {}, {**self._held_work, RUNNING: (row,)}), self._refuse_commit)
-        except _Passed:
-            return None
-        except Exception as error:
-            return error
-        raise AssertionError("a rehearsal has changed no durable table, so it was not rolled back")
-
-    def _refuse_commit(self, change: DurableChanges) -> None:
-        """Raise the error that the store would raise for these rows, or else `_Passed`."""
-        if self._check_values is not None:
-            self._check_values(change)
-        raise _Passed
+        rehearsal = TickBatch(batch.step, batch.now, batch.rand, {}, {**self._held_work, RUNNING: (row,)})
+        return rehearse(self._machine, rehearsal, self._check_values)

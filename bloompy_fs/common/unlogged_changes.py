@@ -12,6 +12,7 @@ from typing import NoReturn
 import attrs
 
 from bloompy.analysis.dependencies import aggregates
+from bloompy.analysis.rule_authors import is_users_rule
 from bloompy.base.source_span import Span
 from bloompy.errors import UsageError
 from bloompy.ir.equality_condition_classes import equal
@@ -33,7 +34,7 @@ def reporting_doubtful_changes(cls: type[StateTables], program: Program) -> Prog
     catalog = catalog_of(cls)
     if not catalog.takes_turns:
         return program
-    from bloompy_fs.common.watched_operations import USERS_TIMER, RequestFlow, is_users_rule  # Our own servers start faster without it.
+    from bloompy_fs.common.watched_operations import USERS_TIMER, RequestFlow  # Our own servers start faster without it.
 
     state = {table for name in cls._state_names for table in tables_named(program, name, cls.LOG, cls._state_span)}
     flow = RequestFlow(cls, program)

@@ -13,6 +13,7 @@ from typing import Any
 from bloompy import Bloom
 from bloompy.analysis.dependencies import expressions, references
 from bloompy.analysis.ignored_rows import ignores_rows
+from bloompy.analysis.rule_authors import is_users_rule
 from bloompy.ir.nodes import Field, Program, Rule
 from bloompy.lang.rule_decorators import RuleMethod
 from bloompy.program.rule_methods import method_scope_name
@@ -27,11 +28,6 @@ _REQUESTS = ("decree", "attempt", "allowed", "checked_request", "write_outcome")
 """The collections whose column `op` says which operation has caused a row."""
 _SHOWN_AS = {"rename": ("upload",), "rm": ("cancel_upload",), "give": ("rename",), "take": ("rename",)}
 """The other names that an operation may have in `checked_request` and `write_outcome`."""
-
-
-def is_users_rule(rule: Rule) -> bool:
-    """Return whether a user has written a rule. A rule that we generate for a user's declaration has no scope."""
-    return bool(rule.scope) and rule.kind != "bootstrap" and not is_our_file(rule.span.file)
 
 
 class RequestFlow:

@@ -14,6 +14,7 @@ from typing import cast
 
 from bloompy import Bloom
 from bloompy.analysis.private_data_flow import has_private
+from bloompy.analysis.rule_authors import is_users_rule
 from bloompy.base.human_readable_text import printable
 from bloompy.declarations import ModuleDeclaration, Param
 from bloompy.engine.evaluator_protocols import LookaheadEvaluator
@@ -27,7 +28,7 @@ from bloompy.user_code.ownership import is_our_file
 from bloompy_mr.rules.extensible.containment import Containment
 from bloompy_mr.supervision.guards import SETTLED, SKIPS, WHOLE_STATEMENT, guarded
 from bloompy_mr.supervision.trial_ticks import TrialTicks, needed_items
-from bloompy_mr.supervision.user_statements import ALL_REQUESTS, is_users_rule, requests_read_by_users, statement_name, steering_statements
+from bloompy_mr.supervision.user_statements import ALL_REQUESTS, requests_read_by_users, statement_name, steering_statements
 
 
 class JobTrackerSupervisor:

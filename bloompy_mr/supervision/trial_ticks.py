@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import NoReturn, TypeVar
+from typing import TypeVar
 
 from attrs import evolve
 
 from bloompy.engine.machine import Machine
 from bloompy.engine.rows.tick_types import DurableChanges, KeyChange, PlainRow, TickBatch
+from bloompy.runtime.rehearsals import rehearse
 from bloompy.transports.row_codec import RowCodec
 from bloompy_mr.supervision.guards import SKIPS
 
@@ -16,10 +17,6 @@ T = TypeVar("T")
 
 _MARK = ("", -1, 0.0, False, "")
 """A row of `statement_skip` that no real tick has. With it, each trial changes a durable table, and so calls its commit."""
-
-
-class _TrialPassed(Exception):
-    """Rolls back a tick that has reached its commit."""
 
 
 class TrialTicks:
@@ -36,19 +33,12 @@ class TrialTicks:
 
     def error_of(self, batch: TickBatch) -> Exception | None:
         """Return the error of a tick with this input, or None if it would succeed."""
-        try:
-            self._machine.run(self.with_rows(batch, SKIPS, [_MARK]), self._roll_back)
-        except _TrialPassed:
-            return None
-        except Exception as error:  # The user's rules may raise anything.
-            return error
-        raise AssertionError("a trial tick was committed")
+        return rehearse(self._machine, self.with_rows(batch, SKIPS, [_MARK]), self._check_values)
 
-    def _roll_back(self, changes: DurableChanges) -> NoReturn:
+    def _check_values(self, changes: DurableChanges) -> None:
         # The store would refuse a value that it cannot encode.
         for table, rows in changes.upserted.items():
             RowCodec(table, self._machine.program.schemas[table]).encode(rows)
-        raise _TrialPassed
 
 
 def needed_items(items: list[T], suffice: Callable[[list[T]], bool]) -> list[T]:

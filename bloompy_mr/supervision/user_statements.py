@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from bloompy.analysis.dependencies import references
+from bloompy.analysis.rule_authors import is_users_rule
 from bloompy.ir.nodes import Program, Rule
-from bloompy.user_code.ownership import is_our_file
 from bloompy_mr.jobs.client_protocol import EXTENSION_REQUESTS, REQUESTS
 
 ALL_REQUESTS = frozenset(REQUESTS | EXTENSION_REQUESTS)
@@ -15,11 +15,6 @@ _STEERING = frozenset({
     "postponed", "priority_of", "barred_for", "job_to_kill", "attempt_to_kill", "pool_of", "share", "held", "job_ending", "ending",
 })  # fmt: skip
 """The collections that decide when, where or whether a job runs."""
-
-
-def is_users_rule(rule: Rule) -> bool:
-    """Return whether a user has written a rule, and it applies in every tick."""
-    return rule.kind != "bootstrap" and rule.statement >= 0 and not is_our_file(rule.span.file)
 
 
 def statement_name(rule: Rule) -> str:

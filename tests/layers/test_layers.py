@@ -76,7 +76,9 @@ FACES_WITH_CODE = {
 CIRCLES = {
     ("bloompy.analysis", "bloompy.lang"): "The compiler asks what a rule reads, and the reports of the analyses quote the rule's source.",
     ("bloompy_fs.common", "bloompy_fs.errors"): "Errors describe wrong paths, and the checks of arguments raise these errors.",
-    ("bloompy_paxos.fallible_programs", "bloompy_paxos.rules", "bloompy_paxos.snapshots"): "A base of our rules loads more rules, but only for a user's class.",
+    ("bloompy_paxos.fallible_programs", "bloompy_paxos.rules", "bloompy_paxos.snapshots"): (
+        "A base of our rules loads more rules, but only for a user's class."
+    ),
 }
 """The parts of a package that import each other, each pair with its reason."""
 

@@ -15,7 +15,6 @@ from functools import partial
 from typing import Protocol
 
 from bloompy.analysis.guarded_rules import GuardedRules
-from bloompy.engine.evaluator_protocols import Evaluator
 from bloompy.engine.incremental.backlog import Backlog
 from bloompy.engine.incremental.carried_changes import CarriedChanges
 from bloompy.engine.incremental.durable_tables import DurableTables
@@ -29,8 +28,22 @@ from bloompy.schema import Key
 _NO_ROWS: Moved = {}
 
 
-class Scout(Evaluator, Protocol):
+class Scout(Protocol):
     """What the check needs of its `IncrementalEvaluator`."""
+
+    on_violation: Callable[[InvariantViolation], None] | None
+
+    def tick(self, batch: TickBatch, commit: Commit | None = None) -> Tick:
+        """Run one tick."""
+
+    def read(self, collection: str) -> Mapping[Key, PlainRow]:
+        """Return the rows of a collection, by key."""
+
+    def pending(self) -> bool:
+        """Return whether the last tick has left changes for the next one."""
+
+    def restore(self, tables: Mapping[str, list[PlainRow]]) -> None:
+        """Fill the tables before the first tick."""
 
     def replace_pending(self, moves: Mapping[str, Moved]) -> None:
         """Let the next tick change the tables by `moves`, in place of all pending changes."""

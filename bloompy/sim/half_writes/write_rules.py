@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from bloompy.analysis.dependencies import expressions, references
+from bloompy.analysis.rule_authors import is_written_by_user
 from bloompy.analysis.transient_collections import transient
 from bloompy.ir.nodes import Condition, Iterate, Lookup, Member, Program, Rule, Select
 from bloompy.program.class_cache import cached_per_class
-from bloompy.user_code.ownership import is_our_file
 
 if TYPE_CHECKING:
     from bloompy.program.class_protocol import ProgramClass
@@ -54,7 +54,7 @@ class WriteRules:
 def write_rules_of(cls: type[ProgramClass]) -> WriteRules | None:
     """Return the user's rules in a class, or None if none of them is at risk."""
     program = cls.program_ir
-    rules = [rule for rule in program.rules if rule.kind == "rule" and rule.scope and not is_our_file(rule.span.file)]
+    rules = [rule for rule in program.rules if rule.kind == "rule" and is_written_by_user(rule)]
     if not any(_unguarded_lookups(program, rule) for rule in rules):
         return None
     write_rules = WriteRules(program, rules, getattr(cls, "__write_hooks__", ()))

@@ -6,6 +6,7 @@ The collections to fill have no key, so that the rows of several subclasses neve
 from __future__ import annotations
 
 from collections.abc import Iterable
+from datetime import date, timedelta
 from decimal import Decimal
 from numbers import Real
 from typing import Any
@@ -16,8 +17,9 @@ from bloompy_mr.rules.matching import speculative_rank
 
 
 def checked_priority(jobid: int, priority: Any) -> Any:
-    """Return a priority if it is a number. Any other value would fail only when the scheduler compares it with that of the next job."""
-    if not isinstance(priority, Real | Decimal) or priority != priority:
+    """Return a priority that can order jobs. Any other value would fail only when the scheduler compares it with that of the next job."""
+    # Tuples and times also work, if the class gives one to every job.
+    if not isinstance(priority, Real | Decimal | tuple | date | timedelta) or priority != priority:
         raise TypeError(f"priority_of has {priority!r:.200} for job {jobid}, but a priority must be a number")
     return priority
 

@@ -234,6 +234,17 @@ def test_the_simulator_of_policies_admits_one_job_at_a_time() -> None:
     assert [result.status for result in results] == ["SUCCEEDED"] * 3 + ["REJECTED"]
 
 
+@pytest.mark.slow
+def test_tuples_can_order_jobs() -> None:
+    class SmallestFirst(ExtensibleJobTracker):
+        @rule
+        def order_by_size(self):
+            self.priority_of <= (row(j, priority=(j.maps, j.submit)) for j in self.active)
+
+    results = simulate(SmallestFirst, [SimulatedJob(submit_s=0, maps=maps, map_s=1) for maps in (2, 1)])
+    assert [result.status for result in results] == ["SUCCEEDED"] * 2
+
+
 def test_only_requests_that_the_user_reads_get_their_own_ticks() -> None:
     assert machine_of(Faulty()).supervisor.serial_channels == {"extension_call", "submit", "kill_job"}
     assert not machine_of(ExtensibleJobTracker()).supervisor.serial_channels
