@@ -167,10 +167,13 @@ class Snapshots(StateTables, RowBoxing, stages=[classmethod(_snapshots)]):
         @wraps(Bloom.__init__, assigned=())  # It keeps the signature for `help`.
         def __init__(self, *arguments: Any, **named: Any) -> None:
             super().__init__(*arguments, **named)
-            if f"{self.LOG}.verdict_count" in self.program_ir.by_name:
-                from bloompy_paxos.fallible_programs import set_verdict_params  # imported late, as above
+            self._prepare_verdicts()
 
-                set_verdict_params(self)
+    def _prepare_verdicts(self) -> None:
+        if f"{self.LOG}.verdict_count" in self.program_ir.by_name:
+            from bloompy_paxos.fallible_programs import set_verdict_params  # imported late, as above
+
+            set_verdict_params(self)
 
     @staticmethod
     def __replica_comparison__() -> object:
