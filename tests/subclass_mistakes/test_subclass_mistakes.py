@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.subclass_mistakes.runs import judge
-from tests.subclass_mistakes.systems import REAL, SIMULATED
+from tests.subclass_mistakes.systems import REAL, SIMULATED, ReplicatedPartitions
 
 
 @pytest.mark.slow
@@ -21,3 +21,8 @@ def test_a_mistake_fails_only_its_requests_under_faults(kind, seeds):
 def test_a_mistake_fails_only_its_requests_on_real_servers(seeds):
     for seed in seeds:
         judge(REAL[seed % len(REAL)], seed, is_real=True)
+
+
+@pytest.mark.slow
+def test_a_read_waits_for_a_commit_that_was_acknowledged():
+    judge(ReplicatedPartitions, 24)

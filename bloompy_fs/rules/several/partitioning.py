@@ -36,6 +36,8 @@ class Partitioning(NameNode):
     lock = scratch("path, index")
     # A directory that directly contains a locked path.
     lock_in = scratch("directory")
+    # The coordinator may have acknowledged this transaction, but the user's tables here lack its changes. `Rehearsing` fills it.
+    awaited_commit = scratch("tx")
     # A read that is ready now, or has waited for a lock.
     peek = scratch("session, reqid -> op, path, args")
     # A read that must wait, because it could see a transaction that is half done.
@@ -80,8 +82,11 @@ class Partitioning(NameNode):
             for d in self.delayed:
                 if any(self.lock(path=over) for over in lineage(d.path)) or (d.op in self._ops.at_contents and d.path in self.lock_in):
                     self.barred <= row(d)
-                else:
+                elif not (self.awaited_commit and d.op in self._ops.of_users):
                     self.answerable_read <= d
+            # No lock covers the user's own tables, so each read of the user waits for such a commit.
+            self.barred <= (row(r) for c in self.awaited_commit for r in self.peek if r.op in self._ops.of_users)
+            self.barred <= (row(d) for c in self.awaited_commit for d in self.delayed if d.op in self._ops.of_users)
         else:
             self.peek <= self.delayed
         self.barred <= (row(r) for r in self.peek for over in lineage(r.path) if self.lock(path=over))

@@ -101,6 +101,7 @@ class Rehearsing(Transactions):
     def wait_for_the_turn(self) -> None:
         if self._ops.takes_turns:
             self.current_turn <= (t for t in self.taken_turn if t.tx in self.prepared or t.tx in self.transaction)
+            self.awaited_commit <= (t.tx for t in self.current_turn if self.partition != COORDINATOR)
             for t in self.current_turn:
                 self.blocked <= (row(q) for q in self.queue if q.op in t.held_ops and not self.step_queued((q.index, t.tx)))
                 # The decision of another transaction counts as its operation.

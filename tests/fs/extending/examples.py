@@ -115,7 +115,8 @@ class Allowances(NameNode):
     def spending_allowances(self):
         self.allowance <+- ((a.for_user, a.left) for a in self.to_allow if a in self.allowed)
         self.refused_request <= (row(m, code="EDQUOT", words="no more") for m in self.to_mkdir if self.allowance[m.user].left <= 0)
-        self.allowance <+- ((m.user, self.allowance[m.user].left - 1) for m in self.to_mkdir if m in self.allowed)
+        self.allowance <+- ((m.user, self.allowance[m.user].left - 1) for m in self.to_mkdir
+                            if m in self.allowed and m.user in self.allowance)
 
 
 class Expiry(NameNode):
