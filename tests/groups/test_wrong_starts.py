@@ -29,8 +29,10 @@ def stopped(tmp_path_factory: pytest.TempPathFactory) -> Path:
         group.start(programs.Replicated)
         group.fill()
         group.wait_until_copied()
+        replica = group.nodes[group.members[0]]._group_start.replica
+        wait_for(lambda: len(replica.reader.progress.sessions) == 3, "an entry of each replica")
         # A timer decides when the log is cut, and only then does a replica write a checkpoint.
-        log = group.nodes[group.members[0]]._group_start.replica.log.replica_log
+        log = replica.log.replica_log
         filled_slot = log.applied[()].slot
         wait_for(lambda: any(stored.slot >= filled_slot for stored in log.stored.rows()), "a checkpoint")
     assert check(group.store_of(group.members[0])).rows["bloompy.rows"]
