@@ -20,7 +20,7 @@ import pytest
 
 from bloompy.engine.input_checks import staged_rows
 from bloompy.engine.provenance.replay import store_contents
-from bloompy.errors import NodeStopped, NoMajority, RequestFailed, UsageError
+from bloompy.errors import NodeStopped, NoMajority, RequestFailed, UsageError, WireError
 from bloompy.program import machine_of
 from bloompy.sim import Faults, Simulation
 from bloompy_paxos import replicated
@@ -80,6 +80,7 @@ class Run:
         self.sim = Simulation(seed, faults=FAULTS, trace=False, dead_letters="allow", allow=allow, pool=POOL, latency_s=latency_s)
 
     def patches(self):
+        yield patch.object(ticks, "MAX_UNSTORABLE_TICKS", MAX_TICKS)
         yield patch.object(ticks, "MAX_FOLLOW_UPS", 1 if self.is_slow else 100)
         yield patch.object(checkpoints, "SLICE_ROWS", self.random.choice([5, 2_000]))
         # Real slices take time, in which the log goes on.
@@ -277,6 +278,8 @@ class Run:
     def check_fails_alone(self, error):
         """A tick that fails without any input ends a single node, too. Any other error is ours."""
         [host] = [member._host for member in self.group.members if member.ended_by is error] or [None]
+        if isinstance(error, WireError) and host is not None and len(host._unproposed) >= ticks.MAX_UNSTORABLE_TICKS:
+            return  # The program never rests, and always carries a value that no entry can hold. The manual names this limit.
         assert host is not None and hasattr(error, "batch"), repr(error)  # noqa: PT018 - either way, the error is ours
         self.take_ticks([led for led in host._unproposed if led.batch.step > self.node.machine.step])
         with pytest.raises(Exception) as caught:  # noqa: PT011 - a tick with several errors may raise any one of them
