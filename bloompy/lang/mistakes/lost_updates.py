@@ -3,7 +3,7 @@
 The loop looks as if each message saw the change of the one before. But all messages of a tick see the old rows. That is harmless if each
 message has rows of its own, so there is no warning if the key of the table includes the key of the message.
 
-A `for` block suggests an order, so any read of the table counts there. A comprehension must add to a running total.
+A `for` block suggests an order, so any read of the table counts there. A comprehension must add to a running total or a tuple.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from bloompy.ir.walk import target_names
 from bloompy.lang.compiled_method import CompiledMethod
 from bloompy.lang.correlated_subquery_variables import outer_uses
 from bloompy.lang.mistakes.determined_rows import Determined
-from bloompy.lang.mistakes.running_totals import adds_to_total, takes_each_row
+from bloompy.lang.mistakes.running_totals import adds_to_total, appends_to_tuple, takes_each_row
 from bloompy.lang.symbol_table import shown
 from bloompy.user_code.ownership import is_our_file
 
@@ -64,7 +64,10 @@ def lost_updates(program: nodes.Program, method: CompiledMethod, sharing: TickSh
             if loop.span in method.block_loops:
                 is_lost = _block_loses(program, method, rule, loop, key, sharing)
             else:
-                is_lost = is_total and _comprehension_loses(program, rule, loop, sharing)
+                # Protocols append to their logs from views that have chosen one message. So an append counts only for raw requests.
+                is_raw = program.by_name[loop.collection].kind in _INPUT_KINDS or is_our_file(program.by_name[loop.collection].span.file)
+                accumulates = is_total or (is_raw and appends_to_tuple(program, rule))
+                is_lost = accumulates and _comprehension_loses(program, rule, loop, sharing)
             if is_lost and not _has_own_key(program, rule, loop, key, sharing):
                 message = f"two rows of {shown(loop.collection)} in one tick both see the old {table.name}"
                 hint = "combine the rows outside the loop, with len, sum, min or max"

@@ -46,6 +46,23 @@ def adds_to_total(program: nodes.Program, change: nodes.Rule) -> bool:
     return any(tuple not in declared_types(total.type) and _VERSION_WORDS.isdisjoint(total.name.split("_")) for total in sums)
 
 
+def appends_to_tuple(program: nodes.Program, change: nodes.Rule) -> bool:
+    """Return whether a rule adds items to the old tuple in a column of its table, as with `old + (item,)` or `(*old, item)`."""
+    extended = ((i, old) for i, value in enumerate(change.query.head) for old in _extended_tuples(value))
+    return any(column == (change.head, i) for i, old in extended for column, _ in _terms(program, change, old))
+
+
+def _extended_tuples(value: nodes.Expression) -> Iterator[nodes.Expression]:
+    """Yield the tuples that a value joins, if it also lists single items."""
+    if isinstance(value, nodes.Python):
+        match parsed(value.template):
+            case ast.BinOp(_, ast.Add()) if any(map(parts_of, value.parts)):
+                yield from value.parts
+            case ast.Tuple(items) if not all(isinstance(item, ast.Starred) for item in items):
+                holes = (hole(item.value) for item in items if isinstance(item, ast.Starred))
+                yield from (value.parts[i] for i in holes if i is not None)
+
+
 def takes_each_row(program: nodes.Program, rule: nodes.Rule, collection: str, table: str) -> bool:
     """Return whether a rule takes the rows of a collection one by one. It may instead combine them, or choose those that fit `table`."""
     if aggregates(rule.query):
