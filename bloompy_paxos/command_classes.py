@@ -122,7 +122,15 @@ class CommandClasses(Bloom, stages=[classmethod(_boxing)]):
         try:
             return self.refusal(kind, command, session)
         except Exception as error:  # The user's `fits` gets anything that a client sends. Without a reply, the client would time out.
-            return f"the program's check of this request raised {type(error).__name__}: {error!s:.200}"
+            return _failed_check(self.__class__, error)
+
+
+def _failed_check(cls: Any, error: Exception) -> str:
+    """Return the reason that a client gets if the check of its request has raised an error. It quotes no private value."""
+    from bloompy.analysis.private_data_flow import user_declares_private  # imported late, because most checks never fail
+
+    details = "" if user_declares_private(cls.program_ir, cls) else f": {error!s:.200}"
+    return f"the program's check of this request raised {type(error).__name__}{details}"
 
 
 def classes_of(program: type | None) -> tuple[type, ...]:

@@ -24,14 +24,14 @@ def add_failure_rules(cls: Any, declarations: dict[str, Declaration], owners: di
     extended = declarations[cls.LOG] = ModuleDeclaration(_with_verdicts(cast(Any, log.program)), log.parameters, log.span, log.was)
     extended.name = log.name
 
-    from bloompy_paxos.rules.wings.failed_requests import FailedRequests, with_failed_requests  # It inherits from our caller.
+    from bloompy_paxos.rules.wings.failed_requests import STAGES, FailedRequests  # It inherits from our caller.
 
     if issubclass(cls, FailedRequests.__bases__):
         for name, declaration in vars(FailedRequests).items():
             if isinstance(declaration, DECLARATIONS) and name not in declarations:
                 declarations[name] = declaration
                 owners[name] = FailedRequests
-        cls._stages = (with_failed_requests, *(stage for stage in cls._stages if stage is not with_failed_requests))
+        cls._stages = (*STAGES, *(stage for stage in cls._stages if stage not in STAGES))
 
 
 @cache

@@ -91,9 +91,9 @@ def _is_within(table: str, name: str) -> bool:
     return table == name or table.startswith(f"{name}.")
 
 
-def state_tables(cls: type[StateTables]) -> tuple[str, ...]:
-    """Return the full names of the replicated tables of a class."""
-    named = (tables_named(cls.program_ir, name, cls.LOG, cls._state_span) for name in cls._state_names)
+def state_tables(cls: type[StateTables], program: Program | None = None) -> tuple[str, ...]:
+    """Return the full names of the replicated tables of a class. A stage must give its `program`, since the class has none yet."""
+    named = (tables_named(program or cls.program_ir, name, cls.LOG, cls._state_span) for name in cls._state_names)
     return tuple(dict.fromkeys(table for tables in named for table in tables))
 
 

@@ -14,6 +14,7 @@ from typing import Any
 from attrs import evolve
 
 from bloompy.analysis.dependencies import references
+from bloompy.analysis.empty_views import needs_one_of, with_empty_views
 from bloompy.analysis.ignored_rows import ANY, ignores_rows
 from bloompy.analysis.rule_authors import is_users_rule
 from bloompy.ir.nodes import Program, Rule, Scan, Select
@@ -48,39 +49,22 @@ class _TickOfWrites:
 
     def __init__(self, command: tuple[Any, ...], program: Program, base: Program, names: Mapping[str, Mapping[str, Any]]) -> None:
         self.command = command
-        self._program = program
         self._inherited = base.by_name.keys()
         self._names = names
         # For the user's rules, these collections are empty in this tick. `is_read_by` checks that for `command`.
-        self._empty = self._with_views({"command", "to_delete" if command[0] == "put" else "to_put"})
+        self._empty = with_empty_views(program, {"command", "to_delete" if command[0] == "put" else "to_put"}, self._inherited)
         timers = {collection.name for collection in program.collections if collection.kind == "periodic"}
         # These collections have rows only for a query, a timer, or another kind of command.
-        self._occasional = self._with_views({"query", *timers, *self._empty})
+        self._occasional = with_empty_views(program, {"query", *timers, *self._empty}, self._inherited)
 
     def is_read_by(self, rule: Rule) -> bool:
         """Return whether a rule of the user may be able to tell that several such commands share the tick."""
         if not ignores_rows(rule, "command", {"command": self.command}, self._names[rule.scope]):
             return True
-        if rule.head in self._inherited and rule.head not in _WITHOUT_EFFECT and not _needs_one_of(rule, self._empty):
+        if rule.head in self._inherited and rule.head not in _WITHOUT_EFFECT and not needs_one_of(rule, self._empty):
             return True
         inherited_reads = (_reads_before(rule, self._empty) & self._inherited) - self._empty - _UNAFFECTED
         return bool(inherited_reads - {"stored"}) or "stored" in _reads_before(rule, self._occasional)
-
-    def _with_views(self, names: set[str]) -> set[str]:
-        """Return some collections, and the user's views that are empty whenever all of these are."""
-        kinds = {collection.name: collection.kind for collection in self._program.collections if collection.name not in self._inherited}
-        rules = [rule for rule in self._program.rules if kinds.get(rule.head) in ("scratch", "temporary")]
-        while True:
-            filled_anyway = {rule.head for rule in rules if rule.operator not in ("<=", "=") or not _needs_one_of(rule, names)}
-            further = {rule.head for rule in rules} - filled_anyway - names
-            if not further:
-                return names
-            names = names | further
-
-
-def _needs_one_of(rule: Rule, names: set[str]) -> bool:
-    """Return whether a rule derives nothing while these collections are empty."""
-    return any(read.required and read.collection in names for read in references(rule, {}))
 
 
 def _reads_before(rule: Rule, names: set[str]) -> set[str]:

@@ -24,7 +24,7 @@ from bloompy.declarations import ModuleDeclaration, Param
 from bloompy.ir import nodes
 from bloompy.ir.walk import free_names
 from bloompy.lattices import lset
-from bloompy.user_code.ownership import home_of
+from bloompy.user_code.ownership import home_of, is_our_file
 from bloompy.user_code.variables import looks_up_computed_names
 from bloompy.user_code.walk import QUICK_ITEMS, Walk
 
@@ -138,6 +138,13 @@ def has_private(program: nodes.Program, cls: type | None = None) -> bool:
     """Return whether the program has a private column, or its class `cls` has a private param."""
     columns = (column for collection in program.collections for column in collection.schema.columns)
     return any(column.private for column in columns) or any(param.private for _, param in _declared(cls, Param))
+
+
+def user_declares_private(program: nodes.Program, cls: type | None) -> bool:
+    """Return whether the user has declared a private column or param. The text of an error may then quote a private value."""
+    spans = [collection.span for collection in program.collections if any(column.private for column in collection.schema.columns)]
+    spans += [param.span for _, param in _declared(cls, Param) if param.private]
+    return not all(is_our_file(span.file) for span in spans)
 
 
 class PrivacyAnalysis:

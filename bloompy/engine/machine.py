@@ -76,6 +76,7 @@ class Machine:
 
     Attributes:
         member: the address at which the node listens. It differs from `me` only in a group, where `me` is the group's address.
+        program_class: the class of the instance, or None for a program without a class.
         given_params: the names of the params that the instance's constructor has received.
         resent_channels, transfer_inputs: the collections that the class and its modules name in `__resent__` and `__transfers__`.
         supervisor: what the `__supervisor__` of the class has returned, or None.
@@ -101,7 +102,7 @@ class Machine:
         "_given_now", "_has_soft_tables", "_lifetimes", "_listeners", "_lost_evaluator", "_make_evaluator", "_periodic", "_questions",
         "_random", "_retired_by", "_seed", "_staged", "_timers", "_unreported", "_withheld", "awaited", "before_stage", "clock",
         "committed", "given_params", "intercept", "lock", "me", "member", "now", "on_insert_staged", "on_stage", "on_tick", "program",
-        "resent_channels", "step", "supervisor", "transfer_inputs", "_looks_ahead",
+        "resent_channels", "step", "supervisor", "transfer_inputs", "_looks_ahead", "program_class",
     )  # fmt: skip
 
     def __init__(
@@ -116,6 +117,7 @@ class Machine:
         self.program = program
         self.me = me
         self.member = me
+        self.program_class: type | None = None
         self.given_params: tuple[str, ...] = ()
         self.resent_channels: tuple[str, ...] = ()
         self.transfer_inputs: tuple[str, ...] = ()

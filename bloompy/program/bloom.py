@@ -269,6 +269,7 @@ class Bloom:
             make_evaluator = _with_input_recording(make_evaluator)
         machine_class = OneInputMachine if takes_one_input(cls) else Machine
         machine = machine_class(program, make_environment, make_evaluator, me, seed, clock)
+        machine.program_class = cls
         machine.given_params = tuple(parameters)
         machine.resent_channels = named_collections(cls, "__resent__", "channel")
         machine.transfer_inputs = named_collections(cls, "__transfers__", "input")

@@ -37,8 +37,15 @@ LOCAL_ERRORS = (IncompatibleVersion, StoreError, MemoryError, OSError, ImportErr
 _HELD = {"entry": "", "reads": ""}
 
 
-def error_text(error: BaseException) -> str:
-    """Return a short text for the client of a failed request. Any store and any frame can hold it."""
+def error_text(error: BaseException, machine: Machine) -> str:
+    """Return a short text for the client of a failed request. Any store and any frame can hold it.
+
+    Log entries and recordings keep this text. So if the user's class has private values, it names only the type of the error.
+    """
+    from bloompy.analysis.private_data_flow import user_declares_private  # imported late, because most nodes never fail a request
+
+    if user_declares_private(machine.program, machine.program_class):
+        return f"{type(error).__name__}: the server's log has the details"
     try:
         message = str(error)
     except Exception:  # The user's class of errors may have a mistake, too.
@@ -88,7 +95,8 @@ class Blame:
     def report_message(self, channel: str, row: PlainRow, error: Exception, now: float) -> None:
         """Tell the program that a message has become a dead letter. After a local error, the sender should rather retry."""
         if self._inputs and BLAMED_MESSAGE in self._machine.program.by_name and not isinstance(error, LOCAL_ERRORS):
-            self._error_of(self.holding(self._machine.batch({BLAMED_MESSAGE: [(channel, row, error_text(error))]}, now)))
+            report = (channel, row, error_text(error, self._machine))
+            self._error_of(self.holding(self._machine.batch({BLAMED_MESSAGE: [report]}, now)))
 
     def catch_up(self, now: float) -> None:
         """Run the work that has waited. The entry comes last, because its pending changes make the driver go on with the next entry."""
@@ -99,7 +107,7 @@ class Blame:
     def _answer_reads(self, now: float) -> None:
         while True:
             if (error := self._attempt({**_HELD, "read": ""}, now)) is not None:
-                self._fail("read", error, {**_HELD, "read": error_text(error)}, now)
+                self._fail("read", error, {**_HELD, "read": error_text(error, self._machine)}, now)
             if not self._suspects("read"):
                 return
 
@@ -108,7 +116,7 @@ class Blame:
         if (error := self._attempt({"reads": ""}, now)) is not None:
             what = "trouble" if isinstance(error, LOCAL_ERRORS) else "entry"
             timing = {"later": ""} if is_from_next_state(error) else {}
-            self._fail("entry", error, {**_HELD, **timing, what: error_text(error)}, now)
+            self._fail("entry", error, {**_HELD, **timing, what: error_text(error, self._machine)}, now)
 
     def _fail(self, what: str, error: Exception, orders: dict[str, str], now: float) -> None:
         """Let the program fail a request, and make a dead letter of it. If the tick fails even so, the error ends the node."""

@@ -110,9 +110,10 @@ class CallNotices:
         if self._outbox.may_notify(client):
             self._outbox.forward(client, UNSENT, [(client, channel, _digests_of(declared.schema, row), printable(f"{error!s:.2000}"))])
 
-    def report_dead_letter(self, channel: str, row: PlainRow, error: Exception) -> None:
+    def report_dead_letter(self, channel: str, row: PlainRow, error: Exception, program_class: type | None) -> None:
         """Tell the node that would have got the reply to a message that the message has failed. It may be the request of a call there."""
         # These are imported late, because most nodes never have a dead letter.
+        from bloompy.analysis.private_data_flow import user_declares_private
         from bloompy.analysis.reply_addresses import reply_address_columns
         from bloompy.user_code.ownership import is_our_file
 
@@ -128,7 +129,7 @@ class CallNotices:
                 reason = type(error).__name__
                 # The text of an error can show rows. A user may not read them, and a recording must not keep private values.
                 is_user = bool(client.rpartition("@")[0])
-                if not is_user and not any(column.private for schema in program.schemas.values() for column in schema.columns):
+                if not is_user and not user_declares_private(program, program_class):
                     reason += printable(f": {error!s:.2000}")
                 self._outbox.forward(client, UNSENT, [(client, FAILED_REQUEST + channel, _digests_of(declared.schema, row), reason)])
 

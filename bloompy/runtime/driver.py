@@ -840,7 +840,7 @@ class Driver:
         self.calls.fail(channel, row, error)
         self.pending_asks.fail(channel, row, error)
         if not self.machine.listens_to("dead_letter"):  # Such a callback may send a reply of its own.
-            self._notices.report_dead_letter(channel, row, error)
+            self._notices.report_dead_letter(channel, row, error, self.machine.program_class)
 
 
 def _is_staged(unit: InputUnit) -> bool:

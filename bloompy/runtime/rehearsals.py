@@ -78,7 +78,7 @@ class Rehearsals:
         errors = {row: error for row in batch.events[WANTED] if (error := self._error_of(row, batch)) is not None}
         if not errors:
             return self._tick(batch)
-        events = {**batch.events, FAILED: tuple((row[0], error_text(error)) for row, error in errors.items())}
+        events = {**batch.events, FAILED: tuple((row[0], error_text(error, self._machine)) for row, error in errors.items())}
         tick = self._tick(TickBatch(batch.step, batch.now, batch.rand, batch.changes, events))
         for row, error in errors.items():
             self._set_aside("entry", row, error)

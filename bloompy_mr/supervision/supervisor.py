@@ -13,10 +13,9 @@ from itertools import product
 from typing import cast
 
 from bloompy import Bloom
-from bloompy.analysis.private_data_flow import has_private
+from bloompy.analysis.private_data_flow import user_declares_private
 from bloompy.analysis.rule_authors import is_users_rule
 from bloompy.base.human_readable_text import printable
-from bloompy.declarations import ModuleDeclaration, Param
 from bloompy.engine.evaluator_protocols import LookaheadEvaluator
 from bloompy.engine.machine import Machine
 from bloompy.engine.rows.tick_types import PlainRow, TickBatch
@@ -38,7 +37,7 @@ class JobTrackerSupervisor:
         self._program = program = cls.program_ir
         self.serial_channels = requests_read_by_users(program)
         self._steering = steering_statements(program)
-        self._has_secrets = _has_private_values(cls)
+        self._has_secrets = user_declares_private(program, cls)
         # The search prefers earlier rules. Skipping a write keeps the bad row out of its table, so views and invariants stay whole.
         # Skipping a temporary would affect all statements that use it.
         self._rules = sorted(filter(is_users_rule, program.rules), key=lambda rule: {"<=": 1, "=": 2}.get(rule.operator, 0))
@@ -124,17 +123,6 @@ class JobTrackerSupervisor:
 
 def _is_ours(collection: Collection) -> bool:
     return is_our_file(collection.span.file)
-
-
-def _has_private_values(cls: type[Bloom]) -> bool:
-    """Return whether the user has declared a private column or param."""
-    for name, declared in cls._declared.items():
-        if isinstance(declared, Param) and declared.private and name not in Containment._declared:
-            return True
-        if isinstance(declared, ModuleDeclaration) and has_private(declared.program.program_ir, declared.program):
-            return True
-    own_collections = [collection for collection in cls.program_ir.collections if not _is_ours(collection)]
-    return any(column.private for collection in own_collections for column in collection.schema.columns)
 
 
 class Supervised(Containment, stages=[guarded]):

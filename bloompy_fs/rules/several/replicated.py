@@ -26,9 +26,10 @@ from bloompy import Bloom, agg, channel, invariant, module, param, row, rule, sc
 from bloompy_fs.common.internal_proposals import ADOPT, FOUND, LEAP, OWN
 from bloompy_fs.common.log_entry_compatibility import FEATURES, PIPELINES
 from bloompy_fs.common.operations import MEMBERS, UNKNOWN
-from bloompy_fs.common.unlogged_changes import refuse_change, reporting_doubtful_changes
+from bloompy_fs.common.unlogged_changes import reporting_doubtful_changes
 from bloompy_fs.rules.several.upgrading import Upgrading, stop_beside
 from bloompy_paxos.class_features import VERDICTS
+from bloompy_paxos.doubtful_changes import refuse_change
 from bloompy_paxos.multipaxos import MultiPaxos
 from bloompy_paxos.rules.wings.adoption import ADOPTION, Adoption, stop_at
 from bloompy_paxos.snapshots import Snapshots
@@ -235,7 +236,7 @@ class ReplicatedNameNode(
         """
         (c for c in self.doubtful_change if self._ops.takes_turns
          if c.needs_timer or not self.decree or any(c.request in ((), (a.session, a.reqid)) for a in self.attempt(index=0))
-         if refuse_change(c.table, c.place))
+         if refuse_change(c.table, c.place, "own_request"))
 
     @rule
     def changing_members(self) -> None:

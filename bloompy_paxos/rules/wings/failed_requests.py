@@ -5,11 +5,16 @@
 
 from attrs import evolve
 
-from bloompy import agg, interface, row, rule, scratch, table
+from bloompy import agg, interface, invariant, row, rule, scratch, table
+from bloompy.analysis.empty_views import needs_one_of, with_empty_views
+from bloompy.analysis.rule_authors import is_users_rule
 from bloompy.ir.nodes import Condition, Program, Python, Rule
+from bloompy.user_code.ownership import is_our_file
 from bloompy_paxos.class_features import VERDICTS
+from bloompy_paxos.doubtful_changes import refuse_change, reporting_twin
 from bloompy_paxos.redirected_rules import redirected, scans
 from bloompy_paxos.rules.state import ReplicatedState
+from bloompy_paxos.state_tables import state_tables
 
 
 def with_failed_requests(program: Program) -> Program:
@@ -25,6 +30,21 @@ def with_failed_requests(program: Program) -> Program:
 
     program = evolve(program, rules=tuple(map(only_for_successes, program.rules)))
     return redirected(program, __name__, "asked", "answerable_read")
+
+
+def with_doubtful_changes(cls: type[ReplicatedState], program: Program) -> Program:
+    """Report what the user's statements change in replicated tables, if they apply only for a query or for one of the user's timers."""
+    ours = {collection.name for collection in program.collections if is_our_file(collection.span.file)}
+    timers = {collection.name for collection in program.collections if collection.kind == "periodic"} - ours
+    unlogged = with_empty_views(program, {"query", *timers}, ours)
+    state = state_tables(cls, program)
+    changes = (statement for statement in program.rules if statement.head in state and is_users_rule(statement))
+    twins = (reporting_twin(change, program) for change in changes if needs_one_of(change, unlogged))
+    return evolve(program, rules=(*program.rules, *twins))
+
+
+STAGES = (with_failed_requests, classmethod(with_doubtful_changes))
+"""The stages of a class that has the rules of `FailedRequests`."""
 
 
 class FailedRequests(ReplicatedState):
@@ -46,6 +66,8 @@ class FailedRequests(ReplicatedState):
     suspect_work = scratch("what -> request")
     # A client's command that fails in this tick, and is not a duplicate.
     command_with_verdict = scratch("session, number -> client, acked, time, code")
+    # A statement of the user changes a replicated table for a query or a timer.
+    doubtful_change = scratch("table, place")
 
     @rule
     def answering_verdicts(self) -> None:
@@ -84,3 +106,8 @@ class FailedRequests(ReplicatedState):
         # A method such as `feature_of` has failed before the request reached the log.
         self.reply <~ ((client, self.me, session, number, m.error, None) for m in self.blamed_message(channel="request")
                        for _, client, session, number in [m.row[:4]] if (session, number) not in self.answered)
+
+    @invariant
+    def only_log_entries_change_the_state(self) -> None:
+        """Fail a query or a timer for which a user's rule changes a replicated table."""
+        (c for c in self.doubtful_change if refuse_change(c.table, c.place, "a store's to_propose"))

@@ -31,7 +31,7 @@ class Notes(ReplicatedState, state=("note",)):
         self.second_step <+ self.first_step
         self.third_step <~ self.second_step
         self.note <+- self.third_step
-        self.note <+- ((q.command, "read") for q in self.query)
+        self.first_step <+ ((q.command, "read") for q in self.query)
 
 
 def write(group: SimulatedGroup, *commands: object) -> None:
@@ -54,6 +54,7 @@ def test_a_change_without_a_log_entry_fails_the_run() -> None:
     write(group, "time")
     with pytest.raises(ReplicasDiffer, match="has no such row"):
         group.ask("ann", "read", "news")
+        group.sim.run(for_s=0.3)
 
 
 def test_the_error_shows_the_rows_at_that_entry_although_the_other_replica_has_gone_on() -> None:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from bloompy import module, rule, table
+from bloompy import module, param, periodic, row, rule, table
 from bloompy.errors import DeadLetter
 from bloompy.program import machine_of
 from bloompy.sim import Simulation
@@ -128,3 +128,46 @@ def test_a_log_may_already_use_a_name_of_these_rules():
     with pytest.warns(SyntaxWarning, match="tentative"):
         class WithEarlier(Shares):
             log = module(Earlier)
+
+
+@pytest.mark.slow
+def test_a_query_or_a_timer_fails_if_it_would_change_the_state():
+    with pytest.warns(SyntaxWarning, match="changes replicated state"):
+
+        class Forgetful(Shares, local=("seen",)):
+            seen = table("name", durable=True)
+            cleaning = periodic(0.1)
+
+            @rule
+            def forgetting(self):
+                self.seen <= (q.command[0] for q in self.query)
+                doomed = (row(n=q.command[2]) for q in self.query)
+                self.share <- (s for d in doomed for s in self.share(n=d.n))
+                self.share <- (s for t in self.cleaning for s in self.share)
+
+    group = Group(Forgetful)
+    group.send(5)
+    assert group.outcomes() == [20]
+    for n, kind in [(5, "read"), (5, "stale"), (4, "read"), (10, "write")]:
+        group.send(n, kind=kind)
+    assert group.outcomes() == [20, "UsageError", "UsageError", 25, 10]
+    assert {letter.channel for letter in group.elect().dead_letter} == {"read", "cleaning"}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("secret", ["column", "param"])
+def test_the_error_for_a_client_quotes_no_private_value(secret):
+    class Discreet(Shares):
+        password = param("swordfish", private=secret == "param")
+        login = table("name -> word: str = private" if secret == "column" else "name -> word: str")
+
+        def divided(self, command, place):
+            return int(self.password) if command[1] == place else 1
+
+    group = Group(Discreet)
+    for place, kind in [("rule", "write"), ("rule", "read"), ("fits", "write")]:
+        group.send(0, place, kind)
+    group.sim.run(for_s=0.2)
+    codes = [answer.code for answer in group.inbox.answer]
+    assert len(codes) == 3
+    assert all("ValueError" in code and "swordfish" not in code for code in codes)
