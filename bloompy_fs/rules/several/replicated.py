@@ -234,7 +234,7 @@ class ReplicatedNameNode(
 
         If it is unclear whether a read or a write of this tick is the cause, the tick fails, too. The node then runs them apart.
         """
-        (c for c in self.doubtful_change if self._ops.takes_turns
+        (c for c in self.doubtful_change if self._ops.takes_turns and any(m.node != self.me for m in self.log.member)
          if c.needs_timer or not self.decree or any(c.request in ((), (a.session, a.reqid)) for a in self.attempt(index=0))
          if refuse_change(c.table, c.place, "own_request"))
 

@@ -109,5 +109,6 @@ class FailedRequests(ReplicatedState):
 
     @invariant
     def only_log_entries_change_the_state(self) -> None:
-        """Fail a query or a timer for which a user's rule changes a replicated table."""
-        (c for c in self.doubtful_change if refuse_change(c.table, c.place, "a store's to_propose"))
+        """Fail a query or a timer for which a user's rule changes a replicated table. A lone member can differ from nobody."""
+        (c for c in self.doubtful_change if any(m.node != self.me for m in self.log.member)
+         if refuse_change(c.table, c.place, "a store's to_propose"))

@@ -49,6 +49,8 @@ def replica_of(programs: Any) -> type[Bloom]:
     if made is None:
 
         class List(programs.ReplicatedState, state=("item",)):  # type: ignore[misc, name-defined, call-arg]
+            __implicit_declarations__ = None  # The scenarios test the log of our own classes, which has no verdicts.
+
             item = table("request: int -> value", durable=True)
             whole = scratch("-> values")
 

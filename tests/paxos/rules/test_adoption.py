@@ -28,6 +28,8 @@ pytestmark = pytest.mark.anyio
 class Guests(ReplicatedState, state=("guest",)):
     """The first version knows ("invite", name)."""
 
+    __implicit_declarations__ = None  # Without verdicts, "uninvite" is the only feature that the group can adopt.
+
     guest = table("name", durable=True)
 
     def fits(self, kind, command):

@@ -153,6 +153,12 @@ def test_a_query_or_a_timer_fails_if_it_would_change_the_state():
     assert group.outcomes() == [20, "UsageError", "UsageError", 25, 10]
     assert {letter.channel for letter in group.elect().dead_letter} == {"read", "cleaning"}
 
+    alone = Group(Forgetful, sim=Simulation(allow="different replicas"), members="a")
+    name = alone.send(5)
+    alone.sim.run(for_s=1)
+    assert alone.outcome(name) == 20
+    assert not alone.elect().share
+
 
 @pytest.mark.slow
 @pytest.mark.parametrize("secret", ["column", "param"])
