@@ -47,7 +47,7 @@ def test_a_jobtracker_remembers_what_has_failed(tmp_path: Path, monkeypatch: pyt
     for release in releases:
         with node_with(unpacked(release, KIND, tmp_path / release)) as node:
             assert [request.error.partition(":")[0] for request in node.program.settled_request] == ["ZeroDivisionError"]
-            assert [skip.jobid for skip in node.program.statement_skip] == [job.jobid for job in node.program.active] != []
+            assert [skip.jobid for skip in node.program.statement_skip] == [job.jobid for job in node.program.job] != []
 
 
 def make(target: Path) -> None:

@@ -96,7 +96,7 @@ class Slow(Messages):
 
     @rule
     def counting(self):
-        self.puts <+- (self.puts.count + 1 for p in self.put if napping(p.key, p.value))
+        self.puts <+- (self.puts.count + agg.count() for p in self.put if napping(p.key, p.value))
         self.answer <~ ((p.client, p.no, self.puts.count + 1) for p in self.put)
 
 

@@ -18,6 +18,8 @@ AT_REST = ("waiting", "transaction", "decision", "share", "prepared", "returning
 class Replica(ReplicatedNameNode, Watched):
     """A replica with what must always hold of it."""
 
+    __implicit_declarations__ = None  # It keeps the log of our own classes, which has no verdicts.
+
     def understands(self, op: str, args: tuple[Any, ...]) -> bool:
         """As strict as a server, and not as a subclass: so every simulation checks that NameNodes know all their own entries."""
         return self._ops.is_known(op, args)
@@ -40,6 +42,7 @@ class Partition(WatchedShares, PartitionedNameNode):
 class PartitionReplica(ReplicatedPartition, WatchedShares):
     """The replica of such a partition."""
 
+    __implicit_declarations__ = None  # It keeps the log of our own classes, which has no verdicts.
     understands = Replica.understands
 
 
