@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-from itertools import count
 
 import pytest
 
@@ -27,13 +26,14 @@ def replace_members(sim):
 
     async def divide():
         async with AsyncClient(cluster.addresses, cluster.secret, timeout_s=60) as client:
-            for successes in count():
-                if has_ended:
-                    return successes
+            successes = 0
+            while not has_ended:
                 bad, good = await asyncio.gather(client.command(0), client.command(1), return_exceptions=True)
                 assert isinstance(bad, RequestRefused), bad
                 assert good is None
+                successes += 1
                 await asyncio.sleep(sim.choose((0.05, 0.2)))
+            return successes
 
     with LocalCluster(3, program=Quotients, sim=sim, keep=sim.choose((1_000, 2)), **RHYTHM) as cluster:
         task = sim.spawn(divide)
