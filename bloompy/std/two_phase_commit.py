@@ -212,7 +212,7 @@ class TwoPhaseCommit(Coordinator, Participant):
     Here Ann pays Bob. His node crashes after it has voted, and the transfer still completes. The second transfer is aborted, because Ann
     cannot pay:
 
-        from bloompy import Bloom, interface, module, rule, table
+        from bloompy import Bloom, agg, interface, module, rule, table
         from bloompy.sim import Simulation
         from bloompy.std import TwoPhaseCommit
 
@@ -226,7 +226,8 @@ class TwoPhaseCommit(Coordinator, Participant):
                 self.commit.submit <= self.transfer
                 # A node votes yes if its account can pay. (This works for one transfer at a time, since it reserves no money.)
                 self.commit.vote <= ((a.coordinator, a.tx, self.account[a.work[0]].money + a.work[1] >= 0) for a in self.commit.ask)
-                self.account <+- ((d.work[0], self.account[d.work[0]].money + d.work[1]) for d in self.commit.learned if d.commit)
+                self.account <+- ((a.name, a.money + agg.sum(d.work[1]))
+                                  for d in self.commit.learned if d.commit for a in self.account(d.work[0]))
 
         sim = Simulation()
         here, there = sim.add(Bank, "here"), sim.add(Bank, "there")

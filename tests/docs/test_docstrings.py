@@ -36,6 +36,7 @@ def _within(node: ast.AST, name: str) -> Iterator[tuple[str, str]]:
 
 
 @pytest.mark.slow
+@pytest.mark.filterwarnings("error::SyntaxWarning")
 @pytest.mark.parametrize("package", PACKAGES)
 def test_the_samples_of_a_package_run(package: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     names = set()
