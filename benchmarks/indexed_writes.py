@@ -26,8 +26,8 @@ class Users(Bloom):
 
     @rule
     def writing(self) -> None:
-        self.mail < +-self.set_mail
-        self.note < +-self.set_note
+        self.mail <+- self.set_mail
+        self.note <+- self.set_note
         self.done <= (row(s) for s in self.set_mail)
         self.done <= (row(s) for s in self.set_note)
         self.owner <= ((m.text.lower(), m.user) for m in self.mail)

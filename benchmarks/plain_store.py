@@ -27,9 +27,9 @@ class PlainStore(Messages):
 
     @rule
     def serving(self) -> None:
-        self.stored < +-((p.key, agg.max(p.value)) for p in self.put)
-        self.answer < ~((p.client, p.number, "") for p in self.put)
-        self.answer < ~((g.client, g.number, self.stored[g.key].value) for g in self.get)
+        self.stored <+- ((p.key, agg.max(p.value)) for p in self.put)
+        self.answer <~ ((p.client, p.number, "") for p in self.put)
+        self.answer <~ ((g.client, g.number, self.stored[g.key].value) for g in self.get)
 
 
 Replicated = replicated(PlainStore)

@@ -19,6 +19,9 @@ from bloompy import rule, table
 from bloompy.sim import Simulation
 from bloompy_fs import AsyncClient, LocalCluster, NameNode
 
+_NAMES = count()
+"""No two clusters get the same path, because the second would find it in the caches of this process."""
+
 
 class CountingRemovals(NameNode):
     """Reads no `mkdir`."""
@@ -28,7 +31,7 @@ class CountingRemovals(NameNode):
 
     @rule
     def count_removals(self) -> None:
-        self.total < +-((w.user, self.total[w.user].n + 1) for w in self.write_outcome(op="rm", code=""))
+        self.total <+- ((w.user, self.total[w.user].n + 1) for w in self.write_outcome(op="rm", code=""))
 
 
 class CountingDirectories(NameNode):
@@ -39,7 +42,7 @@ class CountingDirectories(NameNode):
 
     @rule
     def count_directories(self) -> None:
-        self.total < +-((w.user, self.total[w.user].n + 1) for w in self.write_outcome(op="mkdir", code=""))
+        self.total <+- ((w.user, self.total[w.user].n + 1) for w in self.write_outcome(op="mkdir", code=""))
 
 
 def cpu_per_mkdir_s(program: type[NameNode] | None, namenodes: int, writers: int = 64) -> Iterator[float]:
@@ -54,13 +57,13 @@ def cpu_per_mkdir_s(program: type[NameNode] | None, namenodes: int, writers: int
     async def connect() -> AsyncClient:
         return await AsyncClient(cluster.namenode, cluster.secret).__aenter__()
 
-    async def write(turn: int) -> None:
-        await asyncio.gather(*(client.mkdir(f"/{turn}-{writer}") for writer in range(writers)))
+    async def write() -> None:
+        await asyncio.gather(*(client.mkdir(f"/{next(_NAMES)}") for _ in range(writers)))
 
     with closing(sim), LocalCluster(0, namenodes=namenodes, program=program, sim=sim) as cluster:
         client = run(connect)
         for turn in count(1):
-            cpu_s, _ = timed_result(partial(run, partial(write, turn)))
+            cpu_s, _ = timed_result(partial(run, write))
             totals = (row.n for node in cluster.namenodes.values() for row in node.total)
             if program is CountingDirectories and max(totals) != turn * writers:
                 raise WrongResult("the subclass has not counted each directory once")

@@ -6,6 +6,7 @@ Generic rules read it as `self._ops`, to treat many operations alike: `if a.op i
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import lru_cache
 from typing import Any
 
 from bloompy import Bloom, frozendict
@@ -55,6 +56,7 @@ class OperationCatalog:
         """All operations by name."""
         self.per_file: dict[str, PerFileTable] = {}
         """All per-file tables by name."""
+        self._cached_arguments = lru_cache(maxsize=64, typed=True)(self._name_arguments)
         owners: dict[str, type] = {}
         bases = [base for base in reversed(cls.__mro__) if issubclass(base, Bloom)]
         for base in bases:
@@ -249,6 +251,10 @@ class OperationCatalog:
 
     def named_arguments(self, op: str, args: tuple[Any, ...]) -> frozendict[str, Any]:
         """Return the arguments that the user has given for a log entry, by name and with their declared types."""
+        # Most requests for our own operations have the same few arguments, such as the default permission.
+        return self._name_arguments(op, *args) if op in self.of_users else self._cached_arguments(op, *args)
+
+    def _name_arguments(self, op: str, *args: Any) -> frozendict[str, Any]:
         operation = self.operations[op]
         return frozendict({given.name: given.decoded(args[operation.names.index(given.name)]) for given in operation.parameters})
 

@@ -18,7 +18,7 @@ class Quotients(ReplicatedState, state=("quotient",)):
 
     @rule
     def dividing(self):
-        self.quotient < +((c.request, 100 // c.command) for c in self.command)
+        self.quotient <+ ((c.request, 100 // c.command) for c in self.command)
 
 
 def replace_members(sim):
