@@ -49,7 +49,9 @@ def replica_of(programs: Any) -> type[Bloom]:
     if made is None:
 
         class List(programs.ReplicatedState, state=("item",)):  # type: ignore[misc, name-defined, call-arg]
-            __implicit_declarations__ = None  # The scenarios test the log of our own classes, which has no verdicts.
+            # The scenarios test the log of the base as it is. That of our own classes has no verdicts, and must get none here.
+            if "log.verdict_count" not in programs.ReplicatedState.program_ir.by_name:
+                __implicit_declarations__ = None
 
             item = table("request: int -> value", durable=True)
             whole = scratch("-> values")
