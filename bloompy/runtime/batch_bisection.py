@@ -182,7 +182,7 @@ class Bisection:
             return self._tick(batch)
         except (IncompatibleVersion, StoreFull):
             raise
-        except Exception as error:
+        except Exception as error:  # The user's rules and classes may raise anything.
             return self._tick_amended(batch, error)
 
     def _tick_amended(self, batch: TickBatch, error: Exception) -> Tick:

@@ -143,7 +143,7 @@ class Blame:
             tick = self._tick(batch)
         except (IncompatibleVersion, StoreError):
             raise
-        except Exception as error:
+        except Exception as error:  # The user's rules and classes may raise anything.
             return error
         self._queue_results(tick)
         return None

@@ -53,7 +53,7 @@ def replayed(
         _settle(machine)
         try:
             _learn(machine, slot, entry)
-        except Exception as error:
+        except Exception as error:  # The user's rules and classes may raise anything.
             if isinstance(error, LOCAL_ERRORS) or slot <= applied + len(entries) - undecided or not users_classes(program):
                 raise
             _learn(machine, slot, NO_OP)

@@ -21,7 +21,7 @@ def try_idle_ticks(guarded: GuardedRules, batch: TickBatch, run: Callable[[TickB
     ticks = guarded.ticks_after_input if batch.events or batch.changes else guarded.ticks_after_idle
     try:
         run(batch, ticks, 0.0)
-    except Exception as error:
+    except Exception as error:  # The user's rules and classes may raise anything.
         # A real clock moves on, so `1 / (self.now - row.created)` is no mistake. A simulated one may stand still. Both must fail.
         if guarded.reads_clock and _succeeds_later(batch, ticks, run):
             return
@@ -52,7 +52,7 @@ def check_storable(guarded: GuardedRules, environment: Environment, changes: Dur
         try:
             if table in environment.storage_checks:
                 environment.storage_checks[table](rows)
-        except Exception as error:
+        except Exception as error:  # The user's rules and classes may raise anything.
             for rule in guarded.program.rules:
                 if rule.head == table and rule.operator != "<-":
                     error.add_note(f"hint: check the rows that {rule.place} puts into {table}")
