@@ -96,6 +96,11 @@ class Watchdog(ClusterProgram):
         """Return whether the class of the program has any cluster invariants."""
         return bool(type(program).cluster_ir.rules)
 
+    @staticmethod
+    def checks_user_rules(program: Bloom) -> bool:
+        """Return whether a user has written one of the program's cluster invariants."""
+        return not all(is_our_file(rule.span.file) for rule in type(program).cluster_ir.rules)
+
     def rows(self) -> dict[str, list[PlainRow]]:
         """Return the reported rows of all nodes, by collection. Each row begins with the address of its node."""
         return {

@@ -240,11 +240,20 @@ def test_the_exhaustive_searches_refuse_a_cluster():
 
 
 @pytest.mark.slow
-def test_a_cluster_invariant_does_not_mix_two_clusters(sim):
-    with LocalCluster(1, program=NobodyAgrees, sim=sim) as first, LocalCluster(1, program=NobodyAgrees, sim=sim) as second:
-        for value, cluster in enumerate([first, second]):
-            with cluster.client() as store:
-                store.put("key", value)
-                assert store.get("key") == value
-        with pytest.raises(InvariantViolation, match="alone"), LocalCluster(3, program=NobodyAgrees, sim=sim) as third:
-            third.client().put("key", 2)
+def test_the_cluster_invariant_of_a_user_compares_two_clusters(sim):
+    """Release 0.3.0 has promised that."""
+    first = LocalCluster(1, program=NobodyAgrees, sim=sim)
+    second = LocalCluster(1, program=NobodyAgrees, sim=sim)
+    with first:
+        first.client().put("key", 1)
+        with pytest.raises(InvariantViolation, match="alone"), second:
+            second.client().put("key", 1)
+
+
+@pytest.mark.slow
+def test_our_cluster_invariants_do_not_mix_two_file_systems(sim):
+    with bloompy_fs.LocalCluster(1, partitions=2, sim=sim) as first, bloompy_fs.LocalCluster(1, partitions=2, sim=sim) as second:
+        first.client().mkdir("/first")
+        second.client().mkdir("/second")
+        assert first.client().exists("/first")
+        assert not second.client().exists("/first")

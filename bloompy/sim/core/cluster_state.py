@@ -445,7 +445,8 @@ class VirtualCluster:
         """Record that a node has started.
 
         The first node of a class with cluster invariants also creates the `Watchdog` that checks those invariants.
-        Each `LocalCluster` gets its own, because the servers of two clusters need not agree on anything.
+        For bloompy's own invariants, each `LocalCluster` gets its own, because the servers of two clusters need not agree on anything.
+        But a user's invariant may compare two clusters, so the servers of such a class share one.
         """
         if node.is_checked:
             # A group counts as a node of the class from which it was made.
@@ -453,7 +454,7 @@ class VirtualCluster:
             cluster = None if self.machines is None else self.machines.clusters.get(node.address)
             scope: type[Bloom] | tuple[type[Bloom], str] = program_class
             if cluster is not None and cluster != self._first_clusters.setdefault(program_class, cluster):
-                scope = program_class, cluster
+                scope = program_class if Watchdog.checks_user_rules(node.program) else (program_class, cluster)
             if Watchdog.applies(node.program) and scope not in self.watchdogs:
                 self.watchdogs[scope] = Watchdog(node.program, self.pool)
             # A restart may have given the node another class.
