@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Hashable, Iterable, Iterator
-from typing import Any, Literal, cast
+from typing import Any, Literal
 
 from attrs import define
 
@@ -57,24 +57,6 @@ class OneInputMachine(Machine):
 
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
-        self._create_queue()
-
-    @classmethod
-    def convert(cls, machine: Machine) -> None:
-        """Let a machine take one input in each tick from now on. The rows that wait already get a tick each, collection by collection.
-
-        The machine must stay the same object, because the program's collections refer to it. No driver may be running it.
-        """
-        if isinstance(machine, cls):
-            return
-        with machine.lock:
-            [waiting] = machine._staged_batches()
-            machine._clear_staged()
-            machine.__class__ = cls
-            cast(OneInputMachine, machine)._create_queue()
-            machine.stage_batch(waiting)
-
-    def _create_queue(self) -> None:
         self.taken = 0
         # `_staged` has only the dead letters, and the changes since the last entry. `_events` stays empty.
         self._queue: deque[_QueueEntry] = deque()

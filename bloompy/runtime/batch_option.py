@@ -1,7 +1,7 @@
-"""The `batch` option of a node: whether a tick takes all waiting inputs, or only the oldest one.
+"""The `batch` option of a node: whether a tick takes all waiting messages, or only the oldest one.
 
-"message" does for one node what `__batch__ = "message"` does for a class (`program/batching.py`). "all" leaves the choice to the class.
-Up to release 0.3.0, "message" only limited the messages of a tick. The replay tokens of those releases still get only that limit.
+Inserted rows, timers and expiries share a tick with either setting, and programs rely on that. A program whose rules need one input in each
+tick says so itself, with `__batch__` (`program/batching.py`). The option then changes nothing.
 """
 
 from __future__ import annotations
@@ -12,10 +12,12 @@ from typing import Literal, TypeAlias
 from attrs import evolve
 
 from bloompy.base.limits import Limits
-from bloompy.engine.machine import Machine
 from bloompy.engine.one_input_machine import OneInputMachine
 from bloompy.errors import UsageError
+from bloompy.ir.program import Program
 from bloompy.lang.mistakes.lost_updates import TickSharing
+from bloompy.program import Bloom, machine_of
+from bloompy.program.class_cache import cached_per_class
 
 Batching: TypeAlias = Literal["all", "message"]
 
@@ -40,12 +42,30 @@ def limits_for_batching(limits: Limits, batch: Batching) -> Limits:
     return limits if batch == "all" else evolve(limits, tick_rows=1)
 
 
-def apply_batching(machine: Machine, batch: Batching) -> None:
-    """Let the machine of a program obey the option. Call this before the machine gets a driver."""
-    if batch == "all":
-        return
-    OneInputMachine.convert(machine)
-    # One message of a replicated log can hold many requests. Only the class can separate those, because all replicas must agree.
-    cls = machine.program_class
-    if cls is not None and hasattr(cls, "__own_ticks_hint__") and not (sharing := TickSharing.of(cls)).single_rows:
-        _LOG.warning('the requests of %s can share a tick despite batch="message"; %s', cls.__name__, sharing.hint)
+def warn_of_shared_ticks(program: Bloom, batch: Batching) -> None:
+    """Log a warning if "message" does less for this program than the attribute `__batch__` would."""
+    if batch == "message" and not isinstance(machine_of(program), OneInputMachine):
+        _warn_once(type(program))
+
+
+@cached_per_class
+def _warn_once(program_class: type[Bloom]) -> None:
+    """Log that warning. The cache keeps a campaign from repeating it in each run."""
+    sharing = TickSharing.of(program_class)
+    name = program_class.__name__
+    if hasattr(program_class, "__own_ticks_hint__"):
+        # One message of a replicated log can hold many requests. Only the class can separate those, because all replicas must agree.
+        if not sharing.single_rows:
+            _LOG.warning('the requests of %s can share a tick despite batch="message"; %s', name, sharing.hint)
+    elif inputs := ", ".join(_inputs_besides_messages(program_class.program_ir)):
+        _LOG.warning('in %s, the rows of %s can share a tick with others despite batch="message"; %s', name, inputs, sharing.hint)
+
+
+def _inputs_besides_messages(program: Program) -> list[str]:
+    """Return the names of the collections that get their rows for one tick from a caller or from the clock."""
+    filled = {rule.head for rule in program.rules}
+    return [
+        collection.name
+        for collection in program.collections
+        if collection.kind in ("input", "scratch", "periodic", "expired") and collection.name not in filled
+    ]

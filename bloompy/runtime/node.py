@@ -37,10 +37,12 @@ from bloompy.recording.file_ring import recording_directory_of
 from bloompy.recording.recorder import Recorder
 from bloompy.recording.redaction import redactor_for
 from bloompy.runtime.asyncio_clock import LoopClock
-from bloompy.runtime.batch_option import Batching, apply_batching, limits_for_batching
+from bloompy.runtime.batch_option import Batching, limits_for_batching, warn_of_shared_ticks
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.driver import Driver
 from bloompy.runtime.failed_starts import add_stored_row_hint, stored_row_lines
+from bloompy.runtime.global_params import compare_global_params
+from bloompy.runtime.lost_stores import watch_for_lost_stores
 from bloompy.runtime.node_lifecycle import NodeLifecycle
 from bloompy.runtime.node_requests import ask_node, call_node, checked_messages, send_from_node, sharing_option
 from bloompy.runtime.observing.health import Health
@@ -108,8 +110,8 @@ class Node(NodeLifecycle, Generic[P]):
         transport: a transport other than TCP (`UdpTransport`, `MemoryNetwork().join(…)`).
         on_invariant: "raise" undoes a tick that violates an invariant, "log" only logs the violation.
         limits: how much the node accepts, holds and sends.
-        batch: "message" makes the program take one input in each tick, as `__batch__ = "message"` in its class does.
-            "all" leaves that to the class.
+        batch: "all" lets a tick take all waiting messages, "message" only the oldest one. Prefer `__batch__ = "message"` in the class,
+            which also separates inserted rows and timers.
         name: what the cluster's page calls this node, such as "shop1".
         recording: the directory in which the node records its last minutes of activity. By default it is beside the store, such as
             `state-db.recording`. A node without a store uses a temporary directory. `Limits(recorded_bytes=0)` switches the recording off.
@@ -166,7 +168,7 @@ class Node(NodeLifecycle, Generic[P]):
             transport = self._new_transport("")
         self._transport: Transport = transport
         self._store: Store | None = _store_from_argument(store)
-        apply_batching(self._machine, batch)
+        warn_of_shared_ticks(program, batch)
         draw_start_params(program, has_store=store is not None)
         self.about = ServerInfo(name, may_change_port=listen is not None and listen.endswith(":0"))
         self.about.keeps(self._store)
@@ -418,6 +420,9 @@ class Node(NodeLifecycle, Generic[P]):
         check_messages_in_ticks(machine)
         if group is not None or hasattr(self._store, "path"):  # A store in memory takes any value.
             check_stored_rows_ahead(machine)
+        if group is None and isinstance(self._transport, TcpTransport):
+            watch_for_lost_stores(self.program, self._transport, self._starts_empty())
+            compare_global_params(self.program, self._transport)
         try:
             self._open_store()
         except Exception as error:  # A rehearsal runs the user's rules.
@@ -463,6 +468,13 @@ class Node(NodeLifecycle, Generic[P]):
             install_hooks(self._driver)
         self._opening_ends()
         self._driver.wake()
+
+    def _starts_empty(self) -> bool:
+        """Return whether the node certainly has nothing from an earlier run. Call this before the store opens, which creates its file."""
+        if self._machine.step:
+            return False
+        path = getattr(self._store, "path", None)
+        return self._store is None or (isinstance(path, str | os.PathLike) and not os.path.exists(path))
 
     def _gives_its_address(self) -> bool:
         """Return whether a program without an address gets that of this node."""

@@ -138,7 +138,7 @@ class DraftSimulation(Simulation):
         else:
             faults = self._draft.faults
             skips = [Decision("skip", (number,), True) for number in sorted(self._draft.skipped)]
-            schedule = Schedule((*(fault.decision for fault in faults), *skips), None if schedule is None else schedule.batch_unit)
+            schedule = Schedule((*(fault.decision for fault in faults), *skips))
         self._aiming = _AimingLog(schedule, faults, self.agenda)
         return self._aiming
 

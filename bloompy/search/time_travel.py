@@ -171,7 +171,7 @@ def fork(
         if any((change.kind, change.at) == (decision.kind, decision.at) and change != decision for decision in earlier):
             raise UsageError(f"{change.words}: this was decided before {_moment_text(moment)}", hint="fork at an earlier moment")
         decisions[change.kind, change.at] = change
-    schedule = run.schedule.of(decisions.values())
+    schedule = Schedule(tuple(decisions.values()))
     forked_test = test if then is None else _with_callback(test, moment, then)
     return run_once(forked_test, evolve(plan, schedule=schedule))
 

@@ -27,8 +27,6 @@ Saved replay tokens contain `kind`, `at` and `value` of each decision, so these 
 | fsync                  | node, number of tick                | True                                                     |
 | draw                   | number of the test's random choice  | the chosen integer                                       |
 | skip                   | number of the test's operation      | True                                                     |
-
-If a node of the run has `batch="message"`, the token also has the item `_ONE_INPUT_MARK`.
 """
 
 from __future__ import annotations
@@ -40,7 +38,7 @@ import re
 import zlib
 from collections.abc import Callable, Iterable, Mapping
 from random import Random
-from typing import Any, Literal, TypeAlias
+from typing import Any, TypeAlias
 
 from attrs import field, frozen
 
@@ -61,10 +59,6 @@ VARIATIONS = ("busy", "split", "fsync")
 """The kinds of decisions that a real node makes without any fault: which frames share a tick, and where an fsync falls."""
 _NON_FAULT_KINDS = ("draw", "skip", "link")
 """The kinds of decisions that still apply after `calm`: the choices of the test, and the latencies of links."""
-_ONE_INPUT_MARK = ["batch", [], "input"]
-"""An item of a token that is not a decision. It looks like one, so that earlier releases reject the token and ask for a newer bloompy."""
-
-BatchUnit: TypeAlias = Literal["input", "message"]
 
 
 @frozen
@@ -113,12 +107,9 @@ class Schedule:
 
     Attributes:
         decisions: the faults and choices, in order.
-        batch_unit: of what a tick takes one, at a node with `batch="message"`. That is "input", or None if no such node is known.
-            It is "message" for a token that does not say, because up to release 0.3.0, inserts and timers still shared a tick.
     """
 
     decisions: tuple[Decision, ...] = ()
-    batch_unit: BatchUnit | None = field(default=None, eq=False, repr=False)
 
     def __len__(self) -> int:
         return len(self.decisions)
@@ -139,12 +130,12 @@ class Schedule:
 
     def of(self, decisions: Iterable[Decision]) -> Schedule:
         """Return a schedule with only these decisions."""
-        return Schedule(tuple(decisions), self.batch_unit)
+        return Schedule(tuple(decisions))
 
     def encode(self) -> str:
         """Return the schedule as a replay token: a text without spaces, for command lines and files."""
         data = [[decision.kind, list(decision.at), decision.value] for decision in self.decisions]
-        return encode_token([*data, _ONE_INPUT_MARK] if self.batch_unit == "input" else data)
+        return encode_token(data)
 
     @classmethod
     def decode(cls, text: str) -> Schedule:
@@ -158,9 +149,7 @@ class Schedule:
         if isinstance(data, list) and len(data) in (2, 3) and isinstance(data[0], int):
             raise UsageError(f"{text[:60]!r} repeats a whole run, seed and all: it is not a schedule", hint="call replay(test, word)")
         try:
-            items = [item for item in data if item != _ONE_INPUT_MARK]
-            decisions = tuple(Decision(str(kind), tuple(_point_part(part) for part in at), value) for kind, at, value in items)
-            schedule = cls(decisions, "input" if len(items) < len(data) else "message")
+            schedule = cls(tuple(Decision(str(kind), tuple(_point_part(part) for part in at), value) for kind, at, value in data))
         except (TypeError, ValueError):
             raise _damaged_token_error(text) from None
         if unknown := [decision.kind for decision in schedule.decisions if decision.kind not in _DESCRIBERS]:
@@ -245,12 +234,6 @@ class DecisionLog:
         self.is_calm = False
         self.is_suspended = False
         self.has_variations = not self._scheduled_kinds.isdisjoint(VARIATIONS)
-        self._batch_unit = None if schedule is None else schedule.batch_unit
-
-    def decide_batch_unit(self) -> BatchUnit:
-        """Return the `Schedule.batch_unit` for a new node with `batch="message"`, and record it."""
-        self._batch_unit = self._batch_unit or "input"
-        return self._batch_unit
 
     def calm(self) -> None:
         """Make `decide` return the default for every fault from now on."""
@@ -311,7 +294,7 @@ class DecisionLog:
 
     def taken(self) -> Schedule:
         """Return all decisions so far, as a schedule."""
-        return Schedule(tuple(self._taken.values()), self._batch_unit)
+        return Schedule(tuple(self._taken.values()))
 
 
 # --- decisions as sentences -------------------------------------------------------------------------------------

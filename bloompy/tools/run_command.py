@@ -54,7 +54,7 @@ class _PartitionParam(click.IntRange):
     help="Accept a store of another class, an earlier release's log of other rules, or a partition with a new address or store. "
     "With --joins, start although none of the first members answers.",
 )
-@click.option("--batch", type=click.Choice(["all", "message"]), default="all", show_default=True, help="Inputs of one tick.")
+@click.option("--batch", type=click.Choice(["all", "message"]), default="all", show_default=True, help="Messages in one tick.")
 @settings_option("A param of the program. Write a tuple as a,b,c.", as_text=True)
 @server_secret_option
 @serving_options

@@ -10,6 +10,7 @@ import pytest
 from bloompy import Node, exec_source
 from bloompy.errors import GuessedReply
 from bloompy.groups.routing_channels import CallForm, Ticket
+from bloompy.runtime.call_notices import CallNotices
 from tests.compat.releases import running, sources_of
 
 PROGRAM = """
@@ -81,3 +82,11 @@ def test_tickets_with_and_without_the_fields_of_shared_replies_can_be_read():
     assert msgspec.msgpack.decode(sharing, type=EarlierTicket) == EarlierTicket(*fields)
     # On a slow simulated link, the size of a ticket decides the course of a saved run.
     assert Ticket(*fields).encoded() == earlier
+
+
+def test_a_verdict_of_release_0_4_0_names_the_table_that_counts_copies(monkeypatch):
+    verdicts = []
+    monkeypatch.setattr(CallNotices, "_take_verdict", lambda notices, number, verdict: verdicts.append(verdict))
+    with Node(exec_source(PROGRAM)["Wire"]()) as node:
+        node._driver._notices.take("call:verdict", [(node.address, 2**40, True, False, ("counts copies:balance",))])
+    assert [verdict.counts_copies_in for verdict in verdicts] == ["balance"]

@@ -19,6 +19,7 @@ from bloompy.sim import Simulation
 from bloompy.transports import MemoryNetwork
 from bloompy_paxos import ReplicatedState
 from tests.campaigns.seeds import Seeds
+from tests.runtime.one_input_programs import BatchedJournal, Journal, LeaseJournal, TimedJournal
 from tests.runtime.waiting import until
 
 SENT = [5, 3, 9, 1]
@@ -95,6 +96,23 @@ def test_a_wrong_value_is_an_error_that_names_the_right_ones(wrong: Any) -> None
         with pytest.raises(UsageError, match=r'(?s)batch=.* does not say which.*batch="all".*batch="message"'):
             make(batch=wrong)
     assert not sim.nodes
+
+
+@pytest.mark.parametrize("is_simulated", [False, True])
+@pytest.mark.parametrize(
+    ("base", "named_input"), [(BatchedJournal, "add"), (TimedJournal, "tick_a"), (LeaseJournal, "ended"), (Steps, None), (Journal, None)]
+)
+def test_the_argument_names_the_inputs_that_it_does_not_separate(base, named_input, is_simulated, caplog):
+    class Program(base):
+        __batch__ = "message" if base is Journal else "all"
+
+    for batch in ("all", "message", "message"):
+        if is_simulated:
+            Simulation().add(Program, "a", batch=batch)
+        else:
+            Node(Program(), batch=batch)
+        assert len(caplog.messages) == (batch == "message" and named_input is not None)
+    assert all(named_input in message and "write __batch__" in message for message in caplog.messages)
 
 
 def test_a_replicated_state_says_that_only_its_class_can_separate_commands(caplog: pytest.LogCaptureFixture) -> None:

@@ -180,12 +180,10 @@ async def test_a_node_obeys_the_class_with_any_argument_and_a_full_mailbox(batch
     assert entries(node.program) == in_order(*range(9))
 
 
-def test_the_argument_gives_each_insert_a_tick_even_if_it_came_before_the_node():
-    program = BatchedJournal()
-    program.add.insert("v", "w")
-    with Node(program, batch="message"):
-        program.add.insert("x", "y")
-    assert entries(program) == in_order(*"vwxy")
+def test_the_argument_alone_still_lets_inserts_share_a_tick():
+    with Node(BatchedJournal(), batch="message") as node:
+        node.program.add.insert("x", "y")
+    assert entries(node.program) == [(0, "x"), (0, "y")]
 
 
 @pytest.mark.anyio

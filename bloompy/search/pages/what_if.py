@@ -19,7 +19,7 @@ from bloompy.search.pages.outcome_conversion import case_of
 from bloompy.search.pages.step_limit import limit_steps
 from bloompy.search.running import DECORATED, Outcome, Test, run_once, traced
 from bloompy.search.time_travel import before, fork
-from bloompy.sim.schedule import is_change
+from bloompy.sim.schedule import Schedule, is_change
 from bloompy.sim.sent_frames import FRAME_FAULTS
 from bloompy.sim.simulation import Simulation
 from bloompy.ui.run.fault_descriptions import FaultDescriptions
@@ -100,7 +100,7 @@ class WhatIfRuns:
         trace = self.outcome.sim.trace
         decision = decisions[number]
         wording = FaultDescriptions(trace.events, trace.programs)
-        schedule = self.outcome.schedule.of((*decisions[:number], *decisions[number + 1 :]))
+        schedule = Schedule((*decisions[:number], *decisions[number + 1 :]))
         outcome = run_once(self._limited_test, evolve(self.outcome.plan, schedule=schedule, untraced=False))
         if decision.kind in _ARRIVES:
             return self._case(outcome, f"{wording.frame(decision)} {_ARRIVES[decision.kind]}")

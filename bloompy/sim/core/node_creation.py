@@ -9,8 +9,8 @@ from typing import Any
 from bloompy.base.interrupts import uninterrupted
 from bloompy.errors import UsageError
 from bloompy.groups.shape import shape_of
-from bloompy.program import Bloom, machine_of
-from bloompy.runtime.batch_option import apply_batching
+from bloompy.program import Bloom
+from bloompy.runtime.batch_option import warn_of_shared_ticks
 from bloompy.sim.argument_checks import take_batching, take_main
 from bloompy.sim.core.cluster_state import VirtualCluster
 from bloompy.sim.node import SimNode
@@ -38,7 +38,7 @@ class NodeCreation(VirtualCluster):
             store: whether the node has a disk. By default, it has one if the class has durable tables.
             setup: a function that is called with the node at each start. Use it for input that is not durable.
             **parameters: params of the class, and options such as evaluator="naive". With batch="message", each tick takes only one
-                input. If `program` has a param or argument named `batch`, the value goes to `program` instead.
+                message. If `program` has a param or argument named `batch`, the value goes to `program` instead.
                 With main=work, the node runs `await work(node)` at each start, where `node` is a `RunningNode`. The coroutine can use
                 asyncio, in the time of the node's clock, and it pauses and crashes with the node. Its error fails the run.
                 For a replicated class, show_log=True puts each replica into the trace, with the ticks and messages of its log.
@@ -62,13 +62,11 @@ class NodeCreation(VirtualCluster):
             setup = partial(_set_up_and_start, setup, main)
         shape = shape_of(program)
         show_log = bool(shape and parameters.pop("show_log", False))
-        takes_one_input = batch == "message" and self._decisions.decide_batch_unit() == "input"
 
         # `version` differs from `program` if the test has restarted the node with another class.
         def make(version: Callable[..., Bloom] = program, **options: Any) -> Bloom:
             instance = version(**options, **parameters)
-            if takes_one_input:
-                apply_batching(machine_of(instance), batch)
+            warn_of_shared_ticks(instance, batch)
             return instance
 
         program_ir = getattr(program, "program_ir", None)
