@@ -5,14 +5,12 @@ from __future__ import annotations
 import warnings
 from typing import Any
 
-from bloompy.analysis.dependencies import expressions
 from bloompy.base.notebook_cells import file_for_warnings
 from bloompy.engine.rows.tick_types import Environment
-from bloompy.ir.nodes import Parameter, Rule
-from bloompy.ir.program import places_of
 from bloompy.ir.rules import is_literal
 from bloompy.program import Bloom
 from bloompy.program.class_cache import cached_per_class
+from bloompy.transports.global_params import REMEDY, global_params
 
 
 class GlobalParams:
@@ -23,7 +21,7 @@ class GlobalParams:
 
     def compare(self, cls: type[Bloom], environment: Environment) -> None:
         """Compare a starting node with the first one of its class, and warn once for each param."""
-        for name, rule in _global_params(cls).items():
+        for name, rule in global_params(cls).items():
             value = environment.parameters[name]
             first_node, first_value = self._first.setdefault((cls, name), (environment.me, value))
             # Functions and other objects can be unequal, and still behave alike.
@@ -31,7 +29,7 @@ class GlobalParams:
                 _reported_params(cls).add(name)
                 text = (
                     f"{rule.label} spans several nodes, but its param {name} is {first_value!r:.80} at {first_node} and {value!r:.80} "
-                    f"at {environment.me}; give all nodes the same value, or keep each node's value in a table with an @ column"
+                    f"at {environment.me}; {REMEDY}"
                 )
                 warnings.warn_explicit(text, RuntimeWarning, file_for_warnings(rule.span.file), rule.span.line)
 
@@ -40,17 +38,3 @@ class GlobalParams:
 def _reported_params(cls: type[Bloom]) -> set[str]:
     """Return the place where a class keeps the params that have had their warning. So a campaign warns only in its first run."""
     return set()
-
-
-@cached_per_class
-def _global_params(cls: type[Bloom]) -> dict[str, Rule]:
-    """Return the params of the global rules that exchange rows with other nodes, each with one such rule."""
-    localized = {rule.span for rule in cls.program_ir.rules if "localized" in rule.made}
-    if not localized:
-        return {}
-    from bloompy.stages.localize.rule_placement import is_own  # imported late, because most programs have no such rules
-
-    written = cls.global_ir
-    places = {collection.name: 0 for collection in written.collections if collection.form} | places_of(written)
-    rules = (rule for rule in written.rules if rule.span in localized and not is_own(rule, written, places))
-    return {node.name: rule for rule in rules for node in expressions(rule.query) if isinstance(node, Parameter)}

@@ -10,6 +10,8 @@ Unlike in the paper, a receiver does not add the received message itself to `kno
 nodes do not need the count.
 """
 
+from typing import Any
+
 from bloompy import agg, lattice, module, param, row, rule, scratch, table
 from bloompy.lattices import Map
 from bloompy.std.delivery import Delivery
@@ -111,3 +113,8 @@ class CausalDelivery(Delivery):
         # Store blocked messages on disk. Reliable delivery has acknowledged them, so their senders will not resend them.
         self.early <+ (a for a in self.arrived if a in self.blocked)
         self.early <- self.due
+
+    @staticmethod
+    def __remembers__(protocol: Any, me: str, peer: str) -> bool:
+        """Return whether `peer` has acknowledged our first message. A `Node` asks this when that peer starts with an empty store."""
+        return protocol.known.value.at((me, peer)) > 0 and (peer, 1) not in protocol.net.pending

@@ -4,6 +4,8 @@ The sender numbers its messages consecutively, with a separate count for each re
 The receiver holds a message back until the previous one has arrived.
 """
 
+from typing import Any
+
 from bloompy import agg, module, param, row, rule, scratch, table
 from bloompy.std.delivery import Delivery
 from bloompy.std.reliable import ReliableDelivery
@@ -66,3 +68,8 @@ class FifoDelivery(Delivery):
         self.early <- self.due
         # All messages below `next` have been received, so reliable delivery need not remember them one by one.
         self.net.settled <= self.next
+
+    @staticmethod
+    def __remembers__(protocol: Any, me: str, peer: str) -> bool:
+        """Return whether `peer` has acknowledged our first message. A `Node` asks this when that peer starts with an empty store."""
+        return peer in protocol.last and (peer, 1) not in protocol.net.pending

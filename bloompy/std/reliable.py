@@ -6,6 +6,8 @@ The protocol follows "Dedalus: Datalog in Time and Space" and Bud's sandbox (del
 application to recognise duplicates; here the receiver does it.
 """
 
+from typing import Any
+
 from bloompy import channel, interface, param, periodic, row, rule, table
 from bloompy.std.delivery import Delivery
 
@@ -32,8 +34,8 @@ class ReliableDelivery(Delivery):
 
     Limits:
 
-    - If a node loses its disk, or restarts without a store, start it under a new address. Otherwise it reuses old message numbers, and may
-      receive old messages again.
+    - If a node loses its disk, or restarts without a store, start it under a new address. Otherwise its peers drop messages with old
+      numbers, and it may receive old messages again. Over TCP, each peer that has had a message from it logs an error.
     - A message to a node that never returns is resent every `retry_s`, forever. The interval does not grow.
 
     Here the network is cut while `a` sends a message, and `b` restarts:
@@ -93,3 +95,8 @@ class ReliableDelivery(Delivery):
         self.delivered <+ (row(r) for r in self.received)
         self.floor <+ self.settled
         self.delivered <- (d for f in self.floor for d in self.delivered(src=f.src) if d.no < f.below)
+
+    @staticmethod
+    def __remembers__(protocol: Any, me: str, peer: str) -> bool:
+        """Return whether a message of `peer` has arrived. A `Node` asks this when that peer starts with an empty store."""
+        return peer in protocol.floor or any(record.src == peer for record in protocol.delivered)

@@ -3,6 +3,8 @@
 From "Logic and Lattices for Distributed Programming" (Conway, Marczak, Alvaro, Hellerstein, Maier; SoCC 2012, section 5.1).
 """
 
+from typing import Any
+
 from bloompy import channel, interface, param, periodic, row, rule, scratch, table
 from bloompy.lattices import ByType  # noqa: F401  (named in schemas)
 from bloompy.std.kvs import KeyValueProtocol, Served
@@ -30,6 +32,7 @@ class ReplicatedStore(KeyValueProtocol):
     - You cannot delete or replace a value.
     - A replica sends the whole value of a key, even if only a part is new.
     - If a replica loses its disk, start it under a new address. The others believe that the old one still has all that it acknowledged.
+      Over TCP, they log an error when it connects.
 
     Here both sides of a partition write to one key:
 
@@ -95,6 +98,11 @@ class ReplicatedStore(KeyValueProtocol):
         # Another replica has every value that it has acknowledged or sent. `holds` need not be durable: losing it only causes resends.
         self.holds <+ (row(a, address=a.src) for a in self.ack)
         self.holds <+ (row(r, address=r.src) for r in self.replicate)
+
+    @staticmethod
+    def __remembers__(protocol: Any, me: str, peer: str) -> bool:
+        """Return whether we believe that `peer` has a value. A `Node` asks this when that peer starts with an empty store."""
+        return any(held.address == peer for held in protocol.holds)
 
 
 class ReplicatedServer(Served, ReplicatedStore):

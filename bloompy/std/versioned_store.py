@@ -7,6 +7,8 @@ From "Dynamo: Amazon's Highly Available Key-value Store" (DeCandia et al., SOSP 
 place of its vector clocks.
 """
 
+from typing import Any
+
 from bloompy import Bloom, agg, channel, interface, module, param, periodic, row, rule, scratch, table
 from bloompy.lattices import Map  # noqa: F401  (named in a schema)
 from bloompy.std.fifo import FifoDelivery
@@ -44,6 +46,7 @@ class VersionedStore(Bloom):
     - The store is not linearizable. A get may see a put that is not acknowledged yet, and a later get at another replica may miss it.
     - A replica answers only while it reaches its quorum. There is no sloppy quorum, and no hinted hand-off.
     - All replicas hold all keys. To divide keys among nodes, use a `HashRing`.
+    - If a replica loses its disk, start it under a new address. Otherwise it reuses the numbers of its versions.
 
     Here two writers change a cart during a partition. A reader gets both siblings, and replaces them:
 
@@ -171,6 +174,11 @@ class VersionedStore(Bloom):
             self.writing <- d.request
             self.reading <- d.request
             self.found <- (f for f in self.found(request=d.request))
+
+    @staticmethod
+    def __remembers__(protocol: Any, me: str, peer: str) -> bool:
+        """Return whether we believe that `peer` has a version. A `Node` asks this when that peer starts with an empty store."""
+        return any(held.address == peer for held in protocol.holds)
 
 
 class VersionedServer(VersionedStore):

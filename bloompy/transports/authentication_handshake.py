@@ -82,8 +82,8 @@ class Hello(msgspec.Struct, frozen=True, array_like=True):
         is_two_way: whether the sender knows frames from the listener to the caller (`return_paths.py`). Earlier releases omit this field.
         return_key: the key of the caller's return address, if it has one.
         knows_link_reports: whether the sender knows the messages of `link_reports.py`. Releases before 0.3.0 omit this field.
-        custom_quorum, split_at, failed_commands, takes_busy, settings, witnessed, stores, program_hashes: further parts of the `Greeting`.
-            Earlier releases omit these fields.
+        custom_quorum, split_at, failed_commands, takes_busy, settings, witnessed, stores, program_hashes, empty_start, global_params:
+            further parts of the `Greeting`. Earlier releases omit these fields.
     """
 
     protocol: Literal["bloompy"]
@@ -107,6 +107,8 @@ class Hello(msgspec.Struct, frozen=True, array_like=True):
     witnessed: tuple[tuple[int, int], ...] = ()
     stores: tuple[_Word, ...] = ()
     program_hashes: tuple[int, int] | None = None
+    empty_start: _Word = ""
+    global_params: tuple[tuple[int, int], ...] = ()
 
     def greeting(self) -> Greeting:
         """Return the sender's greeting."""
@@ -124,6 +126,8 @@ class Hello(msgspec.Struct, frozen=True, array_like=True):
             self.witnessed,
             self.stores,
             self.program_hashes,
+            self.empty_start,
+            self.global_params,
         )
 
 
@@ -373,6 +377,8 @@ def _hello(address: str, greeting: Greeting, knows_link_reports: bool, line: byt
         witnessed=greeting.witnessed,
         stores=greeting.stores,
         program_hashes=greeting.program_hashes,
+        empty_start=greeting.empty_start,
+        global_params=greeting.global_params,
     )
     return ENCODER.encode(hello)
 

@@ -32,6 +32,8 @@ class Greeting:
         witnessed: at a replica, the checksum of the name of each other member's store, with the last slot in which that store has voted.
         stores: at a NameNode with partitions, the names of its own store and of those of its neighbours.
         program_hashes: at such a NameNode, hashes of the names of the user's classes, and of how they divide the files.
+        empty_start: a random name for a start with an empty store. Only the node's first connection to each address has it.
+        global_params: for each param of the rules over several nodes, a checksum of its name and one of its value.
     """
 
     version: str = version()
@@ -47,6 +49,8 @@ class Greeting:
     witnessed: tuple[tuple[int, int], ...] = ()
     stores: tuple[str, ...] = ()
     program_hashes: tuple[int, int] | None = None
+    empty_start: str = ""
+    global_params: tuple[tuple[int, int], ...] = ()
 
 
 def version_fault(own: Greeting, peer: Greeting) -> str:

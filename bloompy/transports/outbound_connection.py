@@ -228,7 +228,7 @@ class OutboundConnection(asyncio.Protocol):
         """Reset the state of the handshake for a new attempt to connect."""
         owner = self._owner
         self._handshake = ClientHandshake(
-            owner.credentials, owner.address, self.line, owner.greeting, owner.return_key, knows_link_reports=True
+            owner.credentials, owner.address, self.line, owner.greeting_for(self.address), owner.return_key, knows_link_reports=True
         )
         self._encryption = None
         self._reader = FrameReader(HELLO_BYTES)
@@ -443,6 +443,7 @@ class OutboundConnection(asyncio.Protocol):
     def _finish_handshake(self, authenticator: FrameAuthenticator) -> None:
         """Finish the handshake, and send the queued frames."""
         assert self._transport is not None
+        self._owner.note_accepted_by(self.address)
         self._authenticator = authenticator
         self._way_back = authenticator.for_way_back()
         self._peer_name = f"{self.own_name} ({self.address})"

@@ -11,6 +11,8 @@ from collections import OrderedDict
 from collections.abc import Callable
 from typing import Any
 
+from attrs import evolve
+
 from bloompy.base.human_readable_text import counted
 from bloompy.base.limits import Limits
 from bloompy.errors import BloomError
@@ -39,6 +41,7 @@ class TcpTransportBase:
         frame_checks: functions that get (address, greeting, frame) for every frame that arrives.
             A check can raise IncompatibleVersion to close the connection on which the frame arrived.
         on_start: functions that are called when the node has its address and its tables, before its first tick.
+        empty_start: the field of that name in the first greeting to each address.
         dropped: how many outgoing frames were dropped.
         slowed: how often a peer was paused for exceeding its rate limit.
         frame_no: the sequence number of the last frame sent or received, or 0 if that frame was dropped. The node's recording uses it.
@@ -63,6 +66,8 @@ class TcpTransportBase:
         self.secret = self.credentials.secret
         self.tls = self.credentials.tls
         self.greeting = Greeting()
+        self.empty_start = ""
+        self._told_of_empty_start: set[str] = set()
         self.on_greeting: Callable[[str, Greeting], object] = lambda address, greeting: None
         self.check_user_frame: Callable[[Subject, bytes], None] | None = None
         self.greeting_checks: list[Callable[[str, Greeting], None]] = []
@@ -87,6 +92,17 @@ class TcpTransportBase:
         self.serves = True
         self._promised: set[str] = set()  # the addresses of admitted peers for which a descriptor is reserved
         self.receiver: Receiver | None = None
+
+    def greeting_for(self, address: str) -> Greeting:
+        """Return the greeting for a new connection to an address."""
+        if self.empty_start and address not in self._told_of_empty_start:
+            return evolve(self.greeting, empty_start=self.empty_start)
+        return self.greeting
+
+    def note_accepted_by(self, address: str) -> None:
+        """Record that a peer has accepted our greeting, and may get frames from now on."""
+        if self.empty_start:
+            self._told_of_empty_start.add(address)
 
     def greeted(self, address: str, greeting: Greeting) -> None:
         """Pass the greeting of an authenticated server to the hooks. Any of them may raise a BloomError, which rejects the peer."""
