@@ -13,6 +13,7 @@ A frame is a block of bytes that one node sends to another as a unit. Where to b
   `transfer_watch.py` tells a client that a slow link still carries its request or the reply.
 - `transfer_progress.py` tells replicas which of their bytes have arrived, and that a slow transfer makes progress.
 - `authentication_handshake.py` is the handshake of a connection. It checks the secrets of `credentials.py`, and exchanges a `Greeting`.
+  `lost_stores.py` and `global_params.py` compare the greetings of nodes outside groups.
 - `tls.py` has the settings, `certificate_subjects.py` reads whom a certificate belongs to, and `tls_session.py` encrypts one connection.
   `blocking_tls.py` drives such a session over a blocking socket, for the data ports.
 - `tls_files.py` reads a directory of certificates, `tls_renewal.py` follows its changes, and `revocations.py` lists withdrawn ones.
