@@ -25,7 +25,7 @@ from bloompy.schema.sendable_types import declared_classes
 from bloompy.stages.generated_rule_helper_calls import calling
 from bloompy.stages.pipeline import runs_after_localization
 from bloompy.values.partition_hash import PartitionKey
-from bloompy.values.records import record_class
+from bloompy.values.records import RecordClass, record_class
 
 P = TypeVar("P", bound=Bloom)
 
@@ -101,19 +101,26 @@ _STAGE: Any = classmethod(_partitioned)
 
 
 def _warn_of_scattered_keys(program: Program, plan: PartitionPlan) -> None:
-    """Warn if equal values may get different partitions. The hash must never change, and takes all fields of a subclass with `eq=False`."""
+    """Warn if equal values may get different partitions. The hash must never change, so we cannot prevent that."""
     for name, key in plan.keys.items():
         collection = program.by_name[name]
         column = collection.schema.columns[key.column]
         for record in filter(None, map(record_class, declared_classes(column.type))):
-            compared = {field.name for field in record.compared_fields}
-            if ignored := [field.name for field in record.fields if field.is_compared and field.name not in compared]:
-                message = (
-                    f"{name}.{column.name} decides the partition, and its class {record.cls.__qualname__} has eq=False. So equal values "
-                    f"get different partitions if they differ in {ignored[0]!r}; give that field compare=False (with attrs: eq=False)"
-                )
+            if problem := _hash_problem(record):
+                message = f"{name}.{column.name} decides the partition, and its class {record.cls.__qualname__} {problem}"
                 warnings.warn_explicit(message, RuntimeWarning, file_for_warnings(collection.span.file), collection.span.line)
                 return
+
+
+def _hash_problem(record: RecordClass) -> str:
+    """Say why equal instances of a class may have different partition hashes, or return ""."""
+    consequence = "So equal values get different partitions if they differ in"
+    if record.has_own("__eq__"):
+        return f"has its own __eq__. {consequence} a field; use field(compare=False), or normalize the field in __post_init__"
+    compared = {field.name for field in record.compared_fields}
+    if ignored := [field.name for field in record.fields if field.is_compared and field.name not in compared]:
+        return f"has eq=False. {consequence} {ignored[0]!r}; give that field compare=False (with attrs: eq=False)"
+    return ""
 
 
 def _guarded(rule: Rule, guard: OwnerGuard) -> Rule:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Iterable, Mapping
 from functools import partial
 from typing import Literal, TypeVar
@@ -9,11 +10,14 @@ from typing import Literal, TypeVar
 from attrs import evolve
 
 from bloompy.base.human_readable_text import did_you_mean
+from bloompy.base.notebook_cells import file_for_warnings
 from bloompy.errors import ParameterError, ReservedName, UsageError
 from bloompy.groups.shape import checked_count, group_class, shape_to_extend
 from bloompy.ir.nodes import Program
 from bloompy.program import Bloom
+from bloompy.schema.sendable_types import declared_classes
 from bloompy.stages.pipeline import runs_after_localization
+from bloompy.values.records import record_class
 from bloompy_paxos.parameter_checks import check_parameters
 from bloompy_paxos.replication.bootstraps import BOOTSTRAPPED, bootstrapping_once
 from bloompy_paxos.replication.determinism import check_deterministic
@@ -68,7 +72,20 @@ def replicated(
     allowed = _allowed_names(allow)
     replicated_class = group_class("Replicated", program, shape, _replicated, {"__needs_store__": True, "__deterministic__": allowed})
     check_deterministic(replicated_class)
+    _warn_of_own_equality(program.program_ir)
     return replicated_class
+
+
+def _warn_of_own_equality(program: Program) -> None:
+    """Warn of key classes with their own `__eq__`, in the tables that become durable. The others got a warning with their class."""
+    tables = [table for table in program.collections if table.kind == "table" and not table.durable]
+    for table in tables:
+        key_classes = [cls for column in table.schema.columns if column.key for cls in declared_classes(column.type)]
+        for record in filter(None, map(record_class, key_classes)):
+            if record.has_own("__eq__"):
+                problem = f"{record.cls.__qualname__} has its own __eq__, but replicas store the keys of {table.name!r} by their fields"
+                message = f"{problem}; use field(compare=False) instead"
+                warnings.warn_explicit(message, RuntimeWarning, file_for_warnings(table.span.file), table.span.line)
 
 
 def _check_log_parameters(log_parameters: Mapping[str, object]) -> None:

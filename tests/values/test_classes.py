@@ -535,3 +535,21 @@ def test_partitioned_warns_if_equal_keys_get_different_partitions(is_compared, r
     partitioned(Bank)
     owners = {partition_of(noted("x", note), 7) for note in range(20)}
     assert any("Noted has eq=False" in str(warning.message) for warning in recwarn) == (len(owners) > 1) == is_compared
+
+
+@pytest.mark.parametrize("as_group", [partitioned, replicated])
+@pytest.mark.parametrize("is_in_key", [True, False])
+def test_a_group_warns_of_a_key_with_its_own_equality(as_group, is_in_key, recwarn):
+    vague = make_dataclass("Vague", [("name", str)], frozen=True, namespace={"__eq__": lambda self, other: True})
+    key = vague if is_in_key else make_dataclass("Exact", [("name", str)], frozen=True)  # noqa: F841 - the schemas name it
+
+    class Bank(Bloom):
+        pay = channel("@to, account: key, payer: vague")
+        known = table("account: key -> payer: vague")
+
+        @rule
+        def remember(self):
+            self.known <= ((p.account, p.payer) for p in self.pay)
+
+    as_group(Bank)
+    assert any("Vague has its own __eq__" in str(warning.message) for warning in recwarn) == is_in_key
