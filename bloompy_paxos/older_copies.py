@@ -1,19 +1,9 @@
-"""`OlderCopyCheck` stops a replica that starts with an older copy of its store, which has the right name but lacks votes.
-
-Members tell each other the last slot in which they have voted, and repeat what they have heard in their greetings.
-That slot is durable and never decreases. So a store that is behind what a witness has heard of it must be a copy.
-
-A witness forgets all this when it stops. So an operator can still put back the stores of all members together.
-"""
+"""`OlderCopyCheck` stops the replica of a `ReplicatedState` that starts with an older copy of its store."""
 
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import Any
-from zlib import crc32
-
-from attrs import evolve
-from msgspec import Struct
+from typing import NoReturn
 
 from bloompy.errors import NodeStopped
 from bloompy.program import machine_of
@@ -21,73 +11,26 @@ from bloompy.transports.greeting import Greeting
 from bloompy.transports.peer_reports import PeerReports
 from bloompy_paxos.rules.state import ReplicatedState
 from bloompy_paxos.rules.wings.witnesses import stop_at_witness
-
-_MOST_WITNESSED = 8
-"""A greeting has little room, so it names at most this many stores."""
+from bloompy_paxos.vote_reports import VoteReporter
 
 
-class VoteReport(Struct, frozen=True):
-    """The member `sender` has voted up to `slot`. `store` is the checksum of the name of its store."""
-
-    sender: str
-    store: int
-    slot: int
-
-
-class OlderCopyCheck:
-    """The `Reporter` of votes. The constructor adds it to `reports`. The caller must add `check` to the transport's greeting checks."""
-
-    channel = "replica:votes"
-    report_class: type[Any] = VoteReport
+class OlderCopyCheck(VoteReporter):
+    """The `VoteReporter` of a replica. The rules of its log name the store, and stop the replica with LostStore."""
 
     def __init__(self, program: ReplicatedState, reports: PeerReports) -> None:
+        super().__init__(machine_of(program), "log", reports)
         self._program = program
-        self._reports = reports
-        self._sent: dict[str, VoteReport] = {}  # the last report to each member
-        self._heard: dict[str, VoteReport] = {}  # the last report from each member
-        reports.add(self)
 
-    def announce(self, greeting: Greeting) -> Greeting:
-        """Repeat what the other members have reported."""
-        heard = [self._heard[peer] for peer in self._peers() if peer in self._heard]
-        witnessed = tuple((report.store, report.slot) for report in heard[:_MOST_WITNESSED])
-        return greeting if witnessed == greeting.witnessed else evolve(greeting, witnessed=witnessed)
+    def _takes_reports(self, greeting: Greeting) -> bool:
+        return greeting.settings is not None
 
-    def run_round(self) -> None:
-        """Report new votes to the members that take such reports."""
-        own = self._own_report()
-        for peer in self._peers():
-            if own is not None and own.slot and self._sent.get(peer) != own:
-                greeting = self._reports.greeting_of(peer)
-                if greeting is not None and greeting.settings is not None:
-                    self._sent[peer] = own
-                    self._reports.send(peer, self, own)
-
-    def take(self, report: VoteReport) -> None:
-        """Remember a member's report, unless it has reported later votes of that store."""
-        last = self._heard.get(report.sender, report)
-        if report.sender in self._peers() and (report.store != last.store or report.slot >= last.slot):
-            self._heard[report.sender] = report
-
-    def check(self, address: str, greeting: Greeting) -> None:
-        """Raise LostStore if a member knows of later votes of this store. That rejects the connection, and the rules stop the replica."""
-        self._sent.pop(address, None)  # It may have restarted.
-        own = self._own_report() if greeting.witnessed and address in self._peers() else None
-        if own is not None and dict(greeting.witnessed).get(own.store, 0) > own.slot:
-            with suppress(NodeStopped):
-                self._program.log.outdated_for.insert((address,))
-            stop_at_witness(own.sender, address)
-
-    def _peers(self) -> list[str]:
-        _, members, _ = machine_of(self._program).evaluator.read("log.config").get((), ((), (), 0))
-        return [member for member in members if member != self._program.me]
-
-    def _own_report(self) -> VoteReport | None:
-        """Return how far this replica has voted, or None while its store has no name."""
-        read: Any = machine_of(self._program).evaluator.read
-        if (veteran := read("log.veteran").get(self._program.me)) is None:
+    def _store_name(self) -> str | None:
+        if (veteran := self._read("veteran").get(self._program.me)) is None:
             return None
-        me, store, _ = veteran
-        # The log deletes votes only in the tick that raises `truncated` to their slot.
-        (truncated,) = read("log.truncated").get((), (0,))
-        return VoteReport(me, crc32(store.encode()), max(truncated, max(read("log.vote"), default=0)))
+        _, store, _ = veteran
+        return str(store)
+
+    def _stop(self, witness: str) -> NoReturn:
+        with suppress(NodeStopped):
+            self._program.log.outdated_for.insert((witness,))
+        stop_at_witness(self._program.me, witness)

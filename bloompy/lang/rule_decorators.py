@@ -132,7 +132,7 @@ def migration(function: Any) -> RuleMethod:
             self.price <= ((o.item, round(o.euros * 100)) for o in self.old_price)
 
     The rules run in the first tick after the method was added to the program. The node saves the method's name in the durable table
-    `migrated`, together with the changes. Do not rename a migration, or it will run again. Without a store, migrations run at every start.
+    `migrated`, together with the changes. So a new name is a new migration. Without a store, migrations run at every start.
     They can use `<=`, `<+`, `<+-` and `<-`, but cannot send messages.
     """
     return _decorated(function, "migration")

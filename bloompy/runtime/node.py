@@ -41,8 +41,6 @@ from bloompy.runtime.batch_option import Batching, limits_for_batching, warn_of_
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.driver import Driver
 from bloompy.runtime.failed_starts import add_stored_row_hint, stored_row_lines
-from bloompy.runtime.global_params import compare_global_params
-from bloompy.runtime.lost_stores import watch_for_lost_stores
 from bloompy.runtime.node_lifecycle import NodeLifecycle
 from bloompy.runtime.node_requests import ask_node, call_node, checked_messages, send_from_node, sharing_option
 from bloompy.runtime.observing.health import Health
@@ -54,13 +52,16 @@ from bloompy.runtime.observing.tick_rates import Pace
 from bloompy.runtime.reply_matching import IDLE_TIMERS
 from bloompy.runtime.stdin_reader import start_reading, stdio_inputs
 from bloompy.schema import PlainRow
+from bloompy.stores.changed_migrations import check_start
 from bloompy.stores.durable_table_schemas import tables_of
 from bloompy.stores.members.member_store import open_member_store
-from bloompy.stores.rehearsal import open_checked, rehearse_if_changed
+from bloompy.stores.rehearsal import open_checked
 from bloompy.transports.client_transport import ClientTransport, SenderTransport, new_return_key
 from bloompy.transports.credentials import GivenTLS, Secret
 from bloompy.transports.descriptor_budget import BUDGET, LOOP_DESCRIPTORS, NODE_DESCRIPTORS
 from bloompy.transports.frame_codec import FrameCodec
+from bloompy.transports.global_params import compare_global_params
+from bloompy.transports.lost_stores import watch_for_lost_stores
 from bloompy.transports.message_checks import check_messages_in_ticks, check_stored_rows_ahead
 from bloompy.transports.peer_reports import PeerReports
 from bloompy.transports.tcp import TcpTransport
@@ -561,7 +562,7 @@ class Node(NodeLifecycle, Generic[P]):
             self._store_is_open = True
 
     def _accept_rows(self, store: Store, rows: dict[str, list[PlainRow]]) -> None:
-        rehearse_if_changed(self._machine, store, rows)
+        check_start(self.program, store, rows)
         self._machine.restore(rows)
 
     # -- closing

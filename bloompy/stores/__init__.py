@@ -17,6 +17,7 @@ Where to begin:
 - `secure_erase.py` removes the bytes of deleted rows from all three files.
 - `migration/` matches the stored tables with the tables of a program that has changed. Every kind of store uses it.
   `rehearsal.py` tries the first ticks of such a program before the store is changed.
+  `changed_migrations.py` then looks for migrations that were renamed or edited.
 - `members/` ties a store to its server or group.
 
 This package must not know about nodes, network connections or the event loop.

@@ -8,9 +8,11 @@ from copy import copy
 from pathlib import Path
 
 from bloompy.collections.durability import TableHistory
+from bloompy.groups.shape import single_node_class
 from bloompy.program import Bloom
 from bloompy.program.class_cache import cached_per_class
 from bloompy.schema import Schema
+from bloompy.stores.migration.rule_checksums import migration_checksums
 from bloompy.stores.migration.type_parser import plain_text
 
 
@@ -26,6 +28,7 @@ class ProgramTables(dict[str, Schema]):
         volatile_names: the names of the program's tables that are not durable.
         plain: two texts of a table's schema: as the program wrote it, and with type aliases resolved.
             Only tables whose two texts differ are listed.
+        migrations: the checksums of the rules of each migration, by its full name.
         generic: the tables that the member of any group may have. They do not tell one program from another.
         misses_subclasses: whether the program is a server that warns if it starts without a class that has written its store.
     """
@@ -37,6 +40,7 @@ class ProgramTables(dict[str, Schema]):
         self.volatile_names = frozenset(
             collection.name for collection in program.program_ir.collections if collection.kind == "table" and not collection.durable
         )
+        self.migrations = migration_checksums(single_node_class(program).program_ir)
         self.generic: frozenset[str] = frozenset()
         self.misses_subclasses: bool = getattr(program, "__misses_subclasses__", False)
         texts = {name: (str(schema), plain_text(schema)) for name, schema in self.items()}
@@ -58,6 +62,7 @@ class ProgramTables(dict[str, Schema]):
         bare.clear()
         bare.histories = {}
         bare.plain = {}
+        bare.migrations = {}
         return bare.extended(tables)
 
 

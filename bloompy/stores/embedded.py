@@ -43,6 +43,7 @@ from bloompy.stores.extension_notes import StoreExtensions
 from bloompy.stores.main_file import MainFile
 from bloompy.stores.members.group_identity import IDENTITY, IDENTITY_SCHEMA, check_single_node
 from bloompy.stores.migration.catalog import StoreCatalog
+from bloompy.stores.migration.table_renames import Notes
 from bloompy.stores.path_checks import check_can_open, checked_path
 from bloompy.stores.recovery import open_file, open_without_writing
 from bloompy.stores.replaced_file_detection import OpenStoreFiles
@@ -105,6 +106,7 @@ class EmbeddedStore:
         accept_rows: a function that `open` calls with all rows, after it has converted them and before it commits that. If the function
             raises an error, the files stay as they were. A node sets it. A store on a full disk may not call it.
         converts_tables: whether the latest `open` renames or converts a table.
+        earlier_notes: what the store had noted about its program before the latest `open`.
         extensions: the user's classes that extend the server, which `open` checks and notes. The file system's servers set it.
 
     Raises:
@@ -118,6 +120,7 @@ class EmbeddedStore:
         self.thrifty = False
         self.accept_rows: Callable[[dict[str, list[PlainRow]]], None] | None = None
         self.converts_tables = False
+        self.earlier_notes: Notes = {}
         self.extensions: StoreExtensions | None = None
         self._adopt = adopt
         self._main: MainFile | None = None  # None while the store is closed
@@ -225,6 +228,7 @@ class EmbeddedStore:
             if self.extensions is not None and not are_extensions_noted:
                 self.extensions.note_in(main, tables)
             self.converts_tables = catalog.converts_tables
+            self.earlier_notes = catalog.earlier_notes
             before_commit(main, numbers)
 
         # The replay and the changes to the tables are one transaction, so a crash cannot leave a table half renamed or half converted.

@@ -18,12 +18,13 @@ class MemoryStore:
         adopt: use the rows even if they seem to belong to another program.
 
     Attributes:
-        accept_rows, converts_tables: as for `EmbeddedStore`.
+        accept_rows, converts_tables, earlier_notes: as for `EmbeddedStore`.
     """
 
     def __init__(self, *, adopt: bool = False) -> None:
         self.accept_rows: Callable[[dict[str, list[PlainRow]]], None] | None = None
         self.converts_tables = False
+        self.earlier_notes: Notes = {}
         self._adopt = adopt
         self._stored_schemas: dict[str, str] = {}  # the schema of each stored table, as text
         self._notes: Notes = {}
@@ -43,6 +44,7 @@ class MemoryStore:
         not_renamed = {name: rows for name, rows in self._rows.items() if name not in rename_plan.moved}
         adapted = not_renamed | {name: {tables[name].key_of(row): row for row in rows} for name, rows in converted.items()}
         self.converts_tables = rename_plan.converts_tables
+        self.earlier_notes = self._notes
         if self.accept_rows is not None:
             self.accept_rows({name: list(adapted.get(name, {}).values()) for name in tables})
         self._rows = adapted

@@ -6,19 +6,14 @@ commits the adaptation. If tables have changed or a migration is due, it also re
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Callable, Mapping
 
-from bloompy.analysis.dependencies import references
 from bloompy.engine.machine import Machine
 from bloompy.engine.rows.tick_types import DurableChanges, TickBatch
 from bloompy.interfaces import Store
-from bloompy.ir.migration_rules import migration_names, migration_of
-from bloompy.ir.nodes import Program
+from bloompy.ir.migration_rules import migration_names
 from bloompy.schema import PlainRow, Schema
 from bloompy.transports.row_codec import RowCodec
-
-_LOG = logging.getLogger("bloompy.node")
 
 
 def open_checked(store: Store, tables: Mapping[str, Schema], accept: Callable[[dict[str, list[PlainRow]]], None]) -> None:
@@ -53,35 +48,20 @@ def rehearse_if_changed(machine: Machine, store: Store, rows: Mapping[str, list[
     is_due = any((name,) not in rows.get(table, ()) for table, name in migration_names(machine.program))
     if getattr(store, "converts_tables", False) or (is_due and any(rows.values())):
         rehearse_start(machine, rows)
-        _warn_of_renamed_migration(machine.program, rows)
 
 
-def _warn_of_renamed_migration(program: Program, rows: Mapping[str, list[PlainRow]]) -> None:
-    """Warn if a migration will convert rows in place, while the program lacks one that has run. They may be the same."""
-    declared = migration_names(program)
-    for rule in program.rules:
-        if (migration := migration_of(rule)) is None or rule.operator == "<-" or not rows.get(rule.head):
-            continue
-        table, name = migration
-        applied = {method for (method,) in rows.get(table, ())}
-        gone = sorted(method for method in applied if (table, method) not in declared)
-        if gone and name not in applied and any(read.collection == rule.head for read in references(rule, {})):
-            _LOG.warning(
-                "the migration %s (%s:%d) now changes the rows of %s, and the program lacks %s, which the store has run; if you have "
-                "only renamed it, the rows are converted twice: restore a backup, and give the method its old name",
-                *(name, rule.span.file, rule.span.line, rule.head, ", ".join(gone)),
-            )
-            return
+def rehearse_start(machine: Machine, rows: Mapping[str, list[PlainRow]], now: float | None = None) -> Machine:
+    """Raise the error that would end a node in its first tick with these rows, or in the tick that applies its pending changes.
 
-
-def rehearse_start(machine: Machine, rows: Mapping[str, list[PlainRow]]) -> None:
-    """Raise the error that would end a node in its first tick with these rows, or in the tick that applies its pending changes."""
+    Return the machine that has run these ticks. Their time is `now`, or else that of the clock.
+    """
     twin = machine.twin()
     twin.look_ahead()
     if machine.evaluator.on_violation is not None:
         twin.evaluator.on_violation = lambda violation: None  # The real tick reports it, and goes on.
     twin.restore(rows)
-    now = machine.clock()
+    if now is None:
+        now = machine.clock()
     sent = _run(twin, twin.take(now))
     if twin.pending():
         for channel, messages in sent.items():
@@ -91,6 +71,7 @@ def rehearse_start(machine: Machine, rows: Mapping[str, list[PlainRow]]) -> None
                 if declared.kind == "loopback" or (address is not None and message[address] == twin.me):
                     twin.deliver(channel, message)
         _run(twin, twin.take(now))
+    return twin
 
 
 def _run(machine: Machine, batch: TickBatch) -> Mapping[str, list[PlainRow]]:

@@ -13,6 +13,7 @@ Read the modules in this order:
 - `snapshot_work.py`: takes and installs snapshots for it.
 - `driver.py`: connects the replica to its node. `fencing.py` keeps other histories out.
 - `admission.py`: decides which store speaks for an address, so that a machine with a new disk can join again.
+  `older_stores.py` notices an older copy of that store.
 
 `bloompy group` builds on `operator_client.py` for running groups, and on `repartitioning.py` for stopped ones.
 `stopped_stores.py` reads their stores.

@@ -15,7 +15,7 @@ A replica that lags ignores the new store until it has fetched the entry of step
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import NamedTuple
+from typing import NamedTuple, NoReturn
 
 from bloompy.engine.machine import Machine
 from bloompy.errors import StoreError
@@ -42,10 +42,12 @@ class OwnStore:
         last: the last input of the address, according to the store.
 
     Attributes:
+        name: a text that only this store and its copies have.
         is_muted: whether the log must not send promises and votes yet.
     """
 
     def __init__(self, member: str, group: str, port: LogPort, session: Session, last: Session | None) -> None:
+        self.name = f"{member} {session.created!r}"
         self._member = member
         self._group = group
         self._port = port
@@ -66,13 +68,17 @@ class OwnStore:
             # The log writes its entries only with the next durable change. If a crash lost this one, a member would be muted again.
             self._port.stage("life", (self._created, self._starts + 1), "upsert")
         if last is not None and (last.created != session.created or last[:3] > session[:3]):
-            member = self._member
-            message = f"{member} has lost its store, or has an older copy of it, so it has forgotten its votes"
-            hint = (
-                f"give it its latest store; if that is lost, run `bloompy group remove {member} --group {self._group}`, "
-                f"start it with an empty store, and run `bloompy group add {member} --group {self._group}`"
-            )
-            raise StoreError(message, hint=hint)
+            self.reject()
+
+    def reject(self) -> NoReturn:
+        """Raise StoreError, because this store lacks votes of its member."""
+        member = self._member
+        message = f"{member} has lost its store, or has an older copy of it, so it has forgotten its votes"
+        hint = (
+            f"give it its latest store; if that is lost, run `bloompy group remove {member} --group {self._group}`, "
+            f"start it with an empty store, and run `bloompy group add {member} --group {self._group}`"
+        )
+        raise StoreError(message, hint=hint)
 
     def unmute_if_admitted(self) -> None:
         """Unmute the log once its admission is durable. Call this only when all ticks of the log are durable."""

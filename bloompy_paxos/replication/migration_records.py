@@ -12,8 +12,9 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from bloompy.errors import UsageError
-from bloompy.ir.migration_rules import MIGRATED, is_migrations_table, migration_names
+from bloompy.ir.migration_rules import is_migrations_table, migration_names
 from bloompy.program import Bloom
+from bloompy.stores.migration.rule_checksums import full_name
 from bloompy_paxos.replication.bootstraps import BOOTSTRAPPED
 from bloompy_paxos.replication.stopped_stores import StoppedStore
 
@@ -24,7 +25,7 @@ _BOOTSTRAP = "@bootstrap"
 def finished_migrations(source: StoppedStore) -> frozenset[str]:
     """Return the names of the migrations that a store has run. The bootstrap rules of a replica count as one, because they run once."""
     records = [table for table in source.copied if is_migrations_table(table)]
-    names = {_full_name(table, row[0]) for table in records for row in source.tables.get(table, ())}
+    names = {full_name(table, row[0]) for table in records for row in source.tables.get(table, ())}
     if BOOTSTRAPPED in source.tables and BOOTSTRAPPED in source.copied:
         names.add(_BOOTSTRAP)
     return frozenset(names)
@@ -48,7 +49,7 @@ def check_left_out(program: type[Bloom], path: Path, source: StoppedStore) -> No
     if not source.left_out:
         return
     problem = f"{path} has rows in {', '.join(source.left_out)}, which the class does not declare"
-    declared = {_full_name(table, method) for table, method in migration_names(program.program_ir)}
+    declared = {full_name(table, method) for table, method in migration_names(program.program_ir)}
     unknown = ", ".join(sorted(finished_migrations(source) - declared - {_BOOTSTRAP}))
     if not unknown:
         remedy = "To keep them, repeat the command with the class that has these tables, and with a new directory"
@@ -58,8 +59,3 @@ def check_left_out(program: type[Bloom], path: Path, source: StoppedStore) -> No
         raise UsageError(f"{problem}, and the migration {unknown} would not run again to fill them", hint=hint)
     else:
         _LOG.warning("%s; the new group lacks them, and will not run the migration %s again", problem, unknown)
-
-
-def _full_name(table: str, method: object) -> str:
-    """Return the name of a migration with that of its module, such as "bank.in_cents"."""
-    return f"{table.removesuffix(MIGRATED)}{method}"

@@ -26,9 +26,11 @@ from bloompy.program import machine_of
 from bloompy.runtime.driver import Driver
 from bloompy.runtime.observing.server_info import ServerInfo
 from bloompy.runtime.replica_protocol import ReplicaObserver
+from bloompy.stores.changed_migrations import check_migrations
 from bloompy.stores.durable_table_schemas import tables_of
 from bloompy.stores.rehearsal import rehearse_start
 from bloompy.transports.peer_reports import PeerReports
+from bloompy.transports.tcp import TcpTransport
 from bloompy_paxos.comparison.log_comparison import LogComparison
 from bloompy_paxos.keep_alive import GROUP_TERMS, KeepAlive, keep_alive_for
 from bloompy_paxos.replication.admission import Admission, OwnStore, is_application
@@ -43,6 +45,7 @@ from bloompy_paxos.replication.leading.leader import Leader, Proposal
 from bloompy_paxos.replication.leading.results import Results, results_at_follower
 from bloompy_paxos.replication.log_port import Elected, LogPort, Restored
 from bloompy_paxos.replication.log_reader import Decree, LogReader
+from bloompy_paxos.replication.older_stores import OlderStoreCheck
 from bloompy_paxos.replication.snapshot_work import SnapshotWork
 from bloompy_paxos.replication.state.catalog import DeclaredTables
 from bloompy_paxos.replication.state.checkpoints import FORMAT, STATE_TABLES, stored_format
@@ -188,11 +191,23 @@ class LogReplica:
         machine = self._machine
         if (replay := self.reader.replay) is not None:
             if replay.progress.version is None:
-                rehearse_start(machine, {name: list(machine.read(name).values()) for name in tables_of(type(self._membership.program))})
+                rehearse_start(machine, self._program_rows())
         # If the leader has switched to this version already, our rows are just too old for it.
         elif self.state.codecs and not (self.state.would_switch and self._membership.version.summary in leaders_versions):
             Leader(self._membership, self._codecs, self._limits.tick_rows, self.state, machine.run).rehearse(machine.clock())
             self._rows.roll_back()
+            self._check_migrations()
+
+    def _check_migrations(self) -> None:
+        """Compare the migrations of this version with those that the group has run."""
+        program = self._membership.program
+        if tables_of(type(program)).migrations:
+            catalog = self.state.progress.catalog
+            converts_tables = any(map(self.state.lacks, self.state.declared.sources_in(catalog)))
+            check_migrations(program, self._program_rows(), catalog.notes, converts_tables)
+
+    def _program_rows(self) -> dict[str, list[PlainRow]]:
+        return {name: list(self._machine.read(name).values()) for name in tables_of(type(self._membership.program))}
 
     def log_codec(self, codec: Codec) -> Codec:
         """Return the codec for the log's driver."""
@@ -203,6 +218,8 @@ class LogReplica:
     def connect(self, driver: ReplicaDriver, log_driver: Driver, transport: Transport | None = None) -> None:
         """Connect the two drivers, and start the log. Only a real node gives its transport."""
         self._driver = driver
+        self._log_driver = log_driver
+        self._transport = transport
         driver.attach(self, log_driver)
         log_driver.results.follower = self
         self.log_machine.on_stage = log_driver.wake
@@ -218,8 +235,10 @@ class LogReplica:
         self._relay_input()
 
     def compare_logs(self, reports: PeerReports, about: ServerInfo) -> None:
-        """Compare the log with those of the other members. `fencing.py` deals with members of another history."""
+        """Compare the log and its votes with what the other members know. `fencing.py` deals with members of another history."""
         LogComparison(self.log_machine, LOG, reports, about, ignores_other_groups=True)
+        if isinstance(self._transport, TcpTransport):
+            self._transport.greeting_checks.append(OlderStoreCheck(self._log_driver, self._own_store, reports).check)
 
     def stop(self) -> None:
         """Ask the other members to elect another leader at once, if this replica leads."""

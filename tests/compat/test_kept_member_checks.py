@@ -3,8 +3,8 @@
 from msgspec import msgpack
 
 from bloompy.transports.authentication_handshake import Hello
-from bloompy_paxos.older_copies import VoteReport
 from bloompy_paxos.tombstones import EARLIEST_TIME, KEPT_TOMBSTONES, TOMBSTONES
+from bloompy_paxos.vote_reports import VoteReport
 
 
 def test_all_replicas_with_the_feature_keep_the_same_tombstones():

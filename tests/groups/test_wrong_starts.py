@@ -73,6 +73,28 @@ def test_a_replica_of_another_program_or_with_a_migration_that_fails(replicas: G
     assert replicas.items() == ITEMS
 
 
+def test_a_replica_with_an_older_copy_of_its_store(replicas: Group) -> None:
+    _, copied, witness = replicas.members
+    store = replicas.store_of(copied)
+    older = store.read_bytes()
+    replicas.start(programs.Replicated, copied, witness)
+    replicas.fill({"new": 1})
+    witnessing = replicas.nodes[witness]
+    filled_slot = witnessing._group_start.replica.reader.progress.slot
+    wait_for(lambda: any(slot >= filled_slot for _, slot in witnessing.transport.greeting.witnessed), "a report of the votes")
+    replicas.stop(copied)
+    latest = store.read_bytes()
+
+    store.write_bytes(older)
+    with pytest.raises(StoreError, match="has an older copy"):
+        replicas.start(programs.Replicated, copied)
+        wait_for(lambda: replicas.nodes[copied].state != "running", "the older copy to stop")
+        replicas.stop(copied)
+    store.write_bytes(latest)
+    replicas.start(programs.Replicated, copied)
+    assert replicas.items(["new"]) == {"new": 1}
+
+
 def test_a_replica_whose_rows_are_only_in_its_log(stopped: Path, tmp_path: Path) -> None:
     with Group(shutil.copytree(stopped / "young", tmp_path / "young")) as group:
         check_refused(group, programs.ReplicatedDividing, group.address, "by zero")

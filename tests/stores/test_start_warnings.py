@@ -1,49 +1,15 @@
-"""A node warns if its new store is in a bad place, or if a migration seems to run a second time."""
-# ruff: noqa: B015 - Bloom statements look like unused comparisons.
-# mypy: disable-error-code="operator"
-# fmt: off
+"""A node warns if its new store is in a bad place."""
 
 from __future__ import annotations
 
 import pytest
 
-from bloompy import Bloom, Node, migration, table
-from bloompy.stores import MemoryStore, location_warnings
+from bloompy import Bloom, Node, table
+from bloompy.stores import location_warnings
 
 
 class Shop(Bloom):
     item = table("name -> price", durable=True)
-
-
-class InCents(Shop):
-    @migration
-    def in_cents(self):
-        self.item <+- ((i.name, i.price * 100) for i in self.item)
-
-
-class Renamed(Shop):
-    @migration
-    def to_cents(self):
-        self.item <+- ((i.name, i.price * 100) for i in self.item)
-
-
-class Both(InCents, Renamed):
-    pass
-
-
-class Unrelated(Shop):
-    @migration
-    def add_bread(self):
-        self.item <+ [("bread", 300)]
-
-
-@pytest.mark.parametrize(("later", "warnings"), [(Renamed, 1), (InCents, 0), (Both, 0), (Unrelated, 0)])
-def test_a_renamed_migration(later, warnings, caplog):
-    store = MemoryStore()
-    for number, program in enumerate((InCents, later, later)):
-        with Node(program(), store=store) as node:
-            node.program.item.insert((f"roll {number}", 40))
-    assert caplog.text.count("the program lacks in_cents") == warnings
 
 
 @pytest.mark.parametrize(("comment", "is_mounted", "warnings"), [("", False, 1), ("", True, 0), ("#", False, 0)])

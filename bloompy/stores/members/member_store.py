@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING, Protocol
 from msgspec.structs import replace
 
 from bloompy.interfaces import Store, StoreFull
-from bloompy.program import machine_of
 from bloompy.schema import PlainRow, Schema
+from bloompy.stores.changed_migrations import check_start
 from bloompy.stores.durable_table_schemas import ProgramTables, tables_of
 from bloompy.stores.members.group_identity import IDENTITY, GroupIdentity, checked_identity, identity_in, with_identity
-from bloompy.stores.rehearsal import open_checked, rehearse_if_changed
+from bloompy.stores.rehearsal import open_checked
 
 if TYPE_CHECKING:  # Every node loads this module, and most are in no group.
     from bloompy.groups.membership import Membership
@@ -91,7 +91,7 @@ def _open(store: Store, tables: ProgramTables, member: StartingMember, adopt: bo
             member.witness = _witness_of(member.membership, store, own)
         member.check_peers(stored is not None)
         if member.replica is None:
-            rehearse_if_changed(machine_of(member.membership.program), store, rows)
+            check_start(member.membership.program, store, rows)
         member.restore(rows)
         member.rehearse_takeover()
         identities.append((stored, own))

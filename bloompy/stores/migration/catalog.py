@@ -36,6 +36,7 @@ class StoreCatalog:
         self._main = main
         self._path = main.path
         self.converts_tables = False  # whether `take_over` has renamed or converted a table
+        self.earlier_notes: Notes = {}  # the notes that `take_over` has found
 
     def take_over(self, tables: Mapping[str, Schema], adopt: bool, recovered: Encoded) -> dict[str, int]:
         """Adapt the file to a program: create, rename and convert tables, and update the notes.
@@ -53,6 +54,7 @@ class StoreCatalog:
         """
         rename_plan, numbers, notes = self._plan_changes(tables, adopt)
         self.converts_tables = rename_plan.converts_tables
+        self.earlier_notes = notes
         # Keys in the encoding of format 4 or earlier are re-encoded first, while the rows still have their old schema.
         for table in rename_plan.tables:
             if table.source and numbers[table.source] in self._main.seal.former:
@@ -69,12 +71,13 @@ class StoreCatalog:
         """Return the number of each table, without writing anything. Return None if the file must change before the program can use it.
 
         The notes record which version of bloompy last opened the file. If only that version differs, the file counts as unchanged.
-        It also does if it only lacks the note "order".
+        It also does if only the notes "order" and "migrations" differ.
         """
         if self._main.format != FORMAT or self._main.seal.former:
             return None
         rename_plan, numbers, notes = self._plan_changes(tables, adopt)
-        if rename_plan.changed or rename_plan.moved or {**notes, **rename_plan.notes, "order": {}} != {**notes, "order": {}}:
+        ignored: Notes = {"order": {}, "migrations": {}}
+        if rename_plan.changed or rename_plan.moved or notes | rename_plan.notes | ignored != notes | ignored:
             return None
         return None if self._key_repairs(tables, numbers, notes) else {name: numbers[name] for name in tables}
 

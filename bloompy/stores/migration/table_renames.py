@@ -36,6 +36,7 @@ Notes: TypeAlias = dict[str, Any]
 - "types": for each table, its schema as the program wrote it, and the same schema with type aliases resolved.
 - "order": for each table, its schema, and the names of its columns in the order of a row. The text of a schema has the key first, but a
   `Row` class may have it anywhere.
+- "migrations": for each migration, the checksums of its rules in the last program that had it.
 """
 
 
@@ -153,6 +154,8 @@ def plan(place: str, tables: Mapping[str, Schema], stored: Mapping[str, StoredTa
     new_notes["sought"] = {**sought, **{name: list(past.names) for name, past in pasts.items() if past.names}}
     new_notes["types"] = {**notes.get("types", {}), **(tables.plain if isinstance(tables, ProgramTables) else {})}
     new_notes["order"] = {**notes.get("order", {}), **{name: [str(schema), list(schema.names)] for name, schema in tables.items()}}
+    if isinstance(tables, ProgramTables) and tables.migrations:
+        new_notes["migrations"] = {**notes.get("migrations", {}), **tables.migrations}
     return TableRenamePlan(tuple(origins), new_notes)
 
 
