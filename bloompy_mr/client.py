@@ -58,6 +58,8 @@ MOST_POLL_S = 0.5
 """The longest pause between two polls."""
 RESTART_S = 600.0
 """How long a client waits by default for a JobTracker that may be restarting."""
+_MAX_OWN_OUTPUTS = 100
+"""A client compares globs with the outputs of at most this many of its latest jobs."""
 _CONNECTING = threading.Lock()
 """Keeps two threads from each creating the first connection of a client."""
 
@@ -107,6 +109,8 @@ class Client:
         self._watchers: dict[int, EarlyOutputWatcher] = {}
         # For each job with late input, the directory of each job that was still writing some of that input.
         self._writers: dict[int, dict[int, str]] = {}
+        # The output directories of this client's latest jobs by job number, until `wait` has seen their end.
+        self._own_outputs: dict[int, str] = {}
         # The executors of this client. They cannot continue after the client is closed.
         self._executors: WeakSet[ClusterExecutor] = WeakSet()
         # The connection to the JobTracker, from its first use on.
@@ -218,6 +222,8 @@ class Client:
         # Ask before listing. Otherwise a job could end between the two, and a glob would miss its output.
         pending = self._ask("ask_pending_outputs").outputs if self._rpc.takes_late_inputs() else ()
         writer_of = {output: jobid for jobid, output in pending}
+        if not self._rpc.takes_late_inputs():
+            self._warn_of_unfinished_inputs(job_input)
         with running_on(self._machine):
             for pattern, output in job_input.outputs_at_other_addresses(list(writer_of), self.fs_secret):
                 remedy = "if both are in one file system, spell its address alike"
@@ -230,6 +236,17 @@ class Client:
         late_input = LateInput(tuple(sorted(writers)), msgspec.to_builtins(job_input.absolute()))
         # Without any map task, a JobTracker that has lost its class would let the job succeed with empty output. This one fails there.
         return [PlacedSplit(Split("", 0, 0))], {"late_input": late_input}
+
+    def _warn_of_unfinished_inputs(self, job_input: JobInput) -> None:
+        """Warn of each input that a job of this client is still writing. A plain JobTracker does not tell the outputs of other jobs."""
+        writer_of = {output: jobid for jobid, output in self._own_outputs.copy().items()}
+        with running_on(self._machine):
+            outputs_by_pattern = job_input.outputs_read(list(writer_of), self.fs_secret)
+        running = {job.jobid for job in self.jobs() if job.status == "RUNNING"} if outputs_by_pattern else set()
+        for pattern, outputs in outputs_by_pattern.items():
+            for output in outputs:
+                if (jobid := writer_of[output]) in running:
+                    _log.warning("%s leaves out %s, which job %d is still writing: wait for that job first", pattern, output, jobid)
 
     def submit_work(
         self,
@@ -275,6 +292,10 @@ class Client:
                 # The job will never run, so remove the side files that are already in its working directory.
                 jobfile.output_of(file.settings, self.fs_secret).discard()
                 raise
+        if output:
+            self._own_outputs[jobid] = output
+            for old_jobid in list(self._own_outputs)[:-_MAX_OWN_OUTPUTS]:
+                self._own_outputs.pop(old_jobid, None)
         if "late_input" in settings:
             self._writers[jobid] = dict(settings["late_input"].writers)
         if watch:
@@ -460,8 +481,12 @@ class Client:
         next_obstacle_check = start_time + QUIET_S
         obstacle = ""
         watcher = self._watchers.get(jobid)
+        submit_time = None
         while True:
             status = self.status(jobid)
+            if submit_time not in (None, status.submit):
+                raise UnknownJob(f"the JobTracker has lost job {jobid}, and has given its number to another job", hint="submit it again")
+            submit_time = status.submit
             if watcher:
                 with running_on(self._machine):
                     watcher.poll()
@@ -469,6 +494,7 @@ class Client:
                 progress(status)
             if status.over:
                 self._watchers.pop(jobid, None)
+                self._own_outputs.pop(jobid, None)
                 if (writers := self._writers.pop(jobid, None)) and status.status == "SUCCEEDED":
                     self._warn_of_omitted_writers(jobid, writers)
             if status.status == "SUCCEEDED":

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from pathlib import Path
 from typing import Any
 
@@ -61,7 +62,6 @@ def jobtracker_command(
     from bloompy.transports.side_ports import told_host
     from bloompy_mr.node import jobtracker_node
     from bloompy_mr.policies import make_jobtracker
-    from bloompy_mr.rules.jobs import first_job_by_clock
     from bloompy_mr.ui.metrics import jobtracker_health, jobtracker_metrics
 
     if submitters and tls_in(require_secret(secret)) is None:
@@ -77,10 +77,11 @@ def jobtracker_command(
             told_host(listen, address)
         # Derive the first job id from the clock, so that a restart does not reuse ids. TaskTrackers may still know the jobs of the previous
         # JobTracker.
-        program = make_jobtracker(**parameters, first_job=first_job_by_clock())
+        program = make_jobtracker(**parameters, first_job=int(time.time()) * 20)
     else:
         if "/" in group or ";" in group:
             raise click.UsageError(f"--group {group} has several partitions, but a JobTracker has one: separate its members by commas")
+        # All members must have the same params, so none can come from the clock. Their stores keep job ids from repeating.
         program = make_jobtracker(**parameters, group_address=group)
         place = {"member": address, "joins": 1 if joins else None, "adopt": adopt}
         check_member_options(type(program), "a JobTracker", group, address or listen, Path(store) if store else None, place["joins"])

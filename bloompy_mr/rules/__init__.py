@@ -8,7 +8,7 @@ Read the files in this order:
 4. `matching`, `queues`, `fcfs`: which waiting task goes to which TaskTracker.
 5. `idle`, `late`, `large_clusters`, `short_jobs`: speculative attempts of slow tasks.
 6. `jobtracker`: the classes that combine all of these.
-7. `slots`, `catching_up`, `cleaning_slots`, `listing_slots`: the TaskTracker.
+7. `slots`, `catching_up`, `cleaning_slots`, `reused_numbers`, `listing_slots`: the TaskTracker.
 
 `fair`, `capacity`, `delay` and `native` are further scheduling policies. `bloompy_mr.policies` builds a JobTracker from the chosen ones.
 `users` checks the permissions of users. `signatures` keeps jobs valid while the cluster changes its secret.

@@ -6,27 +6,11 @@ which publishes the output (see `bloompy_mr.io.output_commit`). Such a job succe
 
 from __future__ import annotations
 
-import time
-
 from bloompy import agg, param, periodic, row, rule, scratch, table
 from bloompy.base.human_readable_text import counted
-from bloompy.declarations.params import NodeStart, start_param
-from bloompy.groups.addresses import layout_of
-from bloompy.machine import REAL_MACHINE, current_machine
 from bloompy_mr.jobs.client_protocol import FINAL, outpaced, shown
 from bloompy_mr.jobs.job_signing import is_forged, refusal, terms_of
 from bloompy_mr.rules.relations import TASKS_PER_PIECE, Relations
-
-
-def first_job_by_clock() -> int:
-    """Return a number above those of all earlier jobs, unless a JobTracker has accepted more than 20 a second on average."""
-    return int(time.time()) * 20
-
-
-def _first_job_of_node(start: NodeStart) -> int:
-    """A group may replace one that has lost all its stores. Its TaskTrackers would take a new job for an old one with the same number."""
-    is_real_group = layout_of(start.program.me) is not None and current_machine() is REAL_MACHINE
-    return first_job_by_clock() if is_real_group else 0
 
 
 class Jobs(Relations):
@@ -37,7 +21,7 @@ class Jobs(Relations):
     # Another secret that the JobTracker accepts, while the cluster changes its secret.
     second_secret = param(b"", private=True)
     # Job numbers begin after this number.
-    first_job = start_param(0, _first_job_of_node)
+    first_job = param(0)
     # How many seconds after the end of a job the JobTracker deletes its tasks and attempts.
     retire_s = param(600.0)
     # How many of the newest jobs stay in the job list after their tasks have been deleted.

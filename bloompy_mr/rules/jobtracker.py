@@ -61,8 +61,7 @@ class JobTracker(FcfsJobTracker, LateForShortJobs, Reasons):
         secret: the secret of the cluster. The JobTracker rejects jobs that are not signed with it. With TLS, it needs none.
         second_secret: another secret that the JobTracker accepts, for use while you change the secret.
         submitters: the users who may submit jobs with their own certificates, such as ("ann", "@analysts"). "@" marks a group.
-        first_job: job numbers begin after this number. Without a store, raise it at each start, since TaskTrackers may remember old jobs.
-            The members of a real group take it from the clock.
+        first_job: job numbers begin after this number. Without a store, they begin there again at each start.
         max_attempts: a job fails when one of its tasks has failed this often.
         launch_s: an attempt fails if its TaskTracker has not started it after this time, for example because the TaskTracker is
             unreachable.

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from bloompy import channel, interface, row, rule
 from bloompy_mr.jobs.listing_orders import LISTING, LISTING_ORDER, LISTING_REPLY
-from bloompy_mr.rules.cleaning_slots import CleaningSlots
+from bloompy_mr.rules.reused_numbers import ReusedNumberSlots
 
 
-class ListingSlots(CleaningSlots):
+class ListingSlots(ReusedNumberSlots):
     """The program that a TaskTracker runs."""
 
     # The TaskTracker must list the input that the signed settings describe.

@@ -178,7 +178,7 @@ class TaskTracker:
             transport = TcpTransport(self.listen, secret=self.secret, limits=self._node_limits, address=self._address)
             transport.greeting = Greeting(oldest=OLDEST_SERVER)
             self._reads_bitmaps: dict[str, bool] = {}  # for each JobTracker that has greeted us
-            transport.greeting_listeners.append(self._note_version)
+            transport.greeting_listeners.append(self._note_handshake)
             node = self._machine.node(Node, self.program, transport=transport)
             node.about = self._server_info
             node.about.checks.append(self.health)
@@ -234,13 +234,15 @@ class TaskTracker:
         stack.enter_context(own(work_directory))
         return work_directory
 
-    def _note_version(self, address: str, greeting: Greeting) -> None:
-        """Tell the rules from a handshake which messages the JobTracker understands."""
+    def _note_handshake(self, address: str, greeting: Greeting) -> None:
+        """Tell the rules of a new connection, and which messages the JobTracker understands."""
         # A node that has stopped still connects, to send its last frames. Its rules take no more rows then.
         if address in members_of(self.jobtracker) and self.node.state == "running":
             # While standbys are being upgraded, any of them may lead.
             self._reads_bitmaps[address] = version_key(greeting.version) >= (0, 4)
             self.program.jobtracker_reads.upsert((all(self._reads_bitmaps.values()),))
+            if self._sessions:
+                self.program.connected.insert((address,))
 
     def _connect_rules_and_pool(self) -> None:
         """Forward the rules' decisions to the pool."""
@@ -252,6 +254,7 @@ class TaskTracker:
         program.commit.on_insert(lambda row: self._send_to_attempt(row, tracker_protocol.Commit()))
         program.release.on_insert(self._release)
         program.forget_job.on_insert(self._forget)
+        program.superseded.on_insert(self._forget_superseded)
         program.cleanup_order.on_insert(self._clean_up)
         program.input_listing_order.on_insert(self._start_listing)
 
@@ -267,6 +270,9 @@ class TaskTracker:
             raise
 
     def _launch(self, row: Any) -> None:
+        started = self._attempts.get((row.jobid, row.taskid, row.n))
+        if started and started.start.settings == row.settings and started.start.signature != row.signature:
+            return  # The same job has arrived again, signed with a further secret.
         start = tracker_protocol.Start(
             row.jobid, row.taskid, row.n, row.kind, row.partition, row.maps, row.code, row.settings, row.signature
         )
@@ -323,6 +329,11 @@ class TaskTracker:
         # A JobTracker without a store may accept a resent submission again after a restart. The new job then has the same workplace.
         if output and output not in self._outputs.values():
             self._start_cleanup(_discard_output, row.jobid, output)
+
+    def _forget_superseded(self, row: Any) -> None:
+        """Clean up after a job whose number now belongs to another one."""
+        _log.warning("the JobTracker has lost job %d, and reuses its number: submit the earlier job again if you need it", row.jobid)
+        self._forget(row)
 
     def _clean_up(self, row: Any) -> None:
         """Begin to carry out a `cleanup_order`. The job need not have run here."""

@@ -290,8 +290,8 @@ class WorkerPool:
         worker = next((candidate for candidate in self._workers if not candidate.running and candidate.attempt.kin == attempt.kin), None)
         if worker is not None:
             start = attempt.start
-            # A worker that last ran the same job already has the job's code and settings.
-            has_job = worker.attempt.start.jobid == start.jobid
+            # A worker that last ran the same job already has the job's code and settings. A session may see a number twice.
+            has_job = worker.attempt.start.jobid == start.jobid and worker.attempt.start.settings == start.settings
             worker.attempt = attempt
             worker.last_heard = self._loop.time()
             worker.running = True

@@ -17,7 +17,7 @@ from benchmarks import stepped_jobtracker
 from bloompy.recording.replay import instance_of
 from bloompy.sim import Simulation
 from bloompy.tools.serving.launchers import free_addresses
-from bloompy_mr import Client, Job, LocalCluster, TaskTracker
+from bloompy_mr import Client, Job, JobTracker, LocalCluster, TaskTracker
 from bloompy_mr.errors import JobError, JobFailed
 from bloompy_mr.io.job_input import JobInput
 from bloompy_mr.io.streaming_input import StreamingInput
@@ -79,6 +79,17 @@ def test_a_glob_notices_an_output_with_another_address() -> None:
 def test_streaming_warns_of_inputs_that_overlap(second: str, warns: bool, caplog: pytest.LogCaptureFixture) -> None:
     StreamingInput(("in", second), 100).tasks(b"", 0)
     assert ("in: read twice" in caplog.text) == warns
+
+
+def test_with_a_plain_jobtracker_a_glob_warns_of_an_unfinished_output(caplog: pytest.LogCaptureFixture) -> None:
+    Path("day1").mkdir()
+    Path("day1/part-00000").write_text("a\n")
+    with jobtracker_node(JobTracker(secret=SECRET), "127.0.0.1:0", secret=SECRET) as node, Client(node.address, secret=SECRET) as client:
+        client.submit(COPY, "in", "day2")
+        client.kill(client.submit(COPY, "day1/part-*", "day3"))
+        client.submit(COPY, "day*/part-*", "out")
+    (warning,) = (message for message in caplog.messages if "leaves out" in message)
+    assert "day2, which job 1 is still writing" in warning
 
 
 # -- in a simulation

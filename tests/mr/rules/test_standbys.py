@@ -302,7 +302,7 @@ def run_job_across(event: Callable[[], None], group: Group, tmp_path: Path) -> N
         ThreadPoolExecutor() as threads,
     ):
         jobid = client.submit(job, str(tmp_path / "in"), str(tmp_path / "out"), split_bytes=2)
-        assert jobid > time.time(), "a new group must not reuse the numbers of one that has lost its stores"
+        assert jobid == 1, "the manual of 0.3.0 promises that a new group numbers its jobs from 1"
         until(lambda: client.status(jobid).maps_done >= 3)
         waiting = threads.submit(client.wait, jobid, timeout_s=180)
         try:
