@@ -24,6 +24,7 @@ from bloompy.runtime.not_running import ended_by
 from bloompy_mr.errors import CallFailed
 from bloompy_mr.executor.call_batch_jobs import CallBatches
 from bloompy_mr.executor.call_handout_server import CallServer
+from bloompy_mr.executor.call_needs import CallNeeds
 from bloompy_mr.executor.call_state import CallState
 from bloompy_mr.executor.future_callbacks import CallFuture, FutureCallbackRunner
 from bloompy_mr.executor.serialization import packed
@@ -47,6 +48,7 @@ class ClusterExecutor(Executor):
     def __init__(self, client: JobClient, listen: str, name: str, priority: int) -> None:
         self._client = client
         self._numbers = itertools.count()
+        self._needs = CallNeeds()
         # This condition guards the next five attributes, and wakes the background thread.
         self._condition = threading.Condition()
         # The calls whose futures are not done, by number.
@@ -78,7 +80,7 @@ class ClusterExecutor(Executor):
         self._client.check_running()
         try:
             # With `operator.call`, an object that is not callable fails in its future, as with the standard executors.
-            pickled_call = packed(partial(operator.call, fn, *args, **kwargs))
+            pickled_call = packed(partial(operator.call, fn, *args, **kwargs), self._needs.of(fn))
         except CallFailed as error:
             failed = Future[T]()
             failed.set_exception(error)

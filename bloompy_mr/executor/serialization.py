@@ -17,6 +17,8 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any, NamedTuple
 
+import msgspec
+
 from bloompy_mr.data.earlier_pickles import JobUnpickler
 from bloompy_mr.errors import CallFailed
 from bloompy_mr.executor.working_directory import run_in
@@ -24,6 +26,7 @@ from bloompy_mr.jobs import task_context
 from bloompy_mr.jobs.caller_state import LACKING_COUNTER, LACKING_REMEDY, CallerState, current_directory
 from bloompy_mr.jobs.failure_messages import reason, with_source
 from bloompy_mr.jobs.jobfile import JobPickler, ModuleChoosingPickler, is_users
+from bloompy_mr.jobs.machine_needs import MachineNeeds
 
 _log = logging.getLogger("bloompy.client")
 _NO_RESOURCES = "must not refer to open files, sockets, locks or generators"
@@ -47,8 +50,10 @@ class PickledCall(NamedTuple):
 # -- in the caller's process
 
 
-def packed(call: Callable[[], Any]) -> PickledCall:
+def packed(call: Callable[[], Any], needs: MachineNeeds | None = None) -> PickledCall:
     """Pickle the current working directory, followed by a call that runs with the current `CallerState`.
+
+    The `needs` follow as JSON. Workers before 0.4.0 ignore them.
 
     Raises:
         CallFailed: its function or an argument cannot be pickled.
@@ -64,6 +69,8 @@ def packed(call: Callable[[], Any]) -> PickledCall:
             pickler.dump((partial(CallerState.current().run, call), pickler.classes))
     except Exception as error:
         raise CallFailed(f"the call cannot be pickled: {error}", hint=f"the function and its arguments {_NO_RESOURCES}") from error
+    if needs is not None:
+        file.write(msgspec.json.encode(needs))
     return PickledCall(file.getvalue(), pickler.classes)
 
 
@@ -147,6 +154,9 @@ def outcome_of(data: bytes, trackers_directory: Path) -> bytes:
         nonlocal classes
         try:
             call, classes = JobUnpickler(pickles).load()
+            if needs := pickles.read():
+                for setting in msgspec.json.decode(needs, type=MachineNeeds).lacking():
+                    task_context.count(LACKING_COUNTER + setting)
             return call()
         except ModuleNotFoundError as error:
             error.add_note(_NO_SEARCH_PATH)

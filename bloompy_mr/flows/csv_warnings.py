@@ -17,7 +17,8 @@ from bloompy_mr.errors import InputError
 from bloompy_mr.flows.formats.csv_layout import fields_of
 from bloompy_mr.flows.formats.csv_reader import CsvReader
 from bloompy_mr.flows.formats.file_discovery import DataSetFiles
-from bloompy_mr.flows.formats.reader import Bad
+from bloompy_mr.flows.formats.partitioned_reader import PartitionedReader
+from bloompy_mr.flows.formats.reader import Bad, Reader
 from bloompy_mr.flows.formats.summary_lines import label_of_totals
 from bloompy_mr.flows.formats.text_pieces import pieces
 from bloompy_mr.io.file_systems import files_of
@@ -34,9 +35,9 @@ _NUMBER = re.compile(r"-?(0|[1-9]\d*)(\.\d+)?")
 def warn_of_misread_csv(program: nodes.Program, name: str, data_set: DataSetFiles, secret: FsSecret) -> None:
     """Log a warning if the data set `name` ends with a line of totals, and one for each column whose numbers a rule orders as texts."""
     reader = data_set.reader
-    if not isinstance(reader, CsvReader) or reader.multiline or not data_set.splits:
-        return
     splits = [piece for placed in data_set.splits for piece in placed.split.pieces]
+    if not splits or _csv_reader_of(reader, splits[0].path) is None:
+        return
     parts = [node for rule in program.rules for node in expressions(rule.query)]
     # A run reads only what it needs, and reports the errors in that itself.
     with suppress(InputError, OSError):
@@ -46,14 +47,23 @@ def warn_of_misread_csv(program: nodes.Program, name: str, data_set: DataSetFile
             # A rule that names the label deals with the line.
             if not any(isinstance(node, nodes.Const) and label.lower() in repr(node.value).lower() for node in parts):
                 remedy = "remove the line, or leave it out with an `if`"
-                LOG.warning("%s ends with a line of totals (%r), which counts as a record: %s", reader.shape.name(path), label, remedy)
+                LOG.warning("%s ends with a line of totals (%r), which counts as a record: %s", path, label, remedy)
                 break
 
 
-def _closing_totals(reader: CsvReader, splits: list[Split], secret: FsSecret) -> Iterator[tuple[str, str]]:
+def _csv_reader_of(reader: Reader, path: str) -> CsvReader | None:
+    """Return the reader of the columns that a file holds itself, if the file is CSV with one record in each line."""
+    if isinstance(reader, PartitionedReader):
+        reader = reader.stored_in(path).reader
+    return reader if isinstance(reader, CsvReader) and not reader.multiline else None
+
+
+def _closing_totals(data_set_reader: Reader, splits: list[Split], secret: FsSecret) -> Iterator[tuple[str, str]]:
     """Yield the path and the label for each file whose last record holds totals. A compressed file allows no seeking, and is left out."""
     last_splits = {split.path: split for split in sorted(splits, key=lambda split: split.start) if not split.form.packing}
     for path, split in islice(last_splits.items(), _SAMPLE_FILES):
+        if (reader := _csv_reader_of(data_set_reader, path)) is None:
+            continue
         files = files_of(path, secret)
         layout = reader.layout(files, split)
         ending = replace(split, start=max(split.start + split.length - _SAMPLE_BYTES, 0), length=_SAMPLE_BYTES, more=())
@@ -63,10 +73,10 @@ def _closing_totals(reader: CsvReader, splits: list[Split], secret: FsSecret) ->
             bad = Bad()
             list(reader.read(files, ending, frozenset(range(len(reader.shape.columns))), bad))
             if bad.good == len(records):  # Otherwise `bad=` has skipped a line, most likely this one.
-                yield path, label
+                yield reader.shape.name(path), label
 
 
-def _numbers_ordered_as_texts(parts: list[nodes.Expression], name: str, reader: CsvReader, first: Split, secret: FsSecret) -> Iterator[str]:
+def _numbers_ordered_as_texts(parts: list[nodes.Expression], name: str, reader: Reader, first: Split, secret: FsSecret) -> Iterator[str]:
     """Yield a message for each column without a type that an aggregate orders, if its first values would sort otherwise as numbers."""
     ordering = {}
     for node in parts:
@@ -78,7 +88,8 @@ def _numbers_ordered_as_texts(parts: list[nodes.Expression], name: str, reader: 
     for index, column in enumerate(reader.shape.columns):
         if index in ordering and column.type is Any:
             batches = islice(reader.read(files_of(first.path, secret), first, frozenset({index}), Bad()), 1)
-            texts = sorted({record[index] for batch in batches for record in batch.rows if record[index]})
+            values = {record[index] for batch in batches for record in batch.rows}
+            texts = sorted(value for value in values if value and isinstance(value, str))
             if all(map(_NUMBER.fullmatch, texts)) and texts != sorted(texts, key=float):
                 remedy = f'declare "{column.name}: int" or float, or str if you mean texts'
                 yield f"{ordering[index]} orders the numbers in {name}.{column.name} as texts, so '9' is above '10': {remedy}"

@@ -37,6 +37,7 @@ from bloompy.program import Bloom, machine_of
 from bloompy.program.batching import span_of_batch_attribute, takes_one_input
 from bloompy.program.instance_setup import rule_scopes
 from bloompy.transports.addresses import is_loopback, split_address
+from bloompy_mr.credentials import FsSecret
 from bloompy_mr.data import class_registry
 from bloompy_mr.data.default_sizes import SMALL_BYTES, SPLIT_BYTES
 from bloompy_mr.data.named_zones import as_instant
@@ -272,6 +273,7 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
             held = self._held(WorkDirectory("", b""), SPLIT_BYTES)
             with self._own_classes():
                 machine.restore({name: data.rows(WorkDirectory("", b"")) for name, data in held.items()})
+                self._warn_of_misread_files(held, b"")
         return super().tick(now)
 
     def run(
@@ -380,9 +382,7 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
             self._log_mismatches(data_sets)
             stack.enter_context(memory_reused())  # Parquet files have loaded pyarrow by now.
             held = tick_loop.run(data_sets, ticks)
-            for name, data in data_sets.items():
-                if data.found is not None:
-                    warn_of_misread_csv(machine.program, name, data.found, secret)
+            self._warn_of_misread_files(data_sets, secret)
             report.merged = counts_of(held, place)
             for target in self._targets:
                 evolve(target, escape_formulas=escape_formulas).write(held[target.name], place)
@@ -398,6 +398,11 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
         report.seconds = time.monotonic() - began
         self._ran = report
         return report
+
+    def _warn_of_misread_files(self, data_sets: Mapping[str, CollectionData], secret: FsSecret) -> None:
+        for name, data in data_sets.items():
+            if data.found is not None:
+                warn_of_misread_csv(machine_of(self).program, name, data.found, secret)
 
     def _log_mismatches(self, data_sets: Mapping[str, CollectionData]) -> None:
         """Check the comparisons again, since this instance may have other files and params than its class."""

@@ -55,3 +55,18 @@ def test_a_run_warns_once_and_only_with_reason(declaration, condition, records, 
     as_job = {"small": 0, "split_bytes": 30} if "(" in condition else {}
     imported(tmp_path / "query.py").Query().run(**as_job)
     assert [warning in message for message in caplog.messages] == [True] * bool(warning)
+
+
+@pytest.mark.parametrize(("method", "path", "columns"), [
+    ("tick", "sales/a.csv", "item, price"),
+    ("tick", "sales/year=2024/a.csv", "year: int, item, price"),
+    ("run", "sales/year=2024/a.csv", "year: int, item, price"),
+])
+@pytest.mark.parametrize(("records", "warning"), [("a,2 b,3 Total,5", "line of totals"), ("a,9 b,10", "as texts"), ("a,2 b,3 c,5", "")])
+def test_ticks_and_partition_folders_get_the_same_warnings(method, path, columns, records, warning, tmp_path, monkeypatch, caplog) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path(path).parent.mkdir(parents=True)
+    Path(path).write_text("\n".join(["item,price", *records.split(), ""]))
+    Path("query.py").write_text(PROGRAM.format(declaration=repr(columns), condition="s.item"))
+    getattr(imported(tmp_path / "query.py").Query(sales="sales"), method)()
+    assert [warning in message for message in caplog.messages] == [True] * bool(warning)

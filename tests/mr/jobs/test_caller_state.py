@@ -178,6 +178,17 @@ def test_the_client_warns_of_a_variable_that_tasks_lack(cluster: LocalCluster, t
     assert caplog.text.count("without your") == caplog.text.count("without your environment variable USERS_RATE") == 2
 
 
+def test_an_executor_warns_of_a_variable_that_calls_lack(cluster: LocalCluster, monkeypatch, caplog) -> None:
+    monkeypatch.setenv("USERS_FEE", "2")
+    monkeypatch.setenv("USERS_TAX", "2")
+    with cluster.client.executor() as executor:
+        list(executor.map(lambda _: (os.getenv("PATH"), os.getenv("USERS_UNSET"), time.localtime(0)), range(2), chunksize=2))
+        assert "without your" not in caplog.text
+        list(executor.map(lambda _: os.getenv("USERS_FEE"), range(4), chunksize=2))
+        executor.submit(lambda: os.environ.get("USERS_TAX")).result()
+    assert [caplog.text.count(f"without your environment variable {name}") for name in ("USERS_FEE", "USERS_TAX")] == [1, 1]
+
+
 @pytest.mark.parametrize(("function", "variables", "needs_zone"), [
     (lambda key, line: os.environ.get("USERS_RATE", line), ("USERS_RATE",), False),
     (lambda key, line: os.getenv("USERS_UNSET"), (), False),
