@@ -1,6 +1,7 @@
 """Generators of unique ids. No id is ever given out twice in the cluster, even after a crash."""
 
 from bloompy import Bloom, agg, interface, param, row, rule, scratch, table
+from bloompy.errors import ParameterError
 
 
 class UniqueIds(Bloom):
@@ -68,7 +69,12 @@ def snowflake(stamp: int, worker: int) -> int:
     """Return the 64-bit id for a stamp. The worker number goes between the stamp's two parts.
 
     A *stamp* is the integer `milliseconds << SEQUENCE_BITS | sequence`.
+
+    Raises:
+        ParameterError: the worker number does not fit into its bits.
     """
+    if not 0 <= worker < 1 << WORKER_BITS:
+        raise ParameterError(f"Snowflakes(worker={worker!r}) would give some ids twice", hint="give each node a worker from 0 to 1023")
     milliseconds = stamp >> SEQUENCE_BITS
     sequence = stamp & ((1 << SEQUENCE_BITS) - 1)
     return (milliseconds << WORKER_BITS | worker) << SEQUENCE_BITS | sequence

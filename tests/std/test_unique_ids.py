@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from bloompy.errors import ParameterError
 from bloompy.std.unique_ids import Snowflakes, UniqueIds, snowflake
 
 from .stepping import Stepped, duplicates
@@ -46,3 +48,11 @@ def test_more_ids_than_a_millisecond_has_go_on_in_the_next() -> None:
     assert len(set(found)) == 5000
     assert max(found) >> 22 == (min(found) >> 22) + 1
     assert max(found) < 2**63
+
+
+@pytest.mark.parametrize("worker", [-1, 1024])
+def test_a_worker_that_does_not_fit_gives_no_id(worker: int) -> None:
+    ids = Snowflakes("a", worker=worker)
+    ids.ask.insert(1)
+    with pytest.raises(ParameterError, match="from 0 to 1023"):
+        ids.tick(1_700_000_000.0)
