@@ -115,7 +115,7 @@ ALLOWED = {
     "stores/page_gap_erasure.py", "stores/atomic_files.py", "stores/disk_space.py", "stores/location_warnings.py",
     "transports/credentials.py", "transports/descriptor_budget.py", "transports/tls_session.py", "transports/blocking_tls.py", "transports/greeting_probe.py",
     "transports/client_transport.py", "transports/return_paths.py", "transports/tls_files.py", "transports/tls_renewal.py",  # real sockets and certificates
-    "transports/link_watch.py", "transports/transfer_progress.py",  # the same
+    "transports/link_watch.py", "transports/transfer_progress.py", "transports/lost_stores.py",  # the same
     "transports/peer_reports.py",  # runs on the event loop that it is given
     "runtime/observing/disk_watch.py", "stores/store_lock.py",  # real disks
     "runtime/callback_runner.py", "engine/coroutine_callbacks.py",  # start callbacks in a real loop; a simulation has its own
