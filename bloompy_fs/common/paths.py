@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 from itertools import pairwise
 
 NAME_LIMIT_BYTES = 255
@@ -104,3 +105,12 @@ def normal(path: str) -> str:
     """Return a path without doubled and trailing slashes. A relative path stays relative."""
     names = [name for name in path.split("/") if name]
     return "/" + "/".join(names) if path.startswith("/") else "/".join(names)
+
+
+def path_of_id(fid: int, places: Mapping[int, tuple[int, str]]) -> str:
+    """Return the path of a file or directory, or "" if it is removed. `places` has the parent and the name for each id."""
+    path = ""
+    while fid in places:
+        fid, name = places[fid]
+        path = f"/{name}{path}"
+    return (path or "/") if fid == ROOT else ""

@@ -8,7 +8,7 @@ from operator import itemgetter
 from typing import Any
 
 from bloompy.errors import StoreError
-from bloompy_fs.common.paths import ROOT
+from bloompy_fs.common.paths import path_of_id
 
 _MOST_PATHS = 5
 
@@ -21,16 +21,8 @@ def check_can_share(program: type[Any], tables: Mapping[str, Sequence[Any]], sou
     uses = Counter(map(itemgetter(2), chunks))
     fids = sorted({fid for fid, _, chunk, _ in chunks if uses[chunk] > 1})
     places = {fid: (parent, name) for parent, name, fid, *_ in tables["inode"]}
-    paths = ", ".join(_path_of(fid, places) for fid in fids[:_MOST_PATHS])
+    paths = ", ".join(path_of_id(fid, places) or "a file that is being deleted" for fid in fids[:_MOST_PATHS])
     raise StoreError(
         f"{source} has files that share chunks, such as {paths}, but {program.__name__} is not a SharingNameNode",
         hint="give --program a subclass of bloompy_fs.SharingNameNode, which may be empty; to do without it, first remove the clones",
     )
-
-
-def _path_of(fid: int, places: Mapping[int, tuple[int, str]]) -> str:
-    path = ""
-    while fid in places:
-        fid, name = places[fid]
-        path = f"/{name}{path}"
-    return path if fid == ROOT else "a file that is being deleted"
