@@ -118,7 +118,7 @@ class PartitionWitness:
         """Make the names durable, and only then show them to others."""
         saved = owner_of(self._path)
         if saved is None or (saved.store_name, saved.witnessed) != (owner.store_name, owner.witnessed):
-            save_owner(self._path, owner)
+            save_owner(self._path, evolve(saved or owner, store_name=owner.store_name, witnessed=owner.witnessed))
         self._owner = owner
         stores = testimony_of({**owner.witnessed, owner.partition: owner.store_name})
         self._transport.greeting = evolve(self._transport.greeting, stores=stores)

@@ -1,11 +1,10 @@
-"""Compares the user's classes among the NameNodes of a file system with partitions. Digests compare only the states within one log."""
+"""Compares the user's classes and params among the NameNodes of a file system. Digests compare only the states within one log."""
 
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterator
+from collections.abc import Iterable
 from contextlib import suppress
-from types import CodeType, FunctionType
 from typing import Any
 
 from attrs import evolve
@@ -16,27 +15,34 @@ from bloompy.std.hashing import stable_hash
 from bloompy.transports.greeting import Greeting
 from bloompy.transports.greeting_probe import greetings_at
 from bloompy.transports.tcp import TcpTransport
+from bloompy.user_code.ownership import home_of
+from bloompy.user_code.walk import QUICK_ITEMS, Walk
 from bloompy_fs.common.division import METHOD
 from bloompy_fs.common.partition_labels import label_in, label_of
 from bloompy_fs.rules.namenode import NameNode
 from bloompy_fs.servers.store_owner import NameNodeStoreOwner
-from bloompy_paxos.class_features import users_classes
+from bloompy_paxos.class_features import CLASS, users_classes
+from bloompy_paxos.program_checks import added_params
 
 log = logging.getLogger(__name__)
 _GREETING_TIMEOUT_S = 1.0
+_PARAM_HASHES = 2**16
+"""A param may be a password, so a greeting shows only a short hash of the values."""
 
 
 class ProgramComparison:
-    """Warns of a partition with other classes, and keeps a replica from starting beside one that divides the files otherwise."""
+    """Warns of a NameNode with other classes or params, and keeps a replica from starting beside one that divides the files otherwise."""
 
     def __init__(self, node: Node[Any], owner: NameNodeStoreOwner, program: type[NameNode] | None) -> None:
         self._node = node
         self._owner = owner
-        self._label = label_of(owner.groups, owner.partition)
+        self._label = label_of(owner.groups, owner.partition) if len(owner.groups) > 1 else None
         classes: list[type] = [*users_classes(program)] if program else []
         self._class_names = tuple(sorted(cls.__name__ for cls in classes))
-        self._classes_hash = stable_hash(self._class_names)
-        self._division_hash = _division_hash(node.program, classes)
+        self._param_names = sorted(added_params(program)) if program else []
+        params_hash = stable_hash(_hashes_of_params(node.program, self._param_names)) % _PARAM_HASHES
+        self._classes_hash = stable_hash((*self._class_names, params_hash) if self._param_names else self._class_names)
+        self._division_hash = _division_hash(node.program, classes) if self._label else 0
         self._warned: set[str] = set()  # the addresses of peers
         node.before_open.append(self._check_before_start)
 
@@ -45,7 +51,7 @@ class ProgramComparison:
         assert isinstance(transport, TcpTransport)
         transport.greeting = evolve(transport.greeting, program_hashes=(self._classes_hash, self._division_hash))
         transport.greeting_listeners.append(self._compare_classes)
-        if not self._division_hash:
+        if self._label is None or not self._division_hash:
             return
         fellows = [address for address in self._owner.groups[self._label.number] if address != self._owner.address]
         for address, greeting in (await greetings_at(fellows, transport.credentials, _GREETING_TIMEOUT_S)).items():
@@ -57,37 +63,42 @@ class ProgramComparison:
                     raise ParameterError(message, hint=f"to change these, first stop all replicas of partition {self._label.number}")
 
     def _compare_classes(self, address: str, greeting: Greeting) -> None:
-        label = label_in(greeting.features)
-        if label is None or label == self._label or greeting.program_hashes is None or address in self._warned:
+        if greeting.program_hashes is None or address in self._warned:
             return
         classes_hash, _ = greeting.program_hashes
-        if classes_hash != self._classes_hash:
+        if classes_hash != self._classes_hash and (difference := self._difference(address, greeting)):
             self._warned.add(address)
-            text = "partition %d at %s has other classes than this one (%s), so other rules apply to its files; give all the same --program"
-            log.warning(text, label.number, address, ", ".join(self._class_names) or "none")
+            log.warning("%s, so it may answer otherwise; give all NameNodes the same --program and --set", difference)
+
+    def _difference(self, address: str, greeting: Greeting) -> str:
+        """Describe a peer whose hash differs from ours. Return "" if that does no harm."""
+        label = label_in(greeting.features)
+        other_values = f"other values for your params ({', '.join(self._param_names) or 'none here'})"
+        if label is not None and label != self._label:
+            text = f"partition {label.number} at {address} has other classes than this one ({', '.join(self._class_names) or 'none'})"
+            return f"{text}, or {other_values}" if self._class_names else text
+        # Replicas may differ in their classes, because the group uses a class only once all have it.
+        class_names = {feature.removeprefix(CLASS) for feature in greeting.features if feature.startswith(CLASS)}
+        return f"the replica at {address} has {other_values}" if class_names == {*self._class_names} else ""
 
 
 def _division_hash(namenode: NameNode, classes: list[type]) -> int:
     """Return a hash of the names of the classes that define the method, and of their params that it reads. It is 0 for the default."""
-    parts: list[object] = [cls.__name__ for cls in classes if METHOD in vars(cls)]
-    if not parts:
+    class_names = [cls.__name__ for cls in classes if METHOD in vars(cls)]
+    if not class_names:
         return 0
-    reached: set[str] = set()
-    names = {METHOD}
-    while names:
-        reached |= names
-        members = (vars(cls).get(name) for cls in classes for name in names)
-        names = {name for member in members if isinstance(member, FunctionType) for name in _names_in(member.__code__)} - reached
-    for name in sorted(reached.intersection(type(namenode).program_ir.parameters)):
-        if any(name in vars(cls) for cls in classes):
-            with suppress(UsageError):  # Some values have no hash that is the same in all processes.
-                parts.append(stable_hash(getattr(namenode, name)))
-    return stable_hash(tuple(parts))
+    walk = Walk(QUICK_ITEMS)
+    walk.homes.update(home_of(cls.__module__) for cls in classes)
+    walk.add_method(namenode, METHOD)
+    walk.run()
+    declared = {name for cls in classes for name in vars(cls)}.intersection(type(namenode).program_ir.parameters)
+    read = [name for name in sorted(declared) if any(names.mentions(name) for _, names in walk.code)]
+    return stable_hash((*class_names, *_hashes_of_params(namenode, read)))
 
 
-def _names_in(code: CodeType) -> Iterator[str]:
-    """Yield the attributes and global names that a function uses, also in its comprehensions."""
-    yield from code.co_names
-    for constant in code.co_consts:
-        if isinstance(constant, CodeType):
-            yield from _names_in(constant)
+def _hashes_of_params(namenode: NameNode, names: Iterable[str]) -> tuple[int, ...]:
+    hashes = []
+    for name in names:
+        with suppress(UsageError):  # Some values have no hash that is the same in all processes.
+            hashes.append(stable_hash(getattr(namenode, name)))
+    return tuple(hashes)

@@ -38,12 +38,14 @@ class NameNodeStoreOwner(owner_file.StoreOwner):
         joined_partition: the number of the partition that this NameNode has joined later, or None.
         store_name: the random name of a store that has begun empty at a partition without replicas, or "".
         witnessed: the names of the stores of neighbouring partitions, by their numbers (`partition_witness.py`).
+        witnessed_indexes: a log index that each of them has used (`older_partitions.py`).
     """
 
     groups: Groups = ()
     joined_partition: int | None = None
     store_name: str = field(default="", eq=False)
     witnessed: dict[int, str] = field(factory=dict, eq=False)
+    witnessed_indexes: dict[int, int] = field(factory=dict, eq=False)
 
     @property
     def partition(self) -> int:
@@ -177,7 +179,8 @@ def _parse_owner(fields: Any) -> NameNodeStoreOwner:
     joined_partition = int(fields["joined_partition"]) if "joined_partition" in fields else None
     store_name = str(fields.get("store_name", ""))
     witnessed = {int(number): str(name) for number, name in dict(fields.get("witnessed", {})).items()}
-    return NameNodeStoreOwner(address, groups, joined_partition, store_name, witnessed, **owner_file.tokens_in(fields))
+    indexes = {int(number): int(index) for number, index in dict(fields.get("witnessed_indexes", {})).items()}
+    return NameNodeStoreOwner(address, groups, joined_partition, store_name, witnessed, indexes, **owner_file.tokens_in(fields))
 
 
 def save_owner(path: Path, owner: NameNodeStoreOwner) -> None:
@@ -186,6 +189,8 @@ def save_owner(path: Path, owner: NameNodeStoreOwner) -> None:
     fields = asdict(owner, filter=lambda _, value: value is not None)
     if not (owner.store_name or owner.witnessed):
         del fields["store_name"], fields["witnessed"]
+    if not owner.witnessed_indexes:
+        del fields["witnessed_indexes"]
     _OWNER_FORMAT.write(_owner_file(path), fields)
 
 

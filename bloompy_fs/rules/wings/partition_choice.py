@@ -25,8 +25,8 @@ class PartitionChoice(Balancer):
 
         You can add, edit or retire the method, and change its params, as long as each file stays on its partition.
         Otherwise the NameNode that has the file refuses to start, with `WrongStore`.
-        Replicas can take the method in a rolling restart, with a new class. Until all have it, write no file that it would put elsewhere:
-        that partition would answer EHOSTDOWN until you change the method or its params to fit the file.
+        Replicas can take the method in a rolling restart, with a new class. If a file arrives meanwhile that it would put elsewhere,
+        that partition answers EHOSTDOWN and names the directory, until you change the method or its params to fit the file.
         For a later change, first stop all replicas of the partition. Beside a running one, other params are refused, and edits warned of.
 
         Args:

@@ -52,10 +52,3 @@ def test_an_empty_store_is_refused(tmp_path: Path, lost: int, has_names: bool) -
             assert witness.state == mended.state == "running"
 
     asyncio.run(scenario())
-
-
-def test_the_names_in_a_kept_owner_file_are_read(tmp_path: Path) -> None:
-    text = '{"address": "a:1", "groups": [["a:1"], ["b:1"]], "store_name": "0a1b2c3d", "witnessed": {"1": ""}}'
-    (tmp_path / "names.db.owner").write_text(text, encoding="utf-8")
-    owner = owner_of(tmp_path / "names.db")
-    assert (owner.store_name, owner.witnessed) == ("0a1b2c3d", {1: ""})

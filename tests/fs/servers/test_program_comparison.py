@@ -1,4 +1,4 @@
-"""NameNodes with partitions notice that a peer runs other classes, or divides the files otherwise."""
+"""NameNodes notice that a peer has other classes or params, or divides the files otherwise."""
 
 from __future__ import annotations
 
@@ -7,10 +7,13 @@ from pathlib import Path
 
 import pytest
 
+from bloompy import param
 from bloompy.errors import ParameterError
 from bloompy.tools.serving.launchers import free_addresses
 from bloompy_fs import LocalCluster, namenode_server
+from bloompy_fs.servers.program_comparison import _division_hash
 from docs.examples.mounts import Mounts
+from tests.fs.servers.test_partition_witness import until
 
 
 @pytest.mark.slow
@@ -40,3 +43,40 @@ def test_a_partition_with_another_class_is_warned_of(caplog: pytest.LogCaptureFi
         cluster.stop_namenode(address)
         cluster.start_namenode(address, program=Mounts)
         cluster.wait_for(lambda: "other classes than this one (Mounts)" in caplog.text, "the warning")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("separator", [",", ";"], ids=["replicas", "partitions"])
+def test_only_other_values_of_the_users_params_are_warned_of(tmp_path: Path, caplog: pytest.LogCaptureFixture, separator: str) -> None:
+    addresses = free_addresses(2)
+
+    def server(number: int, **params):
+        return namenode_server(addresses[number], tmp_path / f"{number}.db", members=separator.join(addresses), program=Mounts, **params)
+
+    async def scenario() -> None:
+        async with server(0):
+            async with server(1, sweep_s=7.0) as equal:
+                await until(lambda: equal.transport.greeting_of(addresses[0]))
+            assert "your params" not in caplog.text
+            async with server(1, mounts="/a=1"):
+                await until(lambda: "other values for your params (mounts)" in caplog.text)
+
+    asyncio.run(scenario())
+
+
+@pytest.mark.slow
+def test_the_division_depends_on_the_params_that_its_method_reaches() -> None:
+    class Shifted(Mounts):
+        shift = param(0)
+        unread = param(0)
+
+        def shifted(self, number):
+            return (number + self.shift) % len(self.partitions)
+
+        def partition_for_files_in(self, directory, fid):
+            return self.shifted(super().partition_for_files_in(directory, fid))
+
+    def hash_with(**params) -> int:
+        return _division_hash(Shifted(**params), [Shifted, Mounts])
+
+    assert hash_with(unread=1) == hash_with() not in (hash_with(shift=1), hash_with(mounts="/=1"))

@@ -1,0 +1,49 @@
+"""A partition without replicas warns if it alone has gone back to an older copy of its store."""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+from pathlib import Path
+
+import pytest
+
+from bloompy.tools.serving.launchers import free_addresses
+from bloompy.transports import peer_reports
+from bloompy_fs import AsyncClient, namenode_server
+from tests.fs.servers.test_partition_witness import until
+
+
+@pytest.mark.slow
+def test_only_a_copy_that_is_older_than_the_others_is_warned_of(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(peer_reports, "ROUND_S", 0.02)
+    addresses = free_addresses(2)
+    members = ";".join(addresses)
+
+    def server(number: int, directory: str):
+        return namenode_server(addresses[number], tmp_path / directory / f"{number}.db", members=members)
+
+    async def mkdir(directory: str, path: str) -> None:
+        """Run both partitions until each has heard of a change at the other."""
+        async with server(0, directory) as first, server(1, directory) as second, AsyncClient(members) as fs:
+            await fs.mkdir(path)
+            await until(lambda: first.transport.greeting.witnessed == ((1, second.program.reached[()].index),))
+            await until(lambda: second.transport.greeting.witnessed == ((0, first.program.reached[()].index),))
+
+    async def scenario() -> None:
+        (tmp_path / "new").mkdir()
+        await mkdir("new", "/a")
+        for copy in ("old", "all"):
+            shutil.copytree(tmp_path / "new", tmp_path / copy)
+        await mkdir("new", "/b")
+        await mkdir("all", "/c")
+        assert "older copy" not in caplog.text
+        async with server(0, "old"), server(1, "new"):
+            await until(lambda: "0.db is an older copy" in caplog.text)
+        assert "1.db is an older copy" not in caplog.text
+        async with server(0, "new"), server(1, "old"):
+            await until(lambda: "1.db is an older copy" in caplog.text)
+
+    asyncio.run(scenario())
