@@ -30,8 +30,9 @@ class Greeting:
         takes_busy: whether it is a replica that takes and sends the notices of busy members.
         settings: at a replica, the numbers that all members must share. It is None before version 0.4.0.
         witnessed: at a replica, the checksum of the name of each other member's store, with the last slot in which that store has voted.
+            At a NameNode of a partition without replicas, the number of each neighbour, with its last used log index.
         stores: at a NameNode with partitions, the names of its own store and of those of its neighbours.
-        program_hashes: at such a NameNode, hashes of the names of the user's classes, and of how they divide the files.
+        program_hashes: at one of several NameNodes, hashes of the user's classes and params, and of how they divide the files.
         empty_start: a random name for a start with an empty store. Only the node's first connection to each address has it.
         global_params: for each param of the rules over several nodes, a checksum of its name and one of its value.
     """

@@ -27,7 +27,7 @@ from bloompy_paxos.program_checks import added_params
 log = logging.getLogger(__name__)
 _GREETING_TIMEOUT_S = 1.0
 _PARAM_HASHES = 2**16
-"""A param may be a password, so a greeting shows only a short hash of the values."""
+"""A param may be a password without being private, so a greeting shows only a short hash of the values."""
 
 
 class ProgramComparison:
@@ -39,7 +39,7 @@ class ProgramComparison:
         self._label = label_of(owner.groups, owner.partition) if len(owner.groups) > 1 else None
         classes: list[type] = [*users_classes(program)] if program else []
         self._class_names = tuple(sorted(cls.__name__ for cls in classes))
-        self._param_names = sorted(added_params(program)) if program else []
+        self._param_names = _public_params(program) if program else []
         params_hash = stable_hash(_hashes_of_params(node.program, self._param_names)) % _PARAM_HASHES
         self._classes_hash = stable_hash((*self._class_names, params_hash) if self._param_names else self._class_names)
         self._division_hash = _division_hash(node.program, classes) if self._label else 0
@@ -80,6 +80,11 @@ class ProgramComparison:
         # Replicas may differ in their classes, because the group uses a class only once all have it.
         class_names = {feature.removeprefix(CLASS) for feature in greeting.features if feature.startswith(CLASS)}
         return f"the replica at {address} has {other_values}" if class_names == {*self._class_names} else ""
+
+
+def _public_params(program: type[NameNode]) -> list[str]:
+    """Return the names of the user's params, except private ones. Callers get the greeting before they authenticate."""
+    return [name for name in sorted(added_params(program)) if not getattr(program._declared.get(name), "private", False)]
 
 
 def _division_hash(namenode: NameNode, classes: list[type]) -> int:

@@ -11,7 +11,7 @@ from bloompy import param
 from bloompy.errors import ParameterError
 from bloompy.tools.serving.launchers import free_addresses
 from bloompy_fs import LocalCluster, namenode_server
-from bloompy_fs.servers.program_comparison import _division_hash
+from bloompy_fs.servers.program_comparison import _division_hash, _public_params
 from docs.examples.mounts import Mounts
 from tests.fs.servers.test_partition_witness import until
 
@@ -80,3 +80,10 @@ def test_the_division_depends_on_the_params_that_its_method_reaches() -> None:
         return _division_hash(Shifted(**params), [Shifted, Mounts])
 
     assert hash_with(unread=1) == hash_with() not in (hash_with(shift=1), hash_with(mounts="/=1"))
+
+
+def test_a_private_param_is_not_compared() -> None:
+    class Guarded(Mounts):
+        password = param("", private=True)
+
+    assert _public_params(Guarded) == ["mounts"]
