@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-__version__ = "0.4.0.dev6"
+__version__ = "0.4.0"
 
 
 def version() -> str:
