@@ -36,7 +36,7 @@ def warn_of_misread_csv(program: nodes.Program, name: str, data_set: DataSetFile
     """Log a warning if the data set `name` ends with a line of totals, and one for each column whose numbers a rule orders as texts."""
     reader = data_set.reader
     splits = [piece for placed in data_set.splits for piece in placed.split.pieces]
-    if not splits or _csv_reader_of(reader, splits[0].path) is None:
+    if not splits or not isinstance(reader, CsvReader | PartitionedReader) or _csv_reader_of(reader, splits[0].path) is None:
         return
     parts = [node for rule in program.rules for node in expressions(rule.query)]
     # A run reads only what it needs, and reports the errors in that itself.
@@ -76,7 +76,9 @@ def _closing_totals(data_set_reader: Reader, splits: list[Split], secret: FsSecr
                 yield reader.shape.name(path), label
 
 
-def _numbers_ordered_as_texts(parts: list[nodes.Expression], name: str, reader: Reader, first: Split, secret: FsSecret) -> Iterator[str]:
+def _numbers_ordered_as_texts(
+    parts: list[nodes.Expression], name: str, reader: CsvReader | PartitionedReader, first: Split, secret: FsSecret
+) -> Iterator[str]:
     """Yield a message for each column without a type that an aggregate orders, if its first values would sort otherwise as numbers."""
     ordering = {}
     for node in parts:
