@@ -41,6 +41,7 @@ from bloompy.runtime.batch_option import Batching, limits_for_batching, warn_of_
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.driver import Driver
 from bloompy.runtime.failed_starts import add_stored_row_hint, stored_row_lines
+from bloompy.runtime.module_inputs import watch_module_inputs
 from bloompy.runtime.node_lifecycle import NodeLifecycle
 from bloompy.runtime.node_requests import ask_node, call_node, checked_messages, send_from_node, sharing_option
 from bloompy.runtime.observing.health import Health
@@ -170,6 +171,7 @@ class Node(NodeLifecycle, Generic[P]):
         self._transport: Transport = transport
         self._store: Store | None = _store_from_argument(store)
         warn_of_shared_ticks(program, batch)
+        watch_module_inputs(program)
         draw_start_params(program, has_store=store is not None)
         self.about = ServerInfo(name, may_change_port=listen is not None and listen.endswith(":0"))
         self.about.keeps(self._store)

@@ -24,6 +24,7 @@ from bloompy.machine.interface import Machine
 from bloompy.program import Bloom, machine_of
 from bloompy.recording.trace_events import EventKind
 from bloompy.runtime.batch_option import Batching
+from bloompy.runtime.module_inputs import watch_module_inputs
 from bloompy.sim.argument_checks import check_choice, check_count, check_seconds
 from bloompy.sim.clock import Call, CallQueue
 from bloompy.sim.cluster_invariants import Watchdog
@@ -471,7 +472,8 @@ class VirtualCluster:
         self.notes.node("start" if node.incarnation == 1 else "restart", node)
 
     def watch_writes(self, node: SimHost, program: Bloom) -> None:
-        """Begin to look for writes of a starting program that do only a part of their work."""
+        """Begin to look for writes of a starting program that do only a part of their work, or that a module may lose."""
+        watch_module_inputs(program)
         if not self.audit.allows(MISSING_ROWS) and (rules := write_rules_of(type(program))) is not None:
             from bloompy.sim.half_writes.watch import HalfWriteWatch  # imported late, because few programs need it
 
