@@ -135,8 +135,6 @@ def open_log(directory: Path) -> None:
         assert writer.stdout.readline(), "the writer has failed: it needs the package hdfs-native"
         for server in (*cluster.namenodes.values(), *cluster.datanodes.values(), writer):
             server.kill()
-    for recording in [*directory.rglob("*recording*")]:
-        shutil.rmtree(recording, ignore_errors=True)
 
 
 _LOG_WRITER = """
@@ -205,6 +203,8 @@ def main(target: Path, *names: str) -> None:
     for kind in [one for one in KINDS if not names or one.__name__ in names]:
         with tempfile.TemporaryDirectory() as made:
             kind(Path(made))
+            for recording in [*Path(made).rglob("*recording*")]:  # They are large, and name the paths of this machine.
+                shutil.rmtree(recording, ignore_errors=True)
             with tarfile.open(target / f"{kind.__name__.replace('_', '-')}.tar.xz", "w:xz") as archive:
                 for path in sorted(Path(made).iterdir()):
                     if path.suffix != ".log" and path.name != "__pycache__":

@@ -102,7 +102,7 @@ def test_an_earlier_jobtracker_is_refused(earlier):  # noqa: F811
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("release", ["b20e3aaa", "91beeea6", "50eee616"])
+@pytest.mark.parametrize("release", ["b20e3aaa", "91beeea6", "50eee616", "115a4db4"])
 def test_all_kinds_of_jobs_of_the_previous_version_run(release, tmp_path, tmp_path_factory):
     """Workers load all jobs from 0.2.0 on, also flows. These name inner modules, and lack later fields."""
     sources = sources_of(release, tmp_path_factory)

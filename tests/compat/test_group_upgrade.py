@@ -135,7 +135,7 @@ UPGRADES = {
 
 
 @pytest.mark.campaign(size=2)
-@pytest.mark.parametrize("release", ["50eee616"])
+@pytest.mark.parametrize("release", ["50eee616", "115a4db4"])
 def test_no_call_fails_or_counts_twice(release, tmp_path_factory, monkeypatch, seeds):
     monkeypatch.setenv("BLOOMPY_RECORDED_BYTES", "0")  # Otherwise the many elections would save incidents.
     old = sources_of(release, tmp_path_factory)

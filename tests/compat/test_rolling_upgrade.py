@@ -50,7 +50,7 @@ MODULES = {
     "mr": ["bloompy_mr.commands", "bloompy_mr.node", "bloompy_mr.policies", "bloompy_paxos.replication.classes"],
 }
 """Modules that the servers of each system need in every release that has that system."""
-VERSIONS = {"681e0285": "0.1.0", "b20e3aaa": "0.2.0", "91beeea6": "0.2.0", "50eee616": "0.3.0"}
+VERSIONS = {"681e0285": "0.1.0", "b20e3aaa": "0.2.0", "91beeea6": "0.2.0", "50eee616": "0.3.0", "115a4db4": "0.4.0"}
 """The releases that can be upgraded while they serve."""
 
 
