@@ -17,6 +17,7 @@ FAILING_COMMANDS = {
     "bloompy fs --user bob cat /user/ann/notes.txt 2>&1",
     "bloompy mr run grep Grüße --input mail --output found --quiet 2>&1",
     "pytest -q test_election.py",
+    "python -m pytest -q test_register.py",
     "python -m pytest test_broadcast.py",
     "python -m pytest test_todo.py",
 }
