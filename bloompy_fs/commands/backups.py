@@ -176,9 +176,13 @@ def _name_count(saved: Backup) -> str:
 
 def _warn_about_later_changes(saved: Backup) -> None:
     """Tell the user what happens to files that changed after the backup, or that were open when it was made."""
-    from bloompy_fs.servers.restored_state import open_files
+    from bloompy_fs.servers.restored_state import open_files, open_paths
 
     click.echo("The chunks of later files stay on the DataNodes, without names, until you run `bloompy fs orphans --delete`.")
-    click.echo("Files that were removed or replaced later may lack chunks: `bloompy fs fsck` lists them.")
+    click.echo("Files that were appended to later may lack their last chunk. Those that were truncated, replaced or removed may lack more.")
+    click.echo("When the servers run, `bloompy fs fsck` names these files.")
     if count := sum(open_files(part.tables) for part in saved.partitions or (saved,)):
         click.echo(f"Writers had {counted(count, 'file')} open. These may lack their end, and those that had no name yet are lost.")
+    # `fsck` cannot name these files: the backup does not know how long they were, so they look whole once they are closed.
+    for path in sorted(path for part in saved.partitions or (saved,) for path in open_paths(part.tables)):
+        click.echo(f"  open: {printable(path)}")

@@ -17,6 +17,7 @@ from collections.abc import Mapping, Sequence
 
 from bloompy.schema import PlainRow
 from bloompy_fs.common.operations import WRITING
+from bloompy_fs.common.paths import ROOT
 from bloompy_fs.common.restored_cluster_ids import restored_id
 from bloompy_fs.placement import home_of, index_of, is_given
 from bloompy_paxos.backups.snapshot_data_types import Backup, Tables
@@ -39,6 +40,22 @@ def open_files(tables: Tables) -> int:
     """Return how many files were open for writing when the backup was made."""
     # The first column of `lease` and of `unfinished` is the file's id.
     return len({row[0] for name in ("lease", "unfinished") for row in tables.get(name, ())})
+
+
+def open_paths(tables: Tables) -> list[str]:
+    """Return the paths of the files that were open for writing when the backup was made. Leave out those that had no name yet."""
+    fids = {fid for fid, *_ in tables.get("lease", ())} - {fid for (fid,) in tables.get("unfinished", ())}
+    entries = {fid: (parent, name) for parent, name, fid, is_dir, *_ in tables.get("inode", ()) if is_dir or fid in fids}
+    paths = []
+    for fid in fids:
+        path = ""
+        ancestor = fid
+        while ancestor != ROOT and ancestor in entries:
+            ancestor, name = entries[ancestor]
+            path = f"/{name}{path}"
+        if ancestor == ROOT:  # Otherwise the file is in a directory that is being removed.
+            paths.append(path)
+    return sorted(paths)
 
 
 def successor_tables(

@@ -6,6 +6,7 @@ import re
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
+from itertools import product
 from pathlib import Path
 
 import pytest
@@ -14,11 +15,12 @@ from bloompy.tools.serving.launchers import ThreadServer, free_addresses, wait_f
 from bloompy_fs import Client
 from bloompy_fs.cluster import QUICK, LocalCluster
 from bloompy_fs.common.operations import WRITING
+from bloompy_fs.common.paths import ROOT
 from bloompy_fs.placement import is_given
 from bloompy_fs.servers import DataNodeServer, namenode_server
 from bloompy_fs.servers.backups import backup_at
 from bloompy_fs.servers.errors import WrongStore
-from bloompy_fs.servers.restored_state import successor_tables
+from bloompy_fs.servers.restored_state import open_paths, successor_tables
 from bloompy_paxos.backups.snapshot_data_types import Backup, BackupOrigin
 from tests.fs.patience import PATIENT
 from tests.paxos.backups.disasters import done, run, token_in
@@ -74,6 +76,36 @@ def test_newer_chunks_stay_and_a_newer_backup_brings_their_files_back(copy: Path
     with restored(copy, copy / "late", "second", []) as fs:
         assert [fs.read(path) for path in ("/a", "/open", "/b")] == [b"before", b"while open", b"after"]
         wait_for(lambda: fs.orphans() == 1, "the chunk of /c to be an orphan")
+
+
+@pytest.mark.slow
+def test_a_file_that_changed_after_the_backup_has_its_old_bytes_or_is_named(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    """Each letter of a file's name is a change: `a` appends, and `t` truncates."""
+    paths = ["/" + "".join(changes) for length in (1, 2, 3) for changes in product("at", repeat=length)]
+    with LocalCluster(1, tmp_path, secret="", **PATIENT) as cluster, cluster.client(replication=1) as fs:
+        for path in paths:
+            fs.put(b"before", path)
+        done("fs", "backup", tmp_path / "backup", "--from", tmp_path / "namenode.db")
+        for path in paths:
+            for change in path[1:]:
+                if change == "a":
+                    fs.append(b"AFTER", path)
+                else:
+                    fs.truncate(path, fs.stat(path).size // 2 + 1)
+        wait_for(lambda: len(chunk_files(tmp_path)) == len(paths), "the old numbers of the chunks to go")
+    appended = {path for path in paths if "a" in path}
+    with restored(tmp_path, tmp_path / "backup", "new", []) as fs:
+        wait_for(lambda: {finding.path for finding in fs.fsck() if finding.lost} == appended, "fsck to name the files")
+        wait_for(lambda: set(re.findall(r"(\S+) lacks a chunk", caplog.text)) >= appended, "the NameNode to name the files")
+        assert not any(chunk.holders for path in appended for chunk in fs.chunks(path))
+        assert {fs.read(path) for path in paths if path not in appended} == {b"before"}
+
+
+def test_a_restore_names_the_files_that_were_open(stopped: Path, tmp_path: Path) -> None:
+    for backup, paths in (("early", ["/open"]), ("late", [])):
+        assert re.findall(r"  open: (.*)", done("fs", "restore", stopped / backup, tmp_path / f"{backup}.db")) == paths
+    inodes = [(ROOT, "logs", 11, True), (11, "today", 12, False), (11, "unfinished", 13, False), (99, "removed", 14, False)]
+    assert open_paths({"inode": inodes, "lease": [(12,), (13,), (14,)], "unfinished": [(13,)]}) == ["/logs/today"]
 
 
 @pytest.mark.slow
