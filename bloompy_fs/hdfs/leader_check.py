@@ -34,7 +34,7 @@ async def accepts_connections(address: str) -> bool:
     return False
 
 
-async def until_leading(node: Node[Any]) -> None:
+async def until_leading(node: Node[Any], without_leader: str = "RetriableException") -> None:
     """Wait until this NameNode is the leader.
 
     Clients try each NameNode only once. During an election, a NameNode must therefore wait instead of sending the client away,
@@ -42,7 +42,7 @@ async def until_leading(node: Node[Any]) -> None:
 
     Raises:
         RemoteException: a StandbyException if another NameNode is known to be the leader.
-            A RetriableException if no leader is known after `ELECTION_S` seconds.
+            The exception `without_leader` if no leader is known after `ELECTION_S` seconds.
     """
     program = node.program
     log = getattr(node.program, "log", None)
@@ -68,5 +68,5 @@ async def until_leading(node: Node[Any]) -> None:
                 raise RemoteException("StandbyException", f"This NameNode does not lead: {current.leader} does.")
             previous = current
         if time.monotonic() >= deadline:
-            raise RemoteException("RetriableException", "The NameNodes have no leader. Check that most of them are running, and try again.")
+            raise RemoteException(without_leader, "The NameNodes have no leader. Check that most of them are running, and try again.")
         await asyncio.sleep(_POLL_INTERVAL_S)

@@ -30,6 +30,8 @@ MessageFields: TypeAlias = Mapping[str, Any]
 """The fields of a client's request message."""
 Answer: TypeAlias = Mapping[str, Any]
 """The fields of a response message."""
+Responder: TypeAlias = Callable[[Answer | Exception | None], None]
+"""Ends a call, and sends the response or the error to the client. For None, it sends nothing."""
 
 ANSWERS_S = 600.0
 """How long a client may retry a call. After that, the NameNode forgets the call's answer."""
@@ -101,6 +103,7 @@ class RpcCall:
         host: the IP address of the client.
         program: the NameNode's program. Handlers read its tables for facts that no operation returns.
         tickets: issues block tokens.
+        has_client_left: returns whether the call's connection has ended.
     """
 
     number: int
@@ -111,7 +114,8 @@ class RpcCall:
     program: Any
     tickets: BlockTickets
     _ask: Callable[[RpcCall, Row], None]  # submits a request to the rules
-    _answer: Callable[[Answer | Exception], None]  # sends the response or the error to the client
+    _answer: Responder
+    has_client_left: Callable[[], bool] = lambda: False
     _rows: int = 0  # the number of writes so far
     _reruns: int = 0  # how often the handler has run again
     _has_last_write_failed: bool = False
@@ -200,8 +204,8 @@ class RpcCall:
         else:
             self._answer(error)
 
-    def end(self, error: RemoteException) -> None:
-        """Abort the handler, and answer the call with an error."""
+    def end(self, error: RemoteException | None) -> None:
+        """Abort the handler, and answer the call with an error. With None, the client gets no answer."""
         if self._work is not None:
             self._work.close()
         self._answer(error)

@@ -2,6 +2,9 @@
 
 `_RpcConnection` parses each call and starts its handler from `METHODS`. The handler sends operations to the NameNode's Bloom rules, as rows
 of the channel `request`. The rules answer in the channel `response`, and `HdfsRpcServer` resumes the handler with the answer.
+
+Callers wait for an overloaded NameNode, as they do in HDFS. hdfs-native and Java's client without failover would take "try again" for a
+failure. So the server itself resends the requests that the NameNode's queue drops, and stops reading a connection with many open calls.
 """
 
 from __future__ import annotations
@@ -11,7 +14,7 @@ import logging
 import os
 from collections.abc import Callable, Coroutine, Mapping
 from functools import lru_cache, partial
-from typing import Any, Self
+from typing import Any, NamedTuple, Self
 
 from bloompy.base.limits import Limits
 from bloompy.base.throttled_failure_log import ThrottledFailureLog
@@ -32,7 +35,7 @@ from bloompy_fs.dataport.protobuf import delimited, part_at
 from bloompy_fs.hdfs.group_commit import RpcGroupCommit
 from bloompy_fs.hdfs.leader_check import until_leading
 from bloompy_fs.hdfs.method_table import METHODS
-from bloompy_fs.hdfs.rpc_handler_runner import Answer, Row, RpcCall, RpcClientState
+from bloompy_fs.hdfs.rpc_handler_runner import Answer, Responder, Row, RpcCall, RpcClientState
 from bloompy_fs.hdfs.rpc_port_settings import WITHOUT_AUTHENTICATION, HdfsSettings
 from bloompy_fs.hdfs.user_authentication import NOBODY, UserGroupCache
 
@@ -60,6 +63,19 @@ _LEADER_CHECK_S = 0.1
 """While calls are waiting, the server checks this often whether the NameNode is still the leader."""
 _MAX_CLIENTS = 4096
 """The maximum number of clients whose state is kept."""
+_RESEND_S = 0.5
+"""The server waits this long before it resends the requests that the NameNode's queue has dropped."""
+_MAX_OPEN_CALLS = 64
+"""The server reads no further call of a connection while this many are unanswered."""
+_MAX_OPEN_BYTES = 256 * 1024
+"""The server also reads no further call while the unanswered ones have this size."""
+
+
+class _WaitingCall(NamedTuple):
+    """A call that waits for the rules, and its row of the channel `request`."""
+
+    call: RpcCall
+    request: tuple[Any, ...]
 
 
 class HdfsRpcServer:
@@ -89,7 +105,9 @@ class HdfsRpcServer:
         self.groups = UserGroupCache()
         self.admission = AdmissionControl(getattr(node.transport, "limits", Limits()).connections)
         self.complain = ThrottledFailureLog("the port for hdfs:// turns clients away", log)
-        self._waiting: dict[tuple[str, int], RpcCall] = {}  # the calls that wait for the rules, by (session, request number)
+        self._waiting: dict[tuple[str, int], _WaitingCall] = {}  # by (session, request number)
+        self._dropped: list[tuple[str, int]] = []  # the keys in `_waiting` whose requests must be resent
+        self._resend_timer: asyncio.TimerHandle | None = None
         self._clients: dict[tuple[bytes, str], RpcClientState] = {}  # by (client id, user), the least recently used first
         self._connections = set[_RpcConnection]()
         self._reads = 0  # the request number of the last read
@@ -118,8 +136,9 @@ class HdfsRpcServer:
         self._server.close()
         self._node.dismiss(_NAME)
         self._group_commit.stop()
-        if self._watch is not None:
-            self._watch.cancel()
+        for timer in (self._watch, self._resend_timer):
+            if timer is not None:
+                timer.cancel()
         for connection in tuple(self._connections):
             connection.end()
 
@@ -133,7 +152,8 @@ class HdfsRpcServer:
 
     async def until_leading(self) -> None:
         """Wait until this NameNode is the leader. Raise RemoteException if it does not become the leader."""
-        await until_leading(self._node)
+        # This NameNode may be cut off from a majority that has a leader. No other exception sends all clients to the next NameNode.
+        await until_leading(self._node, without_leader="StandbyException")
 
     def client(self, name: bytes, who: str) -> RpcClientState:
         """Return the state of the client with the id `name`, creating it if needed. `who` is the user, as `session_name` encodes it."""
@@ -155,8 +175,11 @@ class HdfsRpcServer:
             session = call.reader
             number = self._reads
             acked = 0
-        self._waiting[session, number] = call
-        self._group_commit.add(call.client, (self._node.address, _NAME, session, number, acked, op, path, args))
+        if (earlier_try := self._waiting.get((session, number))) is not None:
+            earlier_try.call.end(None)  # Only the retry gets the answer, so the earlier try must not count as open for ever.
+        request = (self._node.address, _NAME, session, number, acked, op, path, args)
+        self._waiting[session, number] = _WaitingCall(call, request)
+        self._group_commit.add(call.client, request)
         # Only a replicated NameNode has a log, and can lose its leadership.
         if self._watch is None and hasattr(self.program, "log"):
             self._watch = asyncio.get_running_loop().call_later(_LEADER_CHECK_S, self._check_leadership)
@@ -164,29 +187,43 @@ class HdfsRpcServer:
     def _take_responses(self, messages: Mapping[str, list[Any]]) -> None:
         """Resume the calls that the rules have answered. `messages` has the rows sent to this server, by channel."""
         if UNSENT in messages:
-            self._end_refused_calls(messages[UNSENT])
+            self._plan_resends(messages[UNSENT])
         answered = [
-            (call, (code, result))
+            (waiting.call, (code, result))
             for _, _, session, number, code, result in messages.get("response", ())
-            if (call := self._waiting.pop((session, number), None)) is not None
+            if (waiting := self._waiting.pop((session, number), None)) is not None
         ]
         self._group_commit.expect(call.client for call, _ in answered if call.has_written)
         for call, outcome in answered:
             call.resume(outcome)
 
-    def _end_refused_calls(self, rows: list[Any]) -> None:
-        """Tell clients to back off if the overloaded NameNode has dropped their requests. Hadoop does the same when its queue is full."""
+    def _plan_resends(self, rows: list[Any]) -> None:
+        """Note the requests that the overloaded NameNode has dropped, according to these rows of `UNSENT`."""
         for notice in filter(None, map(busy_notice_in, rows)):
-            for number in notice.refused:
-                if (call := self._waiting.pop((notice.session, number), None)) is not None:
-                    call.end(RemoteException("RetriableException", "The NameNode is too busy. Try again later."))
+            self._dropped += [(notice.session, number) for number in notice.refused]
+        if self._dropped and self._resend_timer is None:
+            self._resend_timer = asyncio.get_running_loop().call_later(_RESEND_S, self._resend_dropped)
+
+    def _resend_dropped(self) -> None:
+        """Submit the dropped requests again, under their numbers."""
+        self._resend_timer = None
+        dropped, self._dropped = self._dropped, []
+        for key in dict.fromkeys(dropped):
+            if key not in self._waiting:
+                continue
+            call, request = self._waiting[key]
+            if call.has_client_left():  # Otherwise clients that connect again and again would pile up calls without a limit.
+                del self._waiting[key]
+                call.end(None)
+            else:
+                self._group_commit.add(call.client, request)
 
     def _check_leadership(self) -> None:
         """Fail all waiting calls if this NameNode is no longer the leader. Some clients would otherwise wait forever."""
         self._watch = None
         if self._waiting and not self.program.leads:
             waiting, self._waiting = self._waiting, {}
-            for call in waiting.values():
+            for call, _ in waiting.values():
                 call.end(RemoteException("StandbyException", "This NameNode no longer leads."))
         elif self._waiting:
             self._watch = asyncio.get_running_loop().call_later(_LEADER_CHECK_S, self._check_leadership)
@@ -218,7 +255,11 @@ class _RpcConnection(asyncio.Protocol):
         # The id for a client that sends none. If this client retries a call on another connection, the retry counts as a new call, as in
         # Hadoop.
         self._fallback_client_id = os.urandom(16)
-        self._is_paused = False  # whether parsing is paused while the user's groups are looked up
+        self._awaits_groups = False  # whether the user's groups are being looked up
+        self._is_send_buffer_full = False
+        self._is_reading = True
+        self._open_calls = 0  # how many calls are unanswered
+        self._open_bytes = 0  # the size of their messages
         self._tasks = set[asyncio.Task[None]]()
 
     def connection_made(self, transport: Any) -> None:
@@ -239,10 +280,25 @@ class _RpcConnection(asyncio.Protocol):
 
     def pause_writing(self) -> None:
         """Stop reading calls while the client is not reading its answers."""
-        self._transport.pause_reading()
+        self._is_send_buffer_full = True
 
     def resume_writing(self) -> None:
-        self._transport.resume_reading()
+        self._is_send_buffer_full = False
+        self._read_on()
+
+    @property
+    def _takes_calls(self) -> bool:
+        """Whether the server may parse another call. Otherwise the calls wait in the socket, and then at the client."""
+        has_room = self._open_calls < _MAX_OPEN_CALLS and self._open_bytes < _MAX_OPEN_BYTES
+        return has_room and not (self._awaits_groups or self._is_send_buffer_full or self._transport.is_closing())
+
+    def _read_on(self) -> None:
+        """Resume reading, if it is paused and the reason has passed."""
+        if not self._is_reading and self._takes_calls:
+            self._is_reading = True
+            self._transport.resume_reading()
+            # Parse the buffered calls in a later turn, because the server may be in the middle of another call.
+            self._loop.call_soon(self.data_received, b"")
 
     # -- frames
 
@@ -250,13 +306,16 @@ class _RpcConnection(asyncio.Protocol):
         """Buffer the data, and parse all complete parts. Close the connection if the input is malformed."""
         self._data += data
         try:
-            while len(self._data) >= self._size and not self._is_paused:
+            while len(self._data) >= self._size and self._takes_calls:
                 part = bytes(self._data[: self._size])
                 del self._data[: self._size]
                 self._next(part)
         except ValueError as error:
             log.warning("closing the connection of a client of hdfs:// at %s: %s", self._host, error)
             self.end()
+        if self._is_reading and not self._takes_calls:
+            self._is_reading = False
+            self._transport.pause_reading()
 
     def _greeting(self, data: bytes) -> None:
         if data != _GREETING:
@@ -295,8 +354,7 @@ class _RpcConnection(asyncio.Protocol):
         if not is_user_name(user):
             raise ValueError(f"{user!r:.100} is not a user name")
         self._user = user or NOBODY
-        self._is_paused = True
-        self._transport.pause_reading()
+        self._awaits_groups = True
         self._spawn(self._find_groups())
 
     async def _find_groups(self) -> None:
@@ -308,10 +366,8 @@ class _RpcConnection(asyncio.Protocol):
             self.end()
             return
         self._slot.proved()
-        self._is_paused = False
-        self._transport.resume_reading()
-        # Parse the calls that were buffered during the lookup.
-        self.data_received(b"")
+        self._awaits_groups = False
+        self._read_on()
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
         """Run a coroutine as a task that is cancelled when the connection closes."""
@@ -337,38 +393,44 @@ class _RpcConnection(asyncio.Protocol):
             self._refuse(number, RemoteException("RpcNoSuchMethodException", f"This file system does not support {name}."), _NO_SUCH_METHOD)
             return
         request = ASKED[name].decode(message)
+        self._open_calls += 1
+        self._open_bytes += len(message)
+        answer = partial(self._answer, number, name, len(message))
         if self._port.program.leads:
-            self._start(header, name, request)
+            self._start(header, name, request, answer)
         else:
-            self._spawn(self._once_leading(header, name, request))
+            self._spawn(self._once_leading(header, name, request, answer))
 
-    async def _once_leading(self, header: Mapping[str, Any], name: str, request: Mapping[str, Any]) -> None:
+    async def _once_leading(self, header: Mapping[str, Any], name: str, request: Mapping[str, Any], answer: Responder) -> None:
         """Start a call once this NameNode is the leader, or send an error if it does not become the leader."""
         try:
             await self._port.until_leading()
         except RemoteException as error:
-            self._refuse(header["number"], error)
+            answer(error)
         else:
-            self._start(header, name, request)
+            self._start(header, name, request, answer)
 
-    def _start(self, header: Mapping[str, Any], name: str, request: Mapping[str, Any]) -> None:
+    def _start(self, header: Mapping[str, Any], name: str, request: Mapping[str, Any], answer: Responder) -> None:
         """Create the `RpcCall`, and start the handler of the method `name`."""
         port = self._port
         number = header["number"]
-        answer = partial(self._answer, number, name)
         # The superuser can be cached, because it never changes once it is set.
         self._superuser = self._superuser or port.program.superuser.user
         # The superuser's requests carry no user, which lets the rules skip the permission checks.
         who = "" if self._user == self._superuser else self._who
         caller = port.client(header["client"] or self._fallback_client_id, who)
-        call = RpcCall(number, header["retry"], caller, _NAME + who, self._host, port.program, port.tickets, port.ask, answer)
+        has_left = self._transport.is_closing
+        call = RpcCall(number, header["retry"], caller, _NAME + who, self._host, port.program, port.tickets, port.ask, answer, has_left)
         call.start(lambda running: METHODS[name](running, request))
 
-    def _answer(self, number: int, name: str, response: Answer | Exception) -> None:
-        """Send the response to a call, or an error reply if the handler raised an exception."""
+    def _answer(self, number: int, name: str, call_bytes: int, response: Answer | Exception | None) -> None:
+        """End a call, which makes room for the next one. Send its response, or an error reply if the handler raised an exception."""
+        self._open_calls -= 1
+        self._open_bytes -= call_bytes
+        self._read_on()
         if isinstance(response, Exception):
             self._refuse(number, response)
-        else:
+        elif response is not None:
             header = MESSAGES["Reply"].encode(number=number) + _SUCCEEDED
             self._write(header, delimited(ANSWERED[name].encode(**response)))
 

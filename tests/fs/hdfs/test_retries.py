@@ -56,12 +56,19 @@ def test_a_failed_call_runs_again_until_it_has_succeeded(hand: ByHand, fs: Clien
     assert not fs.exists(folder)
 
 
-def test_a_call_that_a_full_queue_has_dropped_can_be_retried(hand: ByHand, monkeypatch: pytest.MonkeyPatch) -> None:
-    with monkeypatch.context() as full:
-        full.setattr(request_queue.RequestQueue, "put", request_queue.RequestQueue._enqueue)
-        full.setattr(request_queue, "_QUEUE_BYTES", 0)
-        assert create(hand, 1, "/busy")["exception"].endswith("RetriableException")
-    assert "exception" not in create(hand, 1, "/busy", retry=1)
+def test_the_server_itself_retries_a_call_that_a_full_queue_has_dropped(hand: ByHand, monkeypatch: pytest.MonkeyPatch) -> None:
+    queue_sizes = []
+
+    def put_into_full_queue(queue: request_queue.RequestQueue, *arguments: Any) -> None:
+        queue._enqueue(*arguments)
+        queue_sizes.append(queue.size)
+        monkeypatch.undo()
+
+    monkeypatch.setattr(request_queue.RequestQueue, "put", put_into_full_queue)
+    monkeypatch.setattr(request_queue, "_QUEUE_BYTES", 0)
+    fid = create(hand, 1, "/busy")["status"]["fid"]
+    assert queue_sizes == [0]
+    assert create(hand, 1, "/busy", retry=1)["status"]["fid"] == fid
 
 
 def test_a_huge_count_of_retries_takes_no_numbers_of_the_next_call(hand: ByHand, fs: Client) -> None:
