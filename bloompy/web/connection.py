@@ -3,6 +3,9 @@
 httptools parses the incoming bytes. Each request is queued as soon as its head (the request line and the headers) is complete.
 Requests are answered one at a time, in order. Bodies are streamed in both directions, with backpressure.
 
+A server with `transfer_patience_s` lets clients pause for long in a *transfer*: an upload, or a streamed response.
+Paused transfers hold sockets and buffers. So if the server is crowded, it ends the transfer that has paused longest.
+
 The connection is an asyncio protocol, because an asyncio stream would cost a task switch for each request.
 """
 
@@ -22,6 +25,7 @@ from urllib.parse import parse_qsl, unquote
 import httptools
 from attrs import frozen
 
+from bloompy.base.os_compat import unacknowledged_bytes
 from bloompy.base.os_compat.sockets import LINGER_RESET
 from bloompy.base.traceback_logger import traceback_logger
 from bloompy.transports.stream_framing import enable_keepalive
@@ -35,6 +39,10 @@ if TYPE_CHECKING:
 _LOG = traceback_logger("bloompy.web")
 HEAD_BYTES = 64 * 1024
 """The maximum number of consecutive bytes in a request that are not body data. This limits headers, chunk headers and trailers."""
+_MAX_LONG_PAUSES = 128
+"""At most this many transfers of a server may pause for longer than its `patience_s`."""
+_SHORTEST_PAUSE_S = 1.0
+"""A transfer that has made progress within this time never has to make room for another client."""
 _FORBIDDEN_IN_HEADER = re.compile(r"[\r\n\0]")
 """Characters that are forbidden in the value of a header, because they could inject further headers."""
 _SECURITY_HEADERS = "X-Content-Type-Options: nosniff\r\nReferrer-Policy: no-referrer\r\nCache-Control: no-store\r\n"
@@ -87,6 +95,8 @@ class HttpConnection(asyncio.Protocol):
         self._queue: deque[_QueuedRequest] = deque()
         self._answering: asyncio.Task[None] | None = None  # the task that answers the current request
         self._writable: asyncio.Future[None] | None = None  # exists while the send buffer is full, and resolves when it has room
+        self._is_handler_running = False
+        self._is_transfer = False  # the current or last request has the server's `transfer_patience_s`
 
         # The connection as a whole.
         self._is_reading = True  # False while reading is paused for backpressure
@@ -111,19 +121,61 @@ class HttpConnection(asyncio.Protocol):
         self._check_idle()
 
     def _make_room(self) -> None:
-        """If the port is full, close the connection that has been idle longest. HTTP allows that, and its client connects again."""
-        if self._server.admission.lack():
-            idle = [other for other in self._server.connections if other._is_idle]
-            if idle:
-                oldest = min(idle, key=lambda other: other._last_progress)
-                oldest._slot.left()
-                oldest._transport.close()
+        """If the port is full, close an idle connection, or else end a paused transfer."""
+        admission = self._server.admission
+        is_full = False
+        if len(self._server.connections) >= admission.most:
+            others = [other for other in self._server.connections if not other._transport.is_closing()]
+            # Many strangers only displace each other. Otherwise anybody could end all paused transfers by opening connections.
+            is_full = len(others) >= admission.most and sum(other._is_stranger for other in others) <= admission.most // 8
+        has_made_room = (is_full or admission.lack()) and self._close_longest_idle()
+        if is_full and not has_made_room:
+            self._end_longest_pause(_SHORTEST_PAUSE_S)
+
+    def _close_longest_idle(self) -> bool:
+        """Close the connection that has been idle longest, and return whether there was one. In HTTP, its client just connects again."""
+        idle = [other for other in self._server.connections if other._is_idle]
+        if idle:
+            oldest = min(idle, key=lambda other: other._last_progress)
+            oldest._slot.left()
+            oldest._transport.close()
+        return bool(idle)
+
+    def _end_longest_pause(self, least_s: float, allowed: int = 0) -> None:
+        """If more than `allowed` transfers have paused for `least_s`, end the one that has paused longest."""
+        paused = [other for other in self._server.connections if other._silent_s >= least_s and other._is_transferring]
+        if len(paused) > allowed:
+            oldest = min(paused, key=lambda other: other._last_progress)
+            _LOG.warning("too many transfers are open: ending one of %s, which has paused for %d s", oldest._client_host, oldest._silent_s)
+            oldest._slot.left()
+            oldest._reset()
 
     @property
     def _is_idle(self) -> bool:
         """Whether the connection has been admitted, has had all its responses, and has not begun another request."""
         is_busy = self._answering is not None or self._target or self._transport.is_closing() or self._transport.get_write_buffer_size()
-        return not (self._is_stranger or is_busy)
+        return not (self._is_stranger or is_busy or self._is_transferring)
+
+    @property
+    def _is_transferring(self) -> bool:
+        """Whether a transfer has begun, and the client does not have its whole response yet."""
+        if not self._is_transfer or self._transport.is_closing():
+            return False
+        if self._answering is not None or self._transport.get_write_buffer_size():
+            return True
+        # The kernel may hold the last megabytes. Once we close the socket, it does not wait long for a reader that pauses.
+        return unacknowledged_bytes(self._transport.get_extra_info("socket").fileno()) > 0
+
+    def _begin_transfer(self) -> None:
+        """Let the client pause during the current request, if the server allows that, and protect its connection from strangers."""
+        if self._is_transfer or not self._server.transfer_patience_s:
+            return
+        # A transfer needs further descriptors, which paused transfers may have used up.
+        if self._is_stranger and self._server.admission.lack() and not self._close_longest_idle():
+            self._end_longest_pause(_SHORTEST_PAUSE_S)
+        self._is_transfer = True
+        self._is_stranger = False
+        self._slot.proved()
 
     def connection_lost(self, error: Exception | None) -> None:
         """Clean up after either side has closed the connection, and wake a task that waits to read or write."""
@@ -277,20 +329,33 @@ class HttpConnection(asyncio.Protocol):
     def _on_body_wanted(self) -> None:
         """Get more of the body for its reader: send "100 Continue" if the client waits for that, and resume reading."""
         self._last_progress = self._loop.time()
+        if self._is_handler_running:  # Otherwise we may only be discarding the body of a rejected request.
+            self._begin_transfer()
         if self._expects_continue:
             self._expects_continue = False
             self._write(b"HTTP/1.1 100 Continue\r\n\r\n")
         self._update_reading()
 
-    def _check_idle(self) -> None:
-        """Abort the connection if the client has kept us waiting for `patience_s`. Schedule the next check."""
-        # Only time spent waiting for the client counts: for a request, for room in the send buffer, or for more of the body.
+    @property
+    def _silent_s(self) -> float:
+        """How long the client has kept us waiting: for a request, for room in the send buffer, or for more of the body."""
         # A slow handler does not count.
         waits_for_client = self._answering is None or self._writable is not None or (not self._body.ended and self._body.held == 0)
-        silent_s = self._loop.time() - self._last_progress if waits_for_client else 0.0
-        if silent_s >= self._server.patience_s:
+        return self._loop.time() - self._last_progress if waits_for_client else 0.0
+
+    def _check_idle(self) -> None:
+        """Abort the connection if the client has kept us waiting for too long. Schedule the next check."""
+        silent_s = self._silent_s
+        next_check_s = patience_s = self._server.patience_s
+        if silent_s < patience_s:
+            next_check_s -= silent_s
+        elif not self._is_transferring:
             self._transport.abort()
-        self._timer = self._loop.call_later(max(self._server.patience_s - silent_s, 0.01), self._check_idle)
+        elif silent_s >= self._server.transfer_patience_s:
+            self._reset()
+        else:
+            self._end_longest_pause(patience_s, allowed=_MAX_LONG_PAUSES)
+        self._timer = self._loop.call_later(max(next_check_s, 0.01), self._check_idle)
 
     # -- answering
 
@@ -308,8 +373,13 @@ class HttpConnection(asyncio.Protocol):
         """Get the response to one request and send it, then go on to the next request. After an error, reset the connection."""
         body = queued.request.body
         keep_alive = queued.keep_alive
+        self._is_transfer = False
         try:
+            self._is_handler_running = True
             response = await self._server.respond(queued.request)
+            self._is_handler_running = False
+            if not isinstance(response.body, bytes):
+                self._begin_transfer()
             # Anybody may ask for the health, so that proves nothing. Such connections must not use up the descriptors of clients.
             if self._is_stranger and response.status < 400 and queued.request.path != "/health":
                 self._is_stranger = False
@@ -405,7 +475,7 @@ class HttpConnection(asyncio.Protocol):
 
     def _reset(self) -> None:
         """Abort the connection with a TCP reset. Many clients mistake a normal close for the end of the body, even if bytes are missing."""
-        with suppress(OSError):
+        with suppress(OSError, ValueError):  # uvloop raises ValueError if the socket is closed already.
             self._transport.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, LINGER_RESET)
         self._transport.abort()
 

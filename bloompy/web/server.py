@@ -54,6 +54,8 @@ class WebServer:
         public: the paths that need no password. A path that ends with "/" covers all paths below it, but "/" covers only itself.
         body_bytes: the largest request body that `Body.whole` accepts.
         patience_s: how long a client may keep the server waiting before it is disconnected.
+        transfer_patience_s: a longer time for a transfer, which is a body that the handler reads or generates. With 0, there is none.
+            The handler must then authenticate a client before it reads the body. A crowded server ends the longest pauses earlier.
         key: a key that clients may give in place of the password; see `AccessGuard`.
         open_to_all: whether to allow listening on a host other than loopback without a secret. The server then serves only the public
             paths.
@@ -78,6 +80,7 @@ class WebServer:
         public: Collection[str] = (),
         body_bytes: int = 1024 * 1024,
         patience_s: float = 60.0,
+        transfer_patience_s: float = 0.0,
         key: str | None = None,
         open_to_all: bool = False,
     ) -> None:
@@ -90,6 +93,7 @@ class WebServer:
         self._key = key
         self.body_bytes = body_bytes
         self.patience_s = patience_s
+        self.transfer_patience_s = transfer_patience_s
         self.admission = AdmissionControl(_MAX_CONNECTIONS)
         self.connections: set[HttpConnection] = set()
         self.address = ""

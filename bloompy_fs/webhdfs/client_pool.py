@@ -34,6 +34,8 @@ _MAX_LISTINGS = 256
 """A client remembers the counts of this many unfinished listings."""
 TIMEOUT_S = 30.0
 """The timeout of each pooled client. A NameNode also searches this long for a DataNode that responds."""
+_RELEASE_S = 5.0
+"""If a download pauses for this long, it gives up its connection to another DataNode, where it blocks one of the limited threads."""
 
 
 class UserClient(AsyncClient):
@@ -111,10 +113,23 @@ class ShortCircuitClient(UserClient):
                 length = length - len(block)
                 yield block
         # Bytes remain if the local replica is missing, damaged or too short.
-        if length:
+        while length:
             async with aclosing(super()._chunk_blocks(layout, chunk, offset, length)) as blocks:
                 async for block in blocks:
-                    yield block
+                    offset += len(block)
+                    length -= len(block)
+                    # After a long pause, `blocks` has ended early, and the outer loop asks for the rest.
+                    release = asyncio.create_task(_close_after_pause(blocks))
+                    try:
+                        yield block
+                    finally:
+                        release.cancel()
+
+
+async def _close_after_pause(blocks: AsyncGenerator[bytes, None]) -> None:
+    """End a read from another DataNode after `_RELEASE_S`. Closing never waits, so the reader cannot find `blocks` half closed."""
+    await asyncio.sleep(_RELEASE_S)
+    await blocks.aclose()
 
 
 @define(eq=False)

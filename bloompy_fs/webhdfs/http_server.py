@@ -20,6 +20,8 @@ from bloompy_fs.hdfs.user_authentication import WebHdfsTickets
 _LOG = logging.getLogger("bloompy.server")
 FILES = "/webhdfs/"
 """The path prefix of all WebHDFS requests."""
+TRANSFER_PATIENCE_S = 3_600.0
+"""How long a client may pause in a download or an upload, for example to compute."""
 _NO_CERTIFICATE = error_response(RemoteException("SecurityException", "Show a certificate. With curl, use --cert cert.pem --key key.pem."))
 
 
@@ -84,7 +86,14 @@ class WebHdfsServer:
         # authenticates its requests instead.
         files_are_public = checks or not self.requires_authentication or credentials.tls is not None
         public = public_paths(web.listen, credentials) | ({FILES} if files_are_public else set())
-        self._server = WebServer(self._answer, web.listen, secret=credentials, public=public, open_to_all=not web.authentication)
+        self._server = WebServer(
+            self._answer,
+            web.listen,
+            secret=credentials,
+            public=public,
+            open_to_all=not web.authentication,
+            transfer_patience_s=TRANSFER_PATIENCE_S,
+        )
         self._trusts = trusting(web.listen, credentials)
         self._hang_responder = HangResponder(self._server, _answer_during_hang, self._trusts)
 
