@@ -93,6 +93,7 @@ class Client(BlockingClient[AsyncClient]):
     fsck = blocking_method(AsyncClient.fsck)
     health = blocking_method(AsyncClient.health)
     short_files = blocking_method(AsyncClient.short_files)
+    awaited_files = blocking_method(AsyncClient.awaited_files)
     namenodes = blocking_method(AsyncClient.namenodes)
     add_namenode = blocking_method(AsyncClient.add_namenode)
     remove_namenode = blocking_method(AsyncClient.remove_namenode)

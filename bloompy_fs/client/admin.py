@@ -19,7 +19,7 @@ from bloompy_fs.client.namenode_connection import ClientConnection
 from bloompy_fs.client.namenode_status import SILENT_S, namenode_statuses
 from bloompy_fs.common.argument_checks import path_of, threshold_of, whole_number
 from bloompy_fs.common.operations import PATHS_LIMIT
-from bloompy_fs.errors import FsNotFound
+from bloompy_fs.errors import FsError, FsNotFound
 from bloompy_fs.files import Balance, Capacity, Finding, Health, Holder, Member, ShortFile
 from bloompy_paxos.status import Status as Standing
 
@@ -144,6 +144,22 @@ class AdminOperations(ClientConnection):
         return await self._collect_pages(
             ShortFile, lambda after: self._metadata.ask_all("short", after, PATHS_LIMIT, lost, writes=False), limit
         )
+
+    async def awaited_files(self) -> list[str]:
+        """List the paths of the open files whose writers hold up a repair or a decommissioning.
+
+        bloompy's own writers give way within seconds. For a writer over `hdfs://`, or a dead one, `recover` ends the wait.
+        NameNodes before 0.5.0 list no files.
+        """
+        try:
+            files = await self._collect_pages(
+                ShortFile, lambda after: self._metadata.ask_all("short", after, PATHS_LIMIT, False, True, writes=False)
+            )
+        except FsError as error:
+            if error.errno != errno.EINVAL:  # Earlier NameNodes reject the last argument.
+                raise
+            return []
+        return [file.path for file in files]
 
     async def fsck(self, path: str = "/") -> list[Finding]:
         """List the files at or below a path that need attention.

@@ -3,6 +3,9 @@
 For each chunk, the NameNode picks a chain of DataNodes (a pipeline, in HDFS terms). The client streams the bytes to the first DataNode,
 which forwards them. When the DataNodes have stored the bytes, the client commits the chunk's length at the NameNode. If a DataNode
 fails before that, the client asks for a new chain, and resends the uncommitted bytes from its `ResendBuffer`.
+
+The NameNode neither repairs a chunk that may still grow, nor releases its DataNodes. If it waits for a chunk, it says so when the client
+renews its lease. The client then ends that chunk early.
 """
 
 from __future__ import annotations
@@ -93,6 +96,7 @@ class ChunkAppender:
         self._excluded_nodes: list[str] = []  # DataNodes that failed on this chunk; the NameNode is asked to avoid them
         self._last_failures: tuple[tuple[str, str], ...] = ()  # (DataNode, message) of the latest failure, for error messages
         self._backoff = self._new_backoff()
+        self._awaited_chunks: tuple[tuple[int, bool], ...] = ()  # (chunk, is_committed) for each chunk that the NameNode waits for
 
     def resume_at(self, start: int, length: int, place: ChunkTarget | None) -> None:
         """Continue an existing file, whose last chunk begins at offset `start` and has `length` bytes.
@@ -131,18 +135,41 @@ class ChunkAppender:
             self._committed = self.position
             self._resend_buffer.forget(self.position)
         if not more:
-            self.disconnect()
-            self._chunk_start = self.position
-            self._target = None
-            self._excluded_nodes.clear()  # the failed DataNodes may be back in time for the next chunk
+            self._end_chunk()
         return has_new_bytes
 
     async def wait(self) -> None:
         """Renew the lease at the NameNode, and tell the DataNodes that the writer is still alive."""
-        await self._ask("tend", self.path, self.lease, writes=False)
+        self._awaited_chunks = await self._ask("tend", self.path, self.lease, writes=False)
         if (pipeline := self._pipeline) is not None:
             with suppress(*LOST):  # the next write will notice a broken connection, and recover
                 await pipeline.stream.used(pipeline.wait)
+
+    async def release_awaited_chunks(self) -> None:
+        """Give up the chunks that the NameNode has asked for at the last `wait`. No `write` or `settle` may run meanwhile.
+
+        This needs no DataNode, and commits nothing. The bytes that are not flushed yet will go into the next chunk.
+        """
+        awaited = dict(self._awaited_chunks)
+        if not awaited:
+            return
+        if self._target is not None:
+            awaited[self._target.chunk] = self._committed > self._chunk_start + self._target.length
+        self._end_chunk()
+        for chunk, is_committed in awaited.items():
+            with suppress(FsError):  # If the NameNode still waits for the chunk, it asks again.
+                if is_committed:
+                    await self._ask("tend", self.path, self.lease, chunk, writes=False)
+                else:
+                    await self._ask("abandon", self.path, chunk, self.lease)
+
+    def _end_chunk(self) -> None:
+        """Leave the current chunk at its committed length, so that the next byte begins a new one."""
+        self.disconnect()
+        self._chunk_start = self._committed
+        self._target = None
+        self._awaited_chunks = ()
+        self._excluded_nodes.clear()  # the failed DataNodes may be back in time for the next chunk
 
     def disconnect(self) -> None:
         """Release the connection to the DataNodes, if there is one."""

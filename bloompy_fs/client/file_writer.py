@@ -139,6 +139,7 @@ class AsyncFileWriter(ABC):
                     self.position += self._appender.position
                     self._renewal_task = asyncio.create_task(self._renew_lease(self._appender))
                 self._check_renewal()
+                await self._appender.release_awaited_chunks()
                 yield self._appender
             except BaseException as error:
                 self._error = error
@@ -159,6 +160,10 @@ class AsyncFileWriter(ABC):
                 await asyncio.sleep(min(_TEND_S, self._client._timeout_s / 3))
                 with suppress(FsError):
                     await appender.wait()
+                # Waiting for a running operation would delay the next renewal. The following operation releases the chunks instead.
+                if not self._lock.locked():
+                    async with self._lock:
+                        await appender.release_awaited_chunks()
         except NodeStopped:
             pass  # The client is closed, which the next request of the writer reports itself.
         except Exception as error:

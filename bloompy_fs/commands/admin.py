@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import time
+from itertools import count
 from typing import TYPE_CHECKING
 
 import click
 
 from bloompy.base.human_readable_text import printable
 from bloompy.tools.output import number_of
+from bloompy_fs.commands.cluster_status import show_awaited_files
 from bloompy_fs.commands.command_group import client_command
 from bloompy_fs.commands.error_reports import each
 from bloompy_fs.commands.path_arguments import expand_paths
@@ -17,6 +19,8 @@ if TYPE_CHECKING:
     from bloompy_fs.blocking import Client
 
 _POLL_S = 1.0
+_POLLS_PER_SURVEY = 10
+"""Listing the open files takes the NameNode longer than listing the DataNodes, so a wait does it less often."""
 _PERCENT = click.FloatRange(0, 100, min_open=True, max_open=True)
 
 
@@ -83,7 +87,14 @@ def decommission(client: Client, nodes: tuple[str, ...], undo: bool, wait: bool)
     You can stop a DataNode when `datanodes` shows it as "left".
     """
     each(lambda node: client.decommission(node, not undo), nodes)
-    while wait and not undo and any(member.node in nodes and member.state == "leaving" for member in client.datanodes()):
+    named_paths: set[str] = set()
+    for poll in count():
+        if not wait or undo or not any(member.node in nodes and member.state == "leaving" for member in client.datanodes()):
+            break
+        if poll % _POLLS_PER_SURVEY == 0:
+            new_paths = [path for path in client.awaited_files() if path not in named_paths]
+            show_awaited_files(new_paths)
+            named_paths.update(new_paths)
         time.sleep(_POLL_S)
 
 

@@ -56,6 +56,8 @@ def datanodes(client: Client, as_json: bool, dead: bool) -> None:
         write_json([_member_data(node) for node in nodes])
     else:
         _show_datanodes(nodes)
+        if any(member.state == "leaving" for member in nodes):
+            show_awaited_files(client.awaited_files())
 
 
 @client_command()
@@ -80,6 +82,7 @@ def health(client: Client, as_json: bool, every: bool) -> None:
     live = [node for node in all_nodes if node not in dead]
     # Fetch one file more than is shown, to find out whether there are more.
     files = _short_files(client, None if every or as_json else SHORT_SHOWN + 1) if state.short else []
+    awaited = client.awaited_files() if state.short or any(member.state == "leaving" for member in live) else []
     if as_json:
         write_json(
             {
@@ -88,6 +91,7 @@ def health(client: Client, as_json: bool, every: bool) -> None:
                 "dead_datanodes": [_member_data(node) for node in dead],
                 **data_of(state),
                 "short_files": [data_of(file) for file in files],
+                "awaited_files": awaited,
             }
         )
     else:
@@ -106,6 +110,7 @@ def health(client: Client, as_json: bool, every: bool) -> None:
             click.echo(_short_line(file))
         if not every and len(files) > SHORT_SHOWN:
             click.echo("and more; list all of them with bloompy fs health --all")
+        show_awaited_files(awaited)
     _exit_unless(namenodes_ok and not state.lost)
 
 
@@ -176,6 +181,12 @@ def orphans_line(count: int) -> str:
     """
     subject = f"{number_of(count, 'chunk')} {'is' if count == 1 else 'are'}"
     return f"{subject} newer than the NameNode's store, and may be the only copy of files; see `bloompy fs orphans --help`"
+
+
+def show_awaited_files(paths: list[str]) -> None:
+    """Name the open files that a repair or a decommissioning waits for. The lines go to standard error, since scripts read the tables."""
+    for path in paths:
+        click.echo(f"waiting for the writer of {printable(path)}; if that lasts, close the file, or run `bloompy fs recover`", err=True)
 
 
 def namenode_versions(partitions: list[list[Standing]]) -> dict[str, str]:

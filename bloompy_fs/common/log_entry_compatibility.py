@@ -9,7 +9,10 @@ from bloompy_fs.common.quotas import UNCHANGED
 PIPELINES = "hdfs-pipelines"
 """The feature that version 0.2.0 adds: NameNodes record the pipelines and block ids of HDFS clients, and recover their open chunks."""
 
-FEATURES = (PIPELINES,)
+OPEN_CHUNKS = "open-chunks"
+"""A feature of version 0.5.0: no request drops an open chunk that may have synced bytes (`rules/wings/open_chunks.py`)."""
+
+FEATURES = (PIPELINES, OPEN_CHUNKS)
 """The features that this version understands.
 
 Add a name whenever you change log entries so that an earlier version would apply them differently. A new write needs no name here,

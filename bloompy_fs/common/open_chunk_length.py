@@ -14,6 +14,8 @@ Answers: TypeAlias = tuple[tuple[str, int, bool], ...]
 
 UNDER_RECOVERY = "its last writer is gone, and the NameNode is recovering what it had flushed; try again when its DataNodes have answered"
 """The message for a client that wants to write a file during its recovery."""
+STILL_OPEN = "its last block may have flushed bytes that this request would drop; close the file, and then append to it"
+"""The message for a writer that wants to go on without all bytes of its open chunk."""
 LENGTH_UNKNOWN = "somebody is writing to it, and no DataNode that has its last chunk answers, so its length is unknown"
 """The message for a reader if none of the DataNodes with the file's open chunk can be reached."""
 

@@ -17,7 +17,8 @@ from typing import Any
 from bloompy.transports.addresses import split_address
 from bloompy_fs.common.argument_checks import path_of
 from bloompy_fs.common.java_exceptions import RemoteException
-from bloompy_fs.common.open_chunk_length import UNDER_RECOVERY
+from bloompy_fs.common.log_entry_compatibility import OPEN_CHUNKS
+from bloompy_fs.common.open_chunk_length import STILL_OPEN, UNDER_RECOVERY
 from bloompy_fs.common.operations import NONE
 from bloompy_fs.common.session_names import user_of
 from bloompy_fs.errors import FsError, FsIsADirectory, FsNotADirectory, FsNotFound
@@ -26,6 +27,7 @@ from bloompy_fs.hdfs.lease_numbers import lease_of
 from bloompy_fs.hdfs.lease_recovery_methods import wait_for_recovery
 from bloompy_fs.hdfs.rpc_handler_runner import Answer, MessageFields, RpcCall
 from bloompy_fs.hdfs.table_lookups import block_id, files_with, path_to, zones_allow
+from bloompy_fs.hdfs.writer_claims import flushed_length, is_surely_unused, may_abandon, may_renumber, open_chunk_numbered
 
 _TRUE = {"result": True}
 _FALSE = {"result": False}
@@ -75,6 +77,28 @@ async def _present_path(call: RpcCall, request: MessageFields) -> str:
     return (lease is not None and lease.number == lease_of(call, request) and path_to(call.program, lease.fid)) or "/"
 
 
+async def _id_of(call: RpcCall, path: str) -> int:
+    """Return the id of the file at a path, or `NONE`. The caller's next write reports a missing file, or gets its stored answer."""
+    try:
+        fid, *_ = await call.ask("stat", path)
+    except FsError:
+        return NONE
+    return int(fid)
+
+
+async def _open_chunk_of(call: RpcCall, request: MessageFields) -> Any:
+    """Return the row of `open_chunk` for the file that a client is writing, or None."""
+    # The read also waits for a tick, after which the tables show all pending changes.
+    await call.ask("exists", "/")
+    fid = request["fid"] or await _id_of(call, path_of(request["src"]))
+    return call.program.open_chunk.get(fid)
+
+
+def _would_lose_bytes(what: str) -> RemoteException:
+    """Return the exception for a call that DataNodes contradict."""
+    return RemoteException("IOException", f"Cannot {what}: {STILL_OPEN}.")
+
+
 # --- writing
 
 
@@ -86,6 +110,10 @@ async def append(call: RpcCall, request: MessageFields) -> Answer:
     stat = await _status_after_append(call, request, path)
     *_, chunk_size, _, _ = stat
     if number == NONE or length >= chunk_size or request["flags"] & _NEW_BLOCK:
+        if number != NONE:
+            # The client never learns of this chunk. If the file has moved meanwhile, its next call drops the chunk instead.
+            with suppress(FsError):
+                await call.ask("abandon", path, number, lease_of(call, request))
         return {"status": response_builders.status(stat)}
     nodes = response_builders.datanodes(call.program, chain)
     token = call.tickets.to_write(user, number, base)
@@ -124,18 +152,18 @@ async def _open_for_append(call: RpcCall, request: MessageFields, path: str) -> 
             if error.strerror != UNDER_RECOVERY:
                 raise
         if not is_last_try:
-            await wait_for_recovery(call, path)
+            await wait_for_recovery(call, await _id_of(call, path))
     raise RemoteException("RecoveryInProgressException", f"Cannot append to {path}: {UNDER_RECOVERY}.")
 
 
 async def add_block(call: RpcCall, request: MessageFields) -> Answer:
     """Answer `addBlock`: commit the previous block of a file, then allocate the next block and choose its DataNodes."""
     last = request["previous"]
-    if last is not None and last["length"] and not await _commit_when_reported(call, request, last, False):
+    if await _names_new_bytes(call, last) and not await _commit_when_reported(call, request, last, False):
         raise RemoteException("NotReplicatedYetException", f"Not replicated yet: {request['src']}")
     excluded = tuple(node["address"]["node"] for node in request["excluded"])
     try:
-        number, chain = await _ask_for_writer(call, request, "addchunk", _host(call), excluded, lease_of(call, request), True)
+        number, chain = await _add_chunk(call, request, excluded)
     except FsError as error:
         if error.errno != errno.EAGAIN or not excluded:
             raise
@@ -147,19 +175,68 @@ async def add_block(call: RpcCall, request: MessageFields) -> Answer:
     return {"block": response_builders.located_block(number, number, 0, 0, response_builders.datanodes(call.program, chain), token)}
 
 
+async def _add_chunk(call: RpcCall, request: MessageFields, excluded: tuple[str, ...]) -> Any:
+    """Run the operation `addchunk`, and return its result. If an unused chunk is in the way, drop that first.
+
+    A client leaves such a chunk if it misses an answer, or if it cannot set up a pipeline.
+    """
+    arguments = _host(call), excluded, lease_of(call, request), True
+    try:
+        return await _ask_for_writer(call, request, "addchunk", *arguments)
+    except FsError as error:
+        if error.strerror != STILL_OPEN:
+            raise
+    opened = await _open_chunk_of(call, request)
+    if opened is not None and not await is_surely_unused(call, opened):
+        raise _would_lose_bytes(f"add a block to {request['src']}")
+    # A retry must send the same writes, even if the chunk is gone by now. It gets their stored answers, and so drops no second chunk.
+    with suppress(FsError):
+        await _ask_for_writer(call, request, "abandon", NONE if opened is None else opened.chunk, lease_of(call, request))
+    return await _ask_for_writer(call, request, "addchunk", *arguments)
+
+
 async def abandon_block(call: RpcCall, request: MessageFields) -> Answer:
     """Answer `abandonBlock`: drop a block that the client could not write."""
-    await _ask_for_writer(call, request, "abandon", request["block"]["stamp"], lease_of(call, request))
+    number = request["block"]["stamp"]
+    opened = await open_chunk_numbered(call, number)
+    if opened is not None and not await may_abandon(call, opened):
+        raise _would_lose_bytes(f"abandon a block of {request['src']}")
+    await _ask_for_writer(call, request, "abandon", number, lease_of(call, request))
     return _NOTHING
 
 
 async def complete(call: RpcCall, request: MessageFields) -> Answer:
     """Answer `complete`: commit the last block and close the file. The result is false until a DataNode has reported that block."""
-    last = request["last"]
-    if last is None or not last["length"] or _is_unchanged(call, last):
+    if await _names_new_bytes(call, request["last"]):
+        return _TRUE if await _commit_when_reported(call, request, request["last"], True) else _FALSE
+    await _close(call, request)
+    return _TRUE
+
+
+async def _close(call: RpcCall, request: MessageFields) -> None:
+    """Close a file without a commit. If it has an open chunk, the rules recover the file, and this function waits briefly for that."""
+    opened = await _open_chunk_of(call, request)
+    if opened is not None and _is_upgrading(call) and not await is_surely_unused(call, opened):
+        # During an upgrade, `close` still drops the chunk. `recover` names no lease, so `tend` checks that.
+        await _ask_for_writer(call, request, "tend", lease_of(call, request))
+        await _ask_for_writer(call, request, "recover")
+    else:
         await _ask_for_writer(call, request, "close", lease_of(call, request))
-        return _TRUE
-    return _TRUE if await _commit_when_reported(call, request, last, True) else _FALSE
+    if opened is not None:
+        await wait_for_recovery(call, opened.fid)
+
+
+def _is_upgrading(call: RpcCall) -> bool:
+    """Return whether this NameNode belongs to a group that has not adopted the feature `OPEN_CHUNKS` yet."""
+    return bool(call.program.has_members()) and OPEN_CHUNKS not in call.program.adoption.adopted
+
+
+async def _names_new_bytes(call: RpcCall, block: MessageFields | None) -> bool:
+    """Return whether a client's block is worth a commit. It is not if it is empty, or if an append has added nothing to it."""
+    if block is None or not block["length"]:
+        return False
+    opened = await open_chunk_numbered(call, block["stamp"])
+    return opened is None or bool(block["length"] > opened.committed)
 
 
 async def fsync(call: RpcCall, request: MessageFields) -> Answer:
@@ -183,11 +260,21 @@ async def renew_lease(call: RpcCall, request: MessageFields) -> Answer:
 async def _commit_when_reported(call: RpcCall, request: MessageFields, block: MessageFields, ends: bool) -> bool:
     """Wait until a DataNode has reported a block, then commit the block to its file. If `ends` is true, also close the file.
 
-    Return False if no DataNode reports the block within `_REPORT_S`.
+    Return False if no DataNode reports the block within `_REPORT_S`, or if none can confirm its length.
+
+    Raises:
+        RemoteException: the DataNodes have more bytes than the client says. With `ends`, a recovery closes the file instead.
     """
     number = block["stamp"]
     length = block["length"]
-    if not await call.until(lambda: _holders(call, number, length), _REPORT_S):
+    opened = await open_chunk_numbered(call, number)
+    flushed = length if opened is None else await flushed_length(call, opened)
+    if flushed is not None and flushed > length:
+        if not ends:
+            raise _would_lose_bytes(f"add a block to {request['src']}")
+        await _close(call, request)
+        return True
+    if flushed is None or not await call.until(lambda: _holders(call, number, length), _REPORT_S):
         # A retry of this call may find the report, and send `commit` instead.
         call.use_spare_numbers()
         # This raises if the writer has lost its lease, which keeps the writer from retrying forever.
@@ -207,19 +294,6 @@ def _holders(call: RpcCall, chunk: int, length: int) -> tuple[str, ...]:
     return tuple(node for node, report in reported if report is not None and report.state == "ok" and report.length >= length)
 
 
-def _is_unchanged(call: RpcCall, block: MessageFields) -> bool:
-    """Return whether a client reopened a block for appending but wrote nothing.
-
-    In that case, no DataNode knows the block's new chunk number.
-    """
-    program = call.program
-    number = block["stamp"]
-    owner = program.owner.get(number)
-    if owner is None or owner.seq >= 0 or _holders(call, number, 0):
-        return False
-    return bool(program.fchunk[owner.fid, ~owner.seq].length == block["length"])
-
-
 # --- pipeline recovery
 
 
@@ -237,6 +311,9 @@ async def new_generation(call: RpcCall, request: MessageFields) -> Answer:
 async def update_pipeline(call: RpcCall, request: MessageFields) -> Answer:
     """Answer `updatePipeline`: record that the block continues under its new generation stamp, on the given DataNodes."""
     nodes = tuple(node["node"] for node in request["nodes"])
+    opened = await open_chunk_numbered(call, request["old"]["stamp"])
+    if opened is not None and not await may_renumber(call, opened, request["new"]["stamp"], nodes):
+        raise _would_lose_bytes(f"move the file of block {request['old']['id']} to DataNodes that do not confirm its new stamp")
     await call.ask("renumber", "/", request["old"]["stamp"], request["new"]["stamp"], lease_of(call, request), nodes)
     return _NOTHING
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from bloompy_fs.common.argument_checks import path_of
 from bloompy_fs.common.java_exceptions import RemoteException
-from bloompy_fs.errors import FsError
 from bloompy_fs.hdfs.rpc_handler_runner import Answer, MessageFields, RpcCall
 
 _RECOVERY_S = 3.0
@@ -24,14 +23,11 @@ async def recover_lease(call: RpcCall, request: MessageFields) -> Answer:
     return {"result": await call.until(lambda: recovery[0] not in call.program.recovering, _RECOVERY_S)}
 
 
-async def wait_for_recovery(call: RpcCall, path: str) -> None:
-    """Wait until the current recovery of the file at a path has finished, but at most `_RECOVERY_S`."""
+async def wait_for_recovery(call: RpcCall, fid: int) -> None:
+    """Wait until the current recovery of a file has finished, but at most `_RECOVERY_S`."""
     program = call.program
-    # This read also waits for the next tick of the rules. After that tick, the tables show the recovery.
-    try:
-        fid, *_ = await call.ask("stat", path)
-    except FsError:  # The caller's next write reports that, or gets its stored answer.
-        return
+    # We send this read only to wait for the next tick of the rules. After that tick, the tables show the recovery.
+    await call.ask("exists", "/")
     generations = [recovery.generation for recovery in program.recovering if recovery.fid == fid]
     await call.until(lambda: not any(generation in program.recovering for generation in generations), _RECOVERY_S)
 

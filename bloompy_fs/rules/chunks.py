@@ -20,7 +20,7 @@ Until its first commit, it has the negative position `~seq` in the file, where `
 from bloompy import agg, param, row, rule, scratch, table
 from bloompy_fs.common.argument_types import ChunkLength, Holders, Name, Names, PageSize
 from bloompy_fs.common.declarations import per_file, read, write
-from bloompy_fs.common.operations import FIELDS, FILE, LEASED, NO_ROOM, WRITING
+from bloompy_fs.common.operations import FIELDS, FILE, LEASED, NO_ROOM, NONE, WRITING
 from bloompy_fs.common.permissions import LEASE, READ
 from bloompy_fs.placement import without_nodes
 from bloompy_fs.rules.racks import Racks
@@ -91,6 +91,11 @@ class Chunks(Writers, Racks):
     wanted_chunk_page = scratch("session, reqid -> fid, first, limit")
     # A chunk for the answer to that request.
     listed = scratch("session, reqid, seq -> chunk, length")
+
+    # Repair or a decommissioning waits until the writer of the file `fid` gives up this chunk. `Copying` and `Members` fill it.
+    _awaited_chunk = scratch("fid, chunk")
+    # The writer with the lease `number` has promised that this chunk of its file will not grow. A new leader asks the writer again.
+    _finished_chunk = table("fid: int -> chunk: int, number: int")
 
     # How long the NameNode believes a claim without a report.
     claim_s = param(15.0)
@@ -170,7 +175,7 @@ class Chunks(Writers, Racks):
                            for o in self.owner(c) if o.seq < 0 and len(c.stored) < self.by_id[o.fid].replication)
         self.outgrown <- self.removed
         # A commit with `ends` also closes the file, which saves the writer a request.
-        self.closed <= (row(self.found[c]) for c in self.to_commit(ends=True) if c in self.allowed)
+        self._closing <= (row(a, self.found[c], takes_lease=False) for c in self.to_commit(ends=True) for a in self.allowed(c))
 
     @rule
     def believe_writers(self) -> None:
@@ -205,6 +210,15 @@ class Chunks(Writers, Racks):
         # A removed file loses all its chunks. Their replicas become garbage, which `Replication.condemn` deletes.
         self.removed_with_chunks <= (r for r in self.removed if r not in self.removed_gradually)
         self.fchunk <- (c for r in self.removed_with_chunks for c in self.fchunk(fid=r.fid))
+
+    @rule
+    def _ask_writers_for_chunks(self) -> None:
+        # A slow log may need days to fill a chunk. So the answer to `tend` asks its writer to go on with a new one.
+        tending = (row(t, p) for t in self.to_tend if t in self.allowed for p in self.found(t))
+        self.result <= (row(t, value=tuple(sorted((a.chunk, self.owner[a.chunk].length != WRITING)
+                                                  for a in self._awaited_chunk(fid=t.fid)))) for t in tending)
+        self._finished_chunk <+- (row(h, chunk=agg.max(t.finished)) for t in tending if t.finished != NONE for h in self.holding(t))
+        self._finished_chunk <- (f for f in self._finished_chunk if not self.holding(f, number=f.number))
 
     @rule
     def chunk_lists(self) -> None:

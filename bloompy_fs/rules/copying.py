@@ -120,6 +120,10 @@ class Copying(ReplicaCounts):
     timed_out = table("chunk: int, node: str -> time: float", default=-inf)
     # The leader has ordered a copy of this chunk to this DataNode.
     inflight = table("chunk: int, node: str -> since: float")
+    # The DataNode that has got this order.
+    _inflight_source = table("chunk: int, node: str -> source: str")
+    # This DataNode has restarted or died in the last tick.
+    _reset_node = scratch("node")
     # This many copies of a chunk are on their way.
     inflight_count = scratch("chunk -> n", default=0)
     # A row of `inflight` that is done, or has become pointless.
@@ -131,6 +135,8 @@ class Copying(ReplicaCounts):
 
     # At the time `since`, a chunk lacked `missing` orders, but had no target, or was being written.
     parked_chunk = table("chunk: int -> missing: int, since: float, is_written: bool")
+    # At its last try, this chunk was being written, and another DataNode could have held it.
+    _held_by_writer = table("chunk: int")
     # In this round, a DataNode can take chunks of some kind. `ZonedNameNode` adds further kinds.
     target_offer = scratch("node, kind")
     # The offers of the last round.
@@ -228,9 +234,20 @@ class Copying(ReplicaCounts):
     @rule
     def spare_writers(self) -> None:
         # A chunk that may still grow is not copied, and its surplus replicas are not deleted. This protection ends when its writer has not
-        # responded for `soft_limit_s`.
+        # responded for `soft_limit_s`, or has finished the chunk.
         self.being_written <= (row(x) for x in self.weighed for o in self.owner(x)
-                               if o in self.holding and o not in self.recoverable and o.seq == self.last_seq[o].seq)
+                               if o in self.holding and o not in self.recoverable and o.seq == self.last_seq[o].seq
+                               and not self._finished_chunk(o.fid, chunk=x.chunk))
+        # Ask the writer to finish it, but only if that can help. Otherwise a log in a small cluster would crumble into tiny chunks.
+        for d in self.at_hand:
+            if d in self.being_written and any((d.chunk, r.node) not in self.hold and (d.chunk, r.node) not in self.barred_from_copy
+                                               for r in self.roomy):
+                self._held_by_writer <+ row(d)
+            else:
+                self._held_by_writer <- self._held_by_writer(d)
+        self._held_by_writer <- (h for h in self._held_by_writer if h not in self.short)
+        self._awaited_chunk <= (row(o) for h in self._held_by_writer for o in self.owner(h)
+                                if o in self.holding and o.seq == self.last_seq[o].seq and not self._finished_chunk(o.fid, chunk=h.chunk))
 
     @rule
     def weigh_places(self) -> None:
@@ -288,6 +305,17 @@ class Copying(ReplicaCounts):
                 self.inflight <- row(i)
                 self.timed_out <+- row(i)
                 self.copying_goes_on <~ ("timed out",)
+
+    @rule
+    def _forget_interrupted_copies(self) -> None:
+        self._inflight_source <+- (row(c) for c in self.copy_order)
+        self._inflight_source <- (s for s in self._inflight_source if s not in self.inflight)
+        # A copy ends with the process of its source or its target. The delay also catches the orders that were given in that very tick.
+        self._reset_node <+ (row(j) for j in self.joins)
+        self._reset_node <+ self.dead
+        for r in self._reset_node:
+            self.inflight <- self.inflight(node=r.node)
+            self.inflight <- (row(s) for s in self._inflight_source(source=r.node))
 
     @rule
     def park_stuck_chunks(self) -> None:

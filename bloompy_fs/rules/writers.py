@@ -20,7 +20,7 @@ from bloompy import agg, param, periodic, row, rule, scratch, table
 from bloompy_fs.common.argument_types import ChunkSize, Permission, ReplicaCount
 from bloompy_fs.common.declarations import per_file, read, write
 from bloompy_fs.common.internal_proposals import FORSAKE, LAPSE
-from bloompy_fs.common.operations import FIELDS, FILE, LEASED, MADE, NOTHING, Route
+from bloompy_fs.common.operations import FIELDS, FILE, LEASED, MADE, NONE, NOTHING, Route
 from bloompy_fs.common.permissions import LEASE, WRITE, WRITE_PARENT
 from bloompy_fs.rules import pieces
 from bloompy_fs.rules.namespace import Namespace
@@ -41,8 +41,9 @@ class Writers(Namespace, SafeMode):
     # A request to take the lease away from the writer of a file, and to close the file. It returns () if the file is closed
     # now, or else the lease number of its recovery.
     to_recover = write(FILE, needs=WRITE, returns=FIELDS, columns="index, path")
-    # A request of an idle writer to renew its lease.
-    to_tend = read(FILE, needs=LEASE, optional=LEASED, returns=None)
+    # A request of a writer to renew its lease. It returns (chunk, is_committed) for each chunk that the writer should give up.
+    # With `finished`, the writer promises that this chunk will not grow any more.
+    to_tend = read(FILE, needs=LEASE, optional={**LEASED, "finished": NONE}, returns=FIELDS, columns="path, finished")
 
     # Another writer may take over a file whose writer has been silent for this time.
     soft_limit_s = param(60.0)
@@ -84,6 +85,11 @@ class Writers(Namespace, SafeMode):
     kept_open = scratch("fid: int")
     # A log entry of this tick ends the writing of this file, because its writer is silent. The file has no row in `lease`.
     forsaken = scratch("fid")
+    # The log entry `index` asks to close this file. `index` is 0 if the entry cannot begin a recovery. `takes_lease` says that the entry
+    # is meant for a writer that is gone.
+    _closing = scratch("fid, index, takes_lease")
+    # Such a file cannot be closed yet, because it has an open chunk. `OpenChunks` fills it.
+    _left_open = scratch("fid")
     # This file is closed in this tick.
     closed = scratch("fid")
 
@@ -122,12 +128,12 @@ class Writers(Namespace, SafeMode):
 
     @rule
     def close(self) -> None:
-        # The writer closes its file. `recover` also closes a file at once, unless the DataNodes must first be asked for its length.
-        self.closed <= (row(self.found[c]) for c in self.to_close if c in self.allowed)
-        recovered_at_once = (row(r, p) for r in self.to_recover if r in self.allowed for p in self.found(r) if p not in self.needs_recovery)
-        self.closed <= (row(r) for r in recovered_at_once)
-        self.result <= (row(r, value=()) for r in recovered_at_once)
-        # Renaming an unfinished file gives it its final name, which closes it.
+        # The writer or `recover` closes a file at once, unless the DataNodes must first be asked for its length.
+        self._closing <= (row(a, self.found[c], takes_lease=False) for c in self.to_close for a in self.allowed(c))
+        self._closing <= (row(r, self.found[r], takes_lease=True) for r in self.to_recover if r in self.allowed)
+        self.closed <= (row(c) for c in self._closing if c not in self._left_open)
+        self.result <= (row(r, value=()) for r in self.to_recover if r in self.allowed and self.found[r] not in self._left_open)
+        # Renaming an unfinished file gives it its final name, which closes it. Its writer has committed each flush.
         self.closed <= (u for r in self.to_rename if r in self.allowed for p in self.found(r) for u in self.unfinished(p))
         self.unfinished <- (row(self.found[r]) for r in self.to_rename if r in self.allowed)
         # A lease ends when its file is closed.
@@ -174,8 +180,8 @@ class Writers(Namespace, SafeMode):
                          if self.leads and not self.readonly and q.looks * self.tend_s > self.hard_limit_s)
         self.proposal <= ((LAPSE, self.step, 0, LAPSE, "/", agg.collect(x.number)) for x in self.overdue if x not in self.needs_recovery)
         # The entry names leases, not files. So if a new writer has opened the file since the proposal, the file stays open.
-        self.closed <= (row(x) for d in self.decree(op=LAPSE) for number in d.args for x in self.lease(number=number)
-                        if x not in self.needs_recovery)
+        self._closing <= (row(x, index=0, takes_lease=True)
+                          for d in self.decree(op=LAPSE) for number in d.args for x in self.lease(number=number))
         # After `unfinished_s`, the leader proposes to give up the open files that have no row in `lease`. Unfinished files are removed.
         self.proposal <= ((FORSAKE, self.step, 0, FORSAKE, "/", agg.collect(q.fid)) for o in self.checked_open_file for q in self.quiet(o)
                           if self.leads and not self.readonly and q.looks * self.tend_s >= self.unfinished_s and q not in self.lease)

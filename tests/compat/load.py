@@ -1,6 +1,6 @@
 """A client that writes and reads until its input ends. It runs with the sources of any release.
 
-    python load.py keys|files|hdfs NAME ADDRESSES
+    python load.py keys|files|log|hdfs NAME ADDRESSES
 
 It prints "ready" after its first write. At the end it reads everything again that was acknowledged, and prints its figures as JSON.
 After the line "pause" in its input, it waits for the line "resume".
@@ -51,6 +51,23 @@ class Files:
             return file.read()
 
 
+class Log(Files):
+    """Keeps one file open all the time, and flushes each record."""
+
+    def __init__(self, name, addresses):
+        super().__init__(name, addresses)
+        self.log = self.files.open(f"/{name}", "ab")
+        self.offsets = [0]
+
+    def write(self, number):
+        self.offsets.append(self.offsets[-1] + self.log.write(content(self.name, number)))
+        self.log.flush()
+
+    def read(self, number):
+        start, end = self.offsets[number : number + 2]
+        return self.files.read(f"/{self.name}", start, end - start)
+
+
 class Hdfs:
     def __init__(self, name, addresses):
         from hdfs_native import Client, WriteOptions
@@ -90,7 +107,7 @@ def follow_input(may_write, has_ended):
 
 
 def main(kind, name, addresses, *more):
-    client = {"keys": Keys, "files": Files, "hdfs": Hdfs}[kind](name, addresses)
+    client = {"keys": Keys, "files": Files, "log": Log, "hdfs": Hdfs}[kind](name, addresses)
     if more:
         client.reader = Files(name, *more)
     has_ended = threading.Event()

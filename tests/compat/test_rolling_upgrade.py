@@ -1,6 +1,7 @@
 """Servers of real earlier releases are replaced one at a time, while clients of both versions write.
 
 The tests upgrade three replicas, and three NameNodes with four DataNodes. A client of `hdfs://` writes too, if `hdfs-native` is installed.
+One log stays open from the beginning to the end.
 Both versions lead in turn, each gets snapshots from the other, and one replica goes back once. No acknowledged write may be lost.
 
 Run it with `-m slow -s --seeds 0:3` to see how many writes were acknowledged, and the longest pause.
@@ -27,7 +28,7 @@ from bloompy.stores.members.address_change import load_tables
 from bloompy.tools.serving.launchers import free_addresses, wait_for
 from bloompy.transports.addresses import split_address
 from bloompy_fs import Client as Files
-from bloompy_fs.common.log_entry_compatibility import PIPELINES
+from bloompy_fs.common.log_entry_compatibility import FEATURES, PIPELINES
 from bloompy_fs.replicated import ReplicatedNameNode
 from bloompy_paxos import Client as Keys
 from bloompy_paxos.commands import leader_of
@@ -274,7 +275,7 @@ def check_upgrade_of_a_file_system(servers, old, first):
     start_namenodes(servers, old, members, hdfs_ports)
     for address in datanodes:
         servers.add(address, old, "fs", "datanode", "--namenode", everyone, "--listen", address, "--data-dir", servers.directory / address)
-    clients = [(old, ["files", "old", everyone]), (ROOT, ["files", "new", everyone])]
+    clients = [(old, ["files", "old", everyone]), (ROOT, ["files", "new", everyone]), (ROOT, ["log", "open-log", everyone])]
     if find_spec("hdfs_native"):
         clients.append((ROOT, ["hdfs", "hdfs", ",".join(hdfs_ports), everyone]))
 
@@ -310,7 +311,7 @@ def check_upgrade_of_a_file_system(servers, old, first):
     for address in members:
         servers.stop(address)
     states = [state_of(servers.directory / f"{address}.db") for address in members]
-    assert all(state["adoption.adopted"] == {(PIPELINES,)} for state in states)
+    assert all(state["adoption.adopted"] == {(feature,) for feature in FEATURES} for state in states)
     assert states[0]["inode"] == states[1]["inode"] == states[2]["inode"]
     assert all(one == other for one in states for other in states if one["log.applied"] == other["log.applied"])
 

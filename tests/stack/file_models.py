@@ -111,8 +111,13 @@ async def _read_or_none(fs: AsyncClient, path: str, offset: int, interlude: Inte
         return None
 
 
-def disorder_on_disks(cluster: LocalCluster, fs: Client, contents: Mapping[str, bytes], replication: int) -> str:
-    """Return "" if the DataNodes have exactly `replication` right replicas of each chunk, and nothing else. Otherwise say why not."""
+def disorder_on_disks(
+    cluster: LocalCluster, fs: Client, contents: Mapping[str, bytes], replication: int, allows_surplus: bool = False
+) -> str:
+    """Return "" if the DataNodes have exactly `replication` right replicas of each chunk, and nothing else. Otherwise say why not.
+
+    With `allows_surplus`, they may have further replicas and other chunks, as they do while a file is open.
+    """
     wanted = {
         str(chunk.number): content[chunk.start : chunk.start + chunk.length]
         for path, content in contents.items()
@@ -125,6 +130,8 @@ def disorder_on_disks(cluster: LocalCluster, fs: Client, contents: Mapping[str, 
         store = datanode.served.store
         for file in sorted(store.directory.glob("[0-9]*")):
             if file.name not in wanted:
+                if allows_surplus:
+                    continue
                 return f"{name} has the garbage {file.name}"
             try:
                 with store.open(int(file.name)) as reader:
@@ -135,6 +142,6 @@ def disorder_on_disks(cluster: LocalCluster, fs: Client, contents: Mapping[str, 
                 return f"{name} has a short or wrong replica of chunk {file.name}"
             replica_counts[file.name] += 1
     for chunk in wanted:
-        if replica_counts[chunk] != replication:
+        if replica_counts[chunk] < replication or (replica_counts[chunk] > replication and not allows_surplus):
             return f"chunk {chunk} has {replica_counts[chunk]} replicas, not {replication}"
     return ""

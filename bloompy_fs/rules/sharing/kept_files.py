@@ -44,7 +44,7 @@ class KeptFiles(KeptPaths, stages=[_DETOURS, classmethod(cloning_per_file_rows)]
         self.discarded <= (d for d in self.discardable_inode if d not in self.spared_inode)
         self.inode <- (row(self.by_id[s]) for s in self.spared_inode)
         # To its writer, the file is gone.
-        self.closed <= self.spared_inode
+        self._closing <= (row(k, takes_lease=False) for k in self.keeping_plan(moves=True) if k in self.allowed)
         # A kept source of `concat` shares its chunks with the target.
         self.begins_to_share <= ((fid, self.allowed[j].index) for j in self.joining if j.fid in self.spared_inode
                                  for fid in (j.fid, j.goal))

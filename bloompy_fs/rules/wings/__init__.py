@@ -4,7 +4,7 @@
 - Writes that depend on a whole subtree: `large_subtrees.py`, `tallies.py`.
 - Many writes that wait for each other: `backlog.py`.
 - Changing files: `appending.py`, `lengths.py` (`truncate`, `concat`), `clearing.py` (the background work of `rm -r`), `long_files.py`.
-- Writers that use the HDFS protocol: `generations.py`, `pipelines.py`, `flushes.py`, `recovery.py`, `block_ids.py`.
+- Writers that use the HDFS protocol: `generations.py`, `pipelines.py`, `flushes.py`, `recovery.py`, `open_chunks.py`, `block_ids.py`.
 - Moving replicas: `patrol.py`, `balancer.py`.
 - Reports for administrators: `members.py`, `shortages.py`, `fsck.py`.
 - Emergencies: `fulldisk.py`, `histories.py` (after a restore from a backup).

@@ -9,10 +9,10 @@ old and new bytes.
 """
 
 from bloompy import row, rule, scratch, table
-from bloompy_fs.rules.wings.recovery import Recovery
+from bloompy_fs.rules.wings.open_chunks import OpenChunks
 
 
-class BlockIds(Recovery):
+class BlockIds(OpenChunks):
     """Remembers the block id for a position in a file, if the chunk there has been replaced or truncated."""
 
     # The id of the block at a position of a file. Without a row, the block id is the id of the chunk there.

@@ -16,6 +16,8 @@ If no DataNode answers, the request gets the length that the NameNode knows, aft
 """
 
 from bloompy import agg, row, rule, scratch, table
+from bloompy_fs.common.argument_types import Names
+from bloompy_fs.common.declarations import read
 from bloompy_fs.common.open_chunk_length import (
     LENGTH_UNKNOWN,
     agreed_length,
@@ -26,13 +28,19 @@ from bloompy_fs.common.open_chunk_length import (
     with_last_chunk,
     with_size,
 )
+from bloompy_fs.common.operations import EVERYWHERE, FIELDS
 from bloompy_fs.common.paths import name_of, parent_of
+from bloompy_fs.common.permissions import ANYONE
+from bloompy_fs.common.session_names import user_of
 from bloompy_fs.placement import registration
 from bloompy_fs.rules.wings.pipelines import Pipelines
 
 
 class Flushes(Pipelines):
     """Adds the flushed bytes of an open chunk to the results of `stat` and `chunks`."""
+
+    # A request for the answers of the DataNodes `nodes` about a chunk that the user is writing, or about an id that is reserved for it.
+    to__probe = read(EVERYWHERE, needs=ANYONE, chunk=int, nodes=Names, returns=FIELDS, columns="chunk, nodes")
 
     # A request waits for the DataNodes `nodes` to report the length of a chunk. `probe` is an id that is unique across restarts.
     probing = table("session: str, reqid: int -> op: str, path: str, args: tuple, chunk: int, nodes: tuple, probe: str, since: float")
@@ -69,6 +77,21 @@ class Flushes(Pipelines):
         self.new_probe <= (row(r, nodes=self.open_chunk_nodes[r].nodes, probe=registration(self.epoch.n, self.step), since=self.now)
                            for r in self.open_read if not self.probing(r, chunk=r.chunk))
         self.probing <+- self.new_probe
+
+    @rule
+    def _probe_for_writers(self) -> None:
+        for p in self.to__probe:
+            # Other users must not learn the length of a file that they may not see.
+            if not (any(user_of(x.holder) == user_of(p.session) for o in self.owner(p.chunk) for x in self.lease(o))
+                    or any(user_of(x.holder) == user_of(p.session) for r in self.reserved(p.chunk) for x in self.lease(r))):
+                self.fault <= row(p, order=5, code="EBADF")
+            for a in self.allowed(p):
+                self.withheld <= row(p)
+                self.verdict <= (row(p, code="", result=o.answers) for o in self.probe_over(p, chunk=p.chunk) if p.nodes)
+                if not p.nodes:
+                    self.verdict <= row(p, code="", result=())
+                elif not self.probing(p, chunk=p.chunk):
+                    self.new_probe <= row(p, a, probe=registration(self.epoch.n, self.step), since=self.now)
 
     @rule
     def ask_for_lengths(self) -> None:

@@ -6,7 +6,7 @@ A DataNode that is being decommissioned can be stopped when all of these conditi
 - All DataNodes have confirmed the leader's ballot. Otherwise one of them may have deleted a replica and not reported that yet.
 - The counts of replicas are complete (see `replica_counts.py`).
 - No chunk is missing, because a missing chunk could be on this DataNode.
-- No chunk that may have been assigned to this DataNode is still being written.
+- No chunk that may have been assigned to this DataNode is still being written. bloompy's writers give up such chunks on request.
 - The DataNode has no orphaned chunks (see `histories.py`), and the NameNode is not waiting for reports after a start.
 """
 
@@ -30,6 +30,10 @@ class Members(Appending, Replication):
     needed = scratch("node -> chunks", default=0)
     # A DataNode that is being decommissioned is in the pipeline of an open chunk. `Pipelines` fills it.
     still_writing = scratch("node")
+    # The NameNode knows the DataNodes of this uncommitted chunk, so `still_writing` covers it. `Pipelines` fills it.
+    _located_chunk = scratch("chunk")
+    # A live DataNode that is being decommissioned may be receiving this uncommitted chunk.
+    _possibly_writing = scratch("node, fid, chunk")
     # A DataNode that is being decommissioned can be stopped now.
     free_to_go = scratch("node")
     # One DataNode for the answer to a request. `told` has the fields of `bloompy_fs.files.Member` in their order, without `version`.
@@ -42,8 +46,11 @@ class Members(Appending, Replication):
         self.short_on_leaving <= (row(p, s, chunks=agg.count()) for p in self.leaving_replica for s in self.short(p.chunk))
         self.needed <= (row(s, chunks=agg.sum(s.chunks)) for s in self.short_on_leaving if s.n < max(1, staying))
         # Chunk ids are log indexes. So an uncommitted chunk with an id below `x.no` was assigned before the decommissioning began.
+        self._possibly_writing <= (row(x, u) for x in self.retiring if x in self.datanode
+                                   for u in self.unwritten if u.chunk < x.no and u not in self._located_chunk)
+        self._awaited_chunk <= (row(w) for w in self._possibly_writing)
         self.free_to_go <= (row(x) for o in self.obeyed for x in self.retiring if x in self.datanode and x not in self.needed
-                            and x not in self.estranged and not any(u.chunk < x.no for u in self.unwritten)
+                            and x not in self.estranged and not self._possibly_writing(node=x.node)
                             and x not in self.still_writing and not self.lost and not self.safe_mode and not self.recounting_replicas)
 
     @rule

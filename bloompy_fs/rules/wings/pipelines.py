@@ -62,6 +62,9 @@ class Pipelines(Generations, Listings, Members, PipelineMessages):
         self.open_chunk_nodes <= (row(p) for c in self.open_chunk for p in self.pipeline(c))
         # A DataNode cannot finish decommissioning while it is in a pipeline.
         self.still_writing <= (row(x) for x in self.retiring for c in self.open_chunk_nodes if x.node in c.nodes)
+        self._located_chunk <= (row(c) for c in self.open_chunk if c in self.pipeline)
+        self._awaited_chunk <= (row(self.open_chunk[c]) for x in self.still_writing if x in self.datanode
+                                for c in self.open_chunk_nodes if x.node in c.nodes)
 
     @rule
     def find_open_chunks_of_earlier_versions(self) -> None:

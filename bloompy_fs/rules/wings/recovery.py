@@ -2,7 +2,7 @@
 
 Three things take a lease from its writer: the operation `recover`, another client's append after `soft_limit_s` of silence, and
 `hard_limit_s` of silence. If the file has no open chunk, the NameNode knows its length, and closes it at once (`Writers`).
-Otherwise the recovery has three steps:
+Otherwise it recovers the file. So it does if a writer closes its file without committing that chunk. A recovery has three steps:
 
 1. A log entry gives the lease to the NameNode. The old writer can no longer change its pipeline, or commit anything. The index of this
    entry is the new *generation*: the id under which the chunk will be kept.
@@ -77,9 +77,7 @@ class Recovery(Pipelines):
 
     @rule
     def end_leases(self) -> None:
-        # Step 1. `recover` revokes the lease of a file with an open chunk.
-        self.revoked <= (row(c, generation=r.index) for r in self.to_recover if r in self.allowed
-                         for c in self.needs_recovery(self.found[r].fid))
+        # Step 1. `open_chunks.py` revokes the lease if `recover` or the writer would close a file with an open chunk.
         # An append also revokes the lease, if the lease is the only reason why it fails. A permission error would take priority over
         # ETXTBSY, so ETXTBSY shows that the user may write the file.
         self.revoked <= (row(t, generation=t.index) for t in self.takeover if self.verdict(t, code="ETXTBSY"))

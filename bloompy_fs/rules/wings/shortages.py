@@ -15,7 +15,9 @@ class Shortages(Histories, Surveys, FullDisk):
 
     # A request for at most `limit` files with under-replicated chunks. Only paths that sort after `after` are returned.
     # If `lost` is set, only files with a missing chunk are returned.
-    to_short = read(EVERYWHERE, needs=ANYONE, after=str, limit=PageSize, lost=bool, returns=FIELDS, columns="after, limit, lost")
+    # With `awaited`, it returns instead the files whose writers hold up a repair or a decommissioning.
+    to_short = read(EVERYWHERE, needs=ANYONE, after=str, limit=PageSize, lost=bool, optional={"awaited": False}, returns=FIELDS,
+                    columns="after, limit, lost, awaited")
     # A request for the numbers of all, under-replicated and missing chunks.
     to_health = read(EVERYWHERE, needs=ANYONE, returns=FIELDS)
 
@@ -32,7 +34,9 @@ class Shortages(Histories, Surveys, FullDisk):
 
     @rule
     def files_in_danger(self) -> None:
-        self.flaw_query <= (row(a, sought="lost" if a.lost else "short", below="/") for a in self.to_short if a in self.allowed)
+        self.flaw_query <= (row(a, sought="lost" if a.lost else "short", below="/")
+                            for a in self.to_short(awaited=False) if a in self.allowed)
+        self.flaw_query <= (row(a, sought="awaited", below="/") for a in self.to_short(awaited=True) if a in self.allowed)
         # For each file, the result has its path, and the numbers of its under-replicated and of its missing chunks.
         self.flaw_answer <= (row(p, value=tuple(file[:3] for file in p.files)) for p in self.flaw_page if p.sought != "all")
         self.shortage <= (row(a, fid=self.owner[s].fid, few=agg.count(), none=agg.sum(0 if s in self.copies else 1))

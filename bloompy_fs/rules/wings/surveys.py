@@ -24,7 +24,7 @@ class Surveys(Replication):
     """
 
     # A request for at most `limit` flawed files at or below the path `below`, starting after the path `after`.
-    # `sought` is "all" for any flaw, "short" for under-replicated chunks, or "lost" for missing ones.
+    # `sought` is "all" for any flaw, "short" for under-replicated chunks, "lost" for missing ones, or "awaited" for `_awaited_chunk`.
     flaw_query = scratch("session, reqid -> sought, below, after, limit")
     # The page for such a request, with (path, short, lost, corrupt, writing) for each file.
     flaw_page = scratch("session, reqid -> sought, files")
@@ -115,8 +115,11 @@ class Surveys(Replication):
     @rule
     def look_for_flaws(self) -> None:
         for p in self.survey_piece:
-            self.flaw <= (row(p, self.owner[chunk], kind="short", node="") for chunk in p.chunks)
-            self.flaw <= (row(p, self.owner[chunk], kind="lost", node="") for chunk in p.chunks if chunk in self.lost)
+            if self.survey_step(p, sought="awaited"):
+                self.flaw <= (row(p, a, kind="writing", node="") for fid in p.fids for a in self._awaited_chunk(fid=fid))
+            else:
+                self.flaw <= (row(p, self.owner[chunk], kind="short", node="") for chunk in p.chunks)
+                self.flaw <= (row(p, self.owner[chunk], kind="lost", node="") for chunk in p.chunks if chunk in self.lost)
             if self.survey_step(p, sought="all"):
                 self.flaw <= (row(p, self.owner[chunk], kind="corrupt", node=node) for node, chunk in p.replicas)
                 self.flaw <= (row(p, fid=fid, kind="writing", chunk=0, node="") for fid in p.fids)

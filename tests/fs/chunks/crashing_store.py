@@ -33,12 +33,14 @@ class Promise:
     Attributes:
         sent: all bytes that its writer was given. The store may only ever serve a prefix of them.
         file: the first chunk of the same file.
+        fallback: the chunk that the NameNode keeps if this one is never committed.
         durable, acknowledged: how many bytes must survive a power cut, and a kill. With -1, the chunk need not exist.
         is_obsolete: a later chunk may have dropped it from the file.
     """
 
     sent: bytes
     file: int
+    fallback: int
     durable: int = -1
     acknowledged: int = -1
     is_obsolete: bool = False
@@ -168,13 +170,13 @@ class CrashingStore:
         continued = self.promises[base]
         relatives = [promise for promise in self.promises.values() if promise.file == continued.file and promise is not continued]
         for promise in relatives:
-            if not (keeps_oldest and promise is self.promises.get(continued.file)):
+            if not (keeps_oldest and promise is self.promises.get(continued.fallback)):
                 promise.durable = promise.acknowledged = -1
                 promise.is_obsolete = True
         continued.durable = min(continued.durable, length)
         continued.acknowledged = min(continued.acknowledged, length)
         self.last_number += 1
-        self.promises[self.last_number] = Promise(continued.sent[:length], continued.file)
+        self.promises[self.last_number] = Promise(continued.sent[:length], continued.file, continued.fallback if keeps_oldest else base)
         return self.last_number
 
     # -- the operations; `client` is "own" or "hdfs"
@@ -182,7 +184,7 @@ class CrashingStore:
     def create(self, client: str) -> None:
         self.close()
         self.last_number += 1
-        self.promises[self.last_number] = Promise(b"", self.last_number)
+        self.promises[self.last_number] = Promise(b"", self.last_number, self.last_number)
         self.begin(self.store.write(self.last_number), client)
 
     def resume(self, client: str, limit: str = "all") -> None:

@@ -11,11 +11,12 @@ from typing import Any
 
 from bloompy_fs.chunks.checksums import sums_of
 from bloompy_fs.common.hdfs_tickets import keys_for
+from bloompy_fs.common.log_entry_compatibility import OPEN_CHUNKS
 from bloompy_fs.common.operations import NONE
 from bloompy_fs.dataport.block_tokens import BlockTickets
 from bloompy_fs.dataport.client import ChainHop, _target
 from bloompy_fs.dataport.connection import LOST
-from bloompy_fs.dataport.packets import APPEND, BROKEN, CRC32C, NEW, SUCCESS, WRITE, PacketStream, packet_head
+from bloompy_fs.dataport.packets import APPEND, BROKEN, CRC32C, NEW, NO_PACKET, SUCCESS, WRITE, PacketStream, packet_head
 from tests.fs.rules.simulated_cluster import DATA_TIMEOUT_S, NOT_NOW
 from tests.fs.rules.world import World
 from tests.fs.rules.writers import FULL, PATH, History, Lost, Writer
@@ -73,6 +74,8 @@ class HadoopWriter(Writer):
             await self._send(records, syncs=False)
         await self.sim.sleep(self.sim.choose((0.0, 0.002, 0.02)))  # The packet gets more or less far before DataNodes crash.
         self._stream.close()
+        if self.sim.chance(0.5):
+            await self._clean_up()
         return tuple(self.chain)
 
     async def _close(self) -> None:
@@ -118,7 +121,15 @@ class HadoopWriter(Writer):
                 self.chunk = number
                 self.sim.sometimes("a pipeline went on under another number")
                 return
+        await self._clean_up()
         raise Lost
+
+    async def _clean_up(self) -> None:
+        """Often close the file without naming the chunk, as a program does that leaves its `with` block after an error."""
+        # Until a group has adopted the feature, the port for hdfs:// sends no such request.
+        is_adopted = any(not hasattr(node.program, "adoption") or OPEN_CHUNKS in node.adoption.adopted for node in self.world.running(0))
+        if is_adopted and self.sim.chance(0.7):
+            await self.user.ask("close", PATH, self.lease)
 
     async def _complete(self, ends: bool) -> None:
         """Give the file all bytes of the chunk."""
@@ -127,6 +138,8 @@ class HadoopWriter(Writer):
             await self._tell("commit", self.chunk, self.length, tuple(self.chain), self.lease, ends)
         elif ends:
             await self._tell("close", self.lease)
+        elif self.chunk != NONE:
+            await self._tell("abandon", self.chunk, self.lease)
         self._stream.close()
 
     # -- the pipeline
@@ -168,7 +181,7 @@ class HadoopWriter(Writer):
             ack = await self._stream.used(self._stream.message, "Ack")
         except LOST:
             return next(iter(self.chain))
-        assert ack["number"] == self._packet_number
+        assert ack["number"] == self._packet_number or (ack["number"] == NO_PACKET and any(ack["replies"]))
         return next((name for name, status in zip(self.chain, ack["replies"], strict=True) if status != SUCCESS), "")
 
     async def _send(self, records: bytes, syncs: bool) -> None:

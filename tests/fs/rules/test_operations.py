@@ -41,6 +41,8 @@ STATE = ("inode", "fchunk", "lease", "unfinished", "rights", "modified", "access
 def asked_of(op: str, **said: Any) -> tuple[Any, ...]:
     """Arguments of an operation, all that are required, and those of the others that are given."""
     one = CATALOG.operations[op]
+    if op == "_probe":
+        said["nodes"] = ()  # The DataNodes of these tests answer no questions.
     return *((SAID | said)[name] for name in one.arguments), *(said.get(name, usual) for name, usual in one.optional.items())
 
 
@@ -125,6 +127,8 @@ def test_every_operation_is_answered() -> None:
         chunk, _ = stepped.ask("addchunk", f"/{op}/f", "h", ())
         path = {NOTHING: f"/{op}/made", DIRECTORY: f"/{op}", EVERYWHERE: "/"}.get(operation.at, f"/{op}/f")
         own = {"chunk": open_chunk, "lease": lease, "successor": successor} if op in ("reserve", "renumber") else {"chunk": chunk}
+        if op == "_probe":
+            own = {"chunk": successor}
         code, result = stepped.outcome(op, path, *asked_of(op, **own))
         assert code == ("ENOTSUP" if op == "members" else ""), op
         assert operation.returns is not None or result == (), op
@@ -141,7 +145,7 @@ OPEN_TO_ALL = {
     "fsck": "it leaves out the paths that the user may not list",
 }
 """The operations that need no permission at their path, each with the reason."""
-OTHER_DENIALS = {"reserve": "EBADF", "renumber": "EBADF", "members": "ENOTSUP"}
+OTHER_DENIALS = {"reserve": "EBADF", "renumber": "EBADF", "_probe": "EBADF", "members": "ENOTSUP"}
 """Operations that a stranger is denied with another code: the lease is not his, or a single NameNode has no members."""
 
 
