@@ -106,11 +106,12 @@ def test_a_file_system_of_several_namenodes(kept: Any, kind: str) -> None:
 
 @pytest.mark.slow
 @needs_loopback
-def test_namenodes_that_have_adopted_a_feature(tmp_path: Path) -> None:
-    directory = unpacked("6295190", "replicated-file-system", tmp_path)
+@pytest.mark.parametrize(("commit", "features"), [("6295190", ["hdfs-pipelines"]), ("feca6de", ["hdfs-pipelines", "open-chunks"])])
+def test_namenodes_that_have_adopted_a_feature(commit: str, features: list[str], tmp_path: Path) -> None:
+    directory = unpacked(commit, "replicated-file-system", tmp_path)
     stores = sorted(directory.glob("names-*.db"))
     adopted = [load_tables(EmbeddedStore(store), tables_of(ReplicatedNameNode))["adoption.adopted"] for store in stores]
-    assert adopted == [[("hdfs-pipelines",)]] * 3
+    assert [sorted(feature for (feature,) in rows) for rows in adopted] == [features] * 3
     with served(directory, MEMBERS["replicated-file-system"]) as client:
         has_all(client, replicas=1)
 

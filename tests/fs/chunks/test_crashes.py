@@ -36,6 +36,8 @@ def test_a_crash_at_each_step_of_random_operations_breaks_no_promise(tmp_path: P
     for seed in seeds:
         draw = Random(seed)
         script = random_script(draw)
+        if seed % 2 == 0:
+            script += ["resume hdfs all", "recover"]  # A last writer dies before its first byte.
         for step in range(CrashingStore(directory, {}, draw).run(script)):
             CrashingStore(directory, {step: "power cut"}, draw).run(script)
             CrashingStore(directory, {step: "kill", step + draw.randint(1, 20): "power cut"}, draw).run(script)
