@@ -52,6 +52,7 @@ from bloompy_fs.rules.wings.datanode_key import DataNodeWithKey
 from bloompy_fs.servers.errors import ClusterMismatch
 from bloompy_fs.servers.metrics import datanode_health, datanode_metrics
 from bloompy_fs.servers.open_replica_service import ReplicaService
+from bloompy_fs.servers.port_allocation import listen_on_usual_data_port
 from bloompy_fs.servers.programs import datanode_class, store_extensions
 from bloompy_fs.servers.report_batching import ReportBatcher
 from bloompy_fs.servers.settings_validation import check_datanode_settings, rack_of
@@ -90,6 +91,7 @@ class DataNodeServer:
         name: the name under which `bloompy ui` shows this server.
         tls: a directory with the certificate of this server, which must name the hosts at which others reach it.
         data_listen: "host:port" of the data port. The default is a free port of the host in `listen`.
+            The DataNode takes the same port at each start, if that is free.
         address, data_address, web_address: where others reach the three ports, if that is not where they listen.
         program: your subclass of `DataNode`. Its durable tables are in the file `tables.db` in `directory`.
             If it has any, the DataNode no longer starts without this class, or a subclass.
@@ -253,9 +255,10 @@ class DataNodeServer:
         if self._secret.tls is not None:
             self._secret.tls.check_serves(port.told_host)
         try:
-            listener = self._stack.enter_context(listening(port.host, port.port))
+            listener = listening(port.host, port.port) if port.port else listen_on_usual_data_port(port.host, self.identity.node)
         except OSError as error:
             raise cannot_listen(port.listen, error) from error
+        self._stack.enter_context(listener)
         self.data = port.address(listener.getsockname()[1])
         return listener
 

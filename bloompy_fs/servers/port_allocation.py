@@ -1,16 +1,41 @@
-"""Chooses and checks the ports for the servers of a local file system. The servers keep these ports when they restart."""
+"""Chooses and checks the ports for the servers of a file system. The servers keep these ports when they restart."""
 
 from __future__ import annotations
 
 import errno
+import socket
 from collections.abc import Sequence
+from contextlib import suppress
+from zlib import crc32
 
 from bloompy.errors import UsageError
 from bloompy.tools.serving.launchers import free_addresses, listener_at
 from bloompy.transports.addresses import cannot_listen, is_unspecified, join_address, split_address
+from bloompy_fs.dataport.connection import listening
 
 LOOPBACK = "127.0.0.1:0"
 """Any free port that only this machine can reach."""
+_DATA_PORTS = range(61_000, 65_536)
+"""No service is registered for these ports. They are above those of `free_addresses`, and above those that Linux assigns to clients."""
+_DATA_PORT_CHOICES = 4
+"""With several choices, two DataNodes of one machine keep their ports even if their first choices are the same."""
+
+
+def usual_data_ports(node: str) -> list[int]:
+    """Return the data ports that the DataNode with this name tries in turn. They must be the same in every release."""
+    return [_DATA_PORTS[crc32(f"{choice} {node}".encode()) % len(_DATA_PORTS)] for choice in range(_DATA_PORT_CHOICES)]
+
+
+def listen_on_usual_data_port(host: str, node: str) -> socket.socket:
+    """Listen on the first of a DataNode's usual ports that is free, or else on any free port.
+
+    Most HDFS clients ask only once where the blocks of a file are. They would not find a DataNode that has restarted on another port.
+    """
+    for port in usual_data_ports(node):
+        # The port may be in use or reserved. If the host is wrong, the last attempt raises the error.
+        with suppress(OSError):
+            return listening(host, port)
+    return listening(host)
 
 
 def listen_address(argument: str, value: object) -> str:

@@ -14,7 +14,7 @@ from bloompy.sim import Simulation
 from bloompy_fs import Client
 from bloompy_fs.cluster import LocalCluster
 from bloompy_fs.commands import fs as commands
-from tests.fs.patience import PATIENT
+from tests.fs.patience import PATIENT, await_registrations
 from tests.pooled_simulations import POOL
 
 
@@ -36,9 +36,7 @@ def fs(cluster: LocalCluster, request: pytest.FixtureRequest) -> Iterator[Client
                 cluster.start_datanode(name)
         for status in fs.ls("/"):
             fs.rm(status.path, recursive=True)
-        # A DataNode that was killed may still be listed, but with the port that it had before.
-        ports = {server.served.data for server in cluster.datanodes.values()}
-        cluster.wait_for(lambda: {member.address for member in fs.datanodes()} == ports, "all DataNodes to be there")
+        await_registrations(cluster)
 
 
 @pytest.fixture

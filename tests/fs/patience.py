@@ -32,6 +32,15 @@ def await_deaths(cluster: LocalCluster, fs: Client) -> None:
     await_deaths_at(cluster.namenodes[cluster.namenode].served.program, fs, running)
 
 
+def await_registrations(cluster: LocalCluster) -> None:
+    """Wait until the NameNodes of a cluster in threads list exactly the running DataNodes, each as of its latest start."""
+    # A restarted DataNode keeps its name and its data port, but its messages come from a new port.
+    running = {server.served.address for server in cluster.datanodes.values()}
+    # With a port for HTTP or HDFS, a `NameNodeServer` wraps the node.
+    tables = [getattr(server.served, "node", server.served).program.datanode for server in cluster.namenodes.values()]
+    wait_for(lambda: all({row.address for row in list(table)} == running for table in tables), "all DataNodes to be there")
+
+
 def between_elections(cluster: LocalCluster, look: Callable[[], T]) -> tuple[str, T]:
     """Return the leader, and the result of `look` from a time in which all running replicas followed it. They must run in threads.
 

@@ -67,7 +67,7 @@ def test_it_goes_on_with_all_files_at_the_same_ports_however_it_ended(tmp_path: 
             assert client.read("/words.txt") == b"some words"
             [before] = client.datanodes()
             next(one for one in psutil.Process(serving.pid).children() if "datanode" in one.cmdline()).kill()
-            wait_for(lambda: any(member.address != before.address for member in client.datanodes()), "the DataNode to be back", 120.0)
+            wait_for(lambda: any(member.web != before.web for member in client.datanodes()), "the DataNode to be back", 120.0)
             wait_for(lambda: not client.health().lost, "the DataNode to report its chunks")
             assert client.read("/words.txt") == b"some words"
     assert serving.returncode == 0

@@ -42,6 +42,7 @@ from bloompy_fs.webhdfs.http_server import HttpSettings
 from tests.certificates.issuing import Certificates
 from tests.fs.hdfs import datanode_client
 from tests.fs.hdfs.rpc_client import ByHand
+from tests.fs.patience import await_registrations
 from tests.fs.servers.test_tls import PRIVATE, with_homes
 
 SECRET, PASSWORD = "known to all users", "known to operators"
@@ -235,6 +236,7 @@ def test_the_secret_changes_while_clients_read_and_write() -> None:
         for name in ("datanode0", "", "datanode1"):
             (cluster.stop_datanode if name else cluster.stop_namenode)(name)
             (cluster.start_datanode if name else cluster.start_namenode)(name)
+            await_registrations(cluster)
             running = {server.served.data for server in cluster.datanodes.values()}
             wait_for(lambda running=running: {one.address for one in fs.chunks("/first")[0].holders} == running, "all to report")
             check_all_ports(password)
