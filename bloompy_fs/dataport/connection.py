@@ -176,12 +176,25 @@ class DataConnection:
         """Return whether the next incoming bytes equal `data`, without consuming them."""
         return self._patiently(self.connection.recv, len(data), socket.MSG_PEEK | socket.MSG_WAITALL) == data
 
-    async def ready(self) -> None:
-        """Wait in the event loop until the socket is readable. Raise TimeoutError if that takes longer than the timeout."""
+    async def ready(self, other: DataConnection | None = None) -> None:
+        """Wait in the event loop until this connection or `other` is readable. Raise TimeoutError after this connection's timeout."""
+        with anyio.fail_after(self._timeout_s):
+            if other is None:
+                await self._readable()
+                return
+            async with anyio.create_task_group() as group:
+
+                async def watch(connection: DataConnection) -> None:
+                    await connection._readable()
+                    group.cancel_scope.cancel()
+
+                group.start_soon(watch, other)
+                await watch(self)
+
+    async def _readable(self) -> None:
         connection = self.connection
         try:
-            with anyio.fail_after(self._timeout_s):
-                await self._machine.readable(connection)
+            await self._machine.readable(connection)
         finally:
             connection.settimeout(None)  # uvloop leaves a socket non-blocking after watching it.
 

@@ -6,7 +6,7 @@ In HDFS, a block has an id and a generation stamp. bloompy stores each block as 
 An append or a recovery starts from the data of an older chunk, the *base*, and gives it a new number.
 An HDFS client names the base in its access token. A bloompy client sends the base as the block id.
 
-All code here uses blocking I/O, so it runs in a worker thread.
+All code here but `ready` uses blocking I/O, so it runs in a worker thread.
 """
 
 from __future__ import annotations
@@ -60,7 +60,7 @@ class TransferRefused(Exception):
 class DataTransferHandler:
     """Serves the requests on one connection to a DataNode.
 
-    Call `proceed` whenever data arrives, and `close` when the connection ends. Optionally, call `receive` first to read a request early.
+    Call `proceed` whenever `ready` returns, and `close` when the connection ends. Optionally, call `receive` first to read a request early.
 
     Args:
         stream: the connection.
@@ -101,6 +101,10 @@ class DataTransferHandler:
                 self._pending = self._copy, self.stream.message("TransferBlock")
             case other:
                 raise WireFault(f"the operation {other} is unknown")
+
+    async def ready(self) -> None:
+        """Wait in the event loop until `proceed` has work. Raise TimeoutError if the client sends nothing for too long."""
+        await (self._incoming or self.stream).ready()
 
     def proceed(self) -> None:
         """Serve requests until the client pauses. If the client has still not authenticated after a request, return at once."""

@@ -1,7 +1,7 @@
 """Receives a block at a DataNode: stores its packets, forwards them to the next DataNode of the pipeline, and acknowledges them.
 
-A *block* is the HDFS name for a piece of a file; a DataNode stores it as a *chunk*. All code here uses blocking I/O, so it runs in a worker
-thread.
+A *block* is the HDFS name for a piece of a file; a DataNode stores it as a *chunk*. All code here but `ready` uses blocking I/O, so it runs
+in a worker thread.
 """
 
 from __future__ import annotations
@@ -17,10 +17,12 @@ from bloompy_fs.chunks.file_format import BLOCK_BYTES
 from bloompy_fs.dataport.connection import LOST, WireFault
 from bloompy_fs.dataport.datanode_context import DataNodeContext
 from bloompy_fs.dataport.packet_checksums import AS_STORED, PacketChecksums
-from bloompy_fs.dataport.packets import ERROR, SUCCESS, WRITE, Buffer, Packet, PacketStream, ack
+from bloompy_fs.dataport.packets import ERROR, NO_PACKET, SUCCESS, WRITE, Buffer, Packet, PacketStream, ack
 
 _IDLE_S = 1.0
 """If a writer sends nothing for this long, the receiver releases its thread."""
+_PIPELINE_IDLE_S = 0.01
+"""The same if an HDFS pipeline has a next DataNode. This time is short, because only the event loop watches both connections."""
 
 
 class BadLink(Exception):
@@ -96,6 +98,13 @@ class DownstreamPipeline:
             self._is_lost = True
             return (ERROR,)
 
+    def has_failed(self) -> bool:
+        """Return whether a downstream DataNode has failed. Call this only when all packets are acknowledged.
+
+        Any input is then either the end of the connection, or an ack that reports a failure further down.
+        """
+        return bool(self) and (self.stream.has_more or not self.stream.waits(0))
+
     def close(self) -> None:
         """Close the connection to the next DataNode."""
         self.stream.close()
@@ -120,10 +129,15 @@ class BlockReceiver(ABC):
         self._served = served
         self._buffer = PacketBuffer(writer, stream.checksums)
         self._is_closed = False
+        self._idle_s = _IDLE_S
+
+    async def ready(self) -> None:
+        """Wait in the event loop until `proceed` has work. Raise TimeoutError if the writer sends nothing for too long."""
+        await self._stream.ready()
 
     def proceed(self) -> bool:
-        """Process incoming packets. Return True when the block is complete, or False if the writer is idle for `_IDLE_S`."""
-        while self._stream.has_more or not self._stream.waits(_IDLE_S):
+        """Process incoming packets. Return True when the block is complete, or False if the writer is idle."""
+        while self._stream.has_more or not self._stream.waits(self._idle_s):
             parts, packets = self._stream.packets()
             # After the pipeline has broken, the client may keep sending until it notices. Those packets are discarded.
             if not self._is_closed and self._take(parts, packets):
@@ -178,6 +192,8 @@ class PipelineReceiver(BlockReceiver):
 
     Readers can see each packet once it is acknowledged. If a DataNode fails, the whole pipeline closes.
 
+    As in HDFS, an idle writer learns of the failure at once. If `hdfs-native` learns of it only from the ack of an `hsync`, it hangs.
+
     Args:
         below: the connection to the rest of the pipeline.
     """
@@ -190,6 +206,23 @@ class PipelineReceiver(BlockReceiver):
         # Otherwise the pipeline would break only after the client has sent its next packet. The client library `hdfs-native` would then
         # hang forever.
         writer.on_replaced = stream.shut
+        if below:
+            self._idle_s = _PIPELINE_IDLE_S
+
+    async def ready(self) -> None:
+        """Wait in the event loop until the writer sends more, or a downstream DataNode fails."""
+        if self._is_closed or not self._below:
+            await super().ready()
+        else:
+            await self._stream.ready(self._below.stream)
+
+    def proceed(self) -> bool:
+        """Process incoming packets as `BlockReceiver.proceed` does. When the writer is idle, tell it of a failed DataNode."""
+        is_complete = super().proceed()
+        if not is_complete and not self._is_closed and self._below.has_failed():
+            self._stream.pass_on(ack(NO_PACKET, [SUCCESS, *self._below.replies()]))
+            self.close()
+        return is_complete
 
     def _store_and_pass_on(self, parts: Sequence[Buffer], packets: list[Packet]) -> None:
         # Each DataNode stores a packet before it forwards it. So once a packet is acknowledged, all replicas have it.

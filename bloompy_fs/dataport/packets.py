@@ -44,6 +44,9 @@ ERROR = 1
 DAMAGED = 2
 NO_ACCESS = 5
 
+NO_PACKET = -2
+"""The sequence number of an ack that answers no packet, and only reports a failed DataNode."""
+
 MESSAGE_LIMIT_BYTES = 64 * 1024
 DATA_LIMIT_BYTES = 1024 * 1024
 """The maximum amount of data in a packet from one of bloompy's own clients."""

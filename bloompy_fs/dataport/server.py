@@ -203,7 +203,7 @@ class DataPortServer:
             while True:
                 async with self._limit:
                     await stream.used(transfer.proceed)
-                await stream.ready()
+                await transfer.ready()
                 if not transfer.is_proved:
                     with anyio.fail_after(HANDSHAKE_S):
                         await stream.used(transfer.receive)

@@ -11,6 +11,7 @@ from collections import deque
 
 from bloompy.transports import blocking_tls
 from bloompy.transports.tls_session import TlsSession
+from bloompy_fs.dataport.connection import DataConnection
 from bloompy_fs.dataport.packets import Buffer, PacketStream
 
 _PIECE_BYTES = 256 * 1024
@@ -76,9 +77,9 @@ class TlsStream(PacketStream):
     def waits(self, seconds: float) -> bool:
         return not self._decrypted and super().waits(seconds)
 
-    async def ready(self) -> None:
+    async def ready(self, other: DataConnection | None = None) -> None:
         if not self._decrypted:
-            await super().ready()
+            await super().ready(other)
 
     def _receive_ciphertext(self) -> bytes:
         """Wait for encrypted input, and return as much as has arrived, up to `_PIECE_BYTES`."""

@@ -202,6 +202,28 @@ async def test_a_pipeline_that_breaks_names_the_datanode_and_the_next_one_contin
     await to_thread.run_sync(go_on)
 
 
+@pytest.mark.parametrize("broken", [1, 2])
+@pytest.mark.parametrize("sent_bytes", [0, 700])
+async def test_an_idle_writer_learns_which_datanode_has_stopped(ports: list[Port], broken: int, sent_bytes: int, tmp_path: Path) -> None:
+    """hdfs-native would hang if only the ack of its next `hsync` told it."""
+    pipeline = addresses(ports)
+
+    def begin() -> None:
+        assert client.begin(block(7), pipeline[1:])["status"] == 0
+        if sent_bytes:
+            client.send(0, DATA[:sent_bytes])
+            assert client.acks() == [[0, 0, 0]]
+
+    with await to_thread.run_sync(Client, pipeline[0]) as client:
+        async with serving(tmp_path / "stopping", "stopping", secret=None) as stopping:
+            pipeline[broken] = stopping.holder.address
+            await to_thread.run_sync(begin)
+            await anyio.sleep(0.05)  # Usually the DataNodes release their threads meanwhile. The result is the same if they do not.
+        ack = await to_thread.run_sync(client.stream.message, "Ack")
+    assert ack["number"] == -2
+    assert list(ack["replies"]) == [0] * broken + [1]
+
+
 async def test_what_readers_have_seen_stays_when_a_pipeline_breaks(ports: list[Port]) -> None:
     """The client may not have heard that its last packets were stored, and sends them again."""
 
