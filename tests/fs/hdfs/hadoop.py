@@ -50,7 +50,7 @@ def lacking(what: str) -> NoReturn:
     pytest.skip(f"needs {what}: see tests/fs/hdfs/test_clients.py")
 
 
-def _environment(folder: Path, **variables: str) -> dict[str, str]:
+def environment(folder: Path, **variables: str) -> dict[str, str]:
     """In it a client sees no configuration of this machine's user, and so no other NameNode."""
     return {"PATH": os.environ["PATH"], "HOME": str(folder), "HADOOP_CONF_DIR": str(folder), "LANG": "C.UTF-8", **variables}
 
@@ -59,7 +59,7 @@ def _environment(folder: Path, **variables: str) -> dict[str, str]:
 def _one_process(command: Sequence[str], folder: Path, *first: str) -> Iterator[Run]:
     """A program that reads commands, and ends the output of each with a zero byte and the exit status. Commands begin with `first`."""
     pipes: dict[str, Any] = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "encoding": "utf-8"}
-    with ended(subprocess.Popen(command, cwd=folder, env=_environment(folder), **pipes)) as process:
+    with ended(subprocess.Popen(command, cwd=folder, env=environment(folder), **pipes)) as process:
 
         def run(*words: str, input: str = "") -> Done:
             print(*first, *words, sep="\t", file=process.stdin, flush=True)
@@ -87,7 +87,7 @@ def go(folder: Path, address: str) -> Run:
     """The commands of hdfs-cli."""
 
     def run(*words: str, input: str = "") -> Done:
-        done = subprocess.run(["hdfs", *words], cwd=folder, env=_environment(folder, HADOOP_NAMENODE=address), stdout=subprocess.PIPE,
+        done = subprocess.run(["hdfs", *words], cwd=folder, env=environment(folder, HADOOP_NAMENODE=address), stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT, encoding="utf-8", timeout=LIMIT_S)  # fmt: skip
         return Done(done.stdout, done.returncode)
 
