@@ -62,6 +62,7 @@ class Log(Files):
     def write(self, number):
         self.offsets.append(self.offsets[-1] + self.log.write(content(self.name, number)))
         self.log.flush()
+        time.sleep(0.1)  # Flushes are quick, and would crowd out the other clients.
 
     def read(self, number):
         start, end = self.offsets[number : number + 2]
@@ -124,6 +125,8 @@ def main(kind, name, addresses, *more):
             wrong.append(written)
         longest_pause_s = max(longest_pause_s, time.monotonic() - began)
         written += 1
+    if isinstance(client, Log):
+        client.log.close()
     wrong += [number for number in range(written) if client.read(number) != content(name, number)]
     print(json.dumps({"written": written, "wrong": wrong, "longest_pause_s": round(longest_pause_s, 2)}), flush=True)
 
