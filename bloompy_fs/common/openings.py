@@ -48,7 +48,8 @@ def settle_openings(cls: type[Any], program: Program) -> tuple[Rule, ...]:
     users_rules = [rule for method in users_methods for rule in method.rules if is_written_by_user(rule)]
     catalog = catalog_of(cls)
     catalog.filled = frozenset(openings - taken) & {rule.head for rule in users_rules}
-    catalog.read = frozenset(openings - taken) & {name for rule in users_rules for name in _read_by(rule)}
+    # Every class has `within`, but only one that reads it pays for all its rows.
+    catalog.read = frozenset({"within", *openings} - taken) & {name for rule in users_rules for name in _read_by(rule)}
     if not taken:
         return program.rules
     return tuple(rule for rule in program.rules if is_written_by_user(rule) or taken.isdisjoint({rule.head, *_read_by(rule)}))
