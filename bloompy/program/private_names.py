@@ -1,0 +1,86 @@
+"""Decides which members of bloompy's own classes are private, and whether a user's class has taken such a name.
+
+A release must not break a subclass by adding a name. So if a user's class has a member with a private name, the program has both members.
+The user's keeps the attribute, and ours gets an *alias*. `shared_names.py` leads each rule to the member that its author meant.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from types import FunctionType
+from typing import Any
+
+from bloompy.declarations import Collection, Param
+from bloompy.lang.helper_methods import functions_of, mentioned_names
+from bloompy.lang.rule_decorators import RuleMethod
+from bloompy.program.released_names import UNDERSCORED_IN_0_3, UNDOCUMENTED_IN_0_4
+from bloompy.user_code.ownership import OUR_PACKAGES
+
+ALIAS_SUFFIX = "__bloompy"
+
+_WRITTEN_MEMBERS = (Collection, Param, RuleMethod, FunctionType, property, staticmethod, classmethod)
+
+
+def is_private(owner: type, name: str) -> bool:
+    """Return whether `owner` is a class of ours whose body has this member, and the member gives way to a user's."""
+    if name not in vars(owner) or not is_ours(owner) or owner.__module__ == "bloompy.program.bloom":
+        return False
+    member = vars(owner)[name]
+    if not name.startswith("_"):
+        return name in UNDOCUMENTED_IN_0_4.get(_package_of(owner), ()) and not is_replaceable(member)
+    # Other attributes, such as `_ops`, are results that we store in each subclass.
+    is_written = isinstance(member, _WRITTEN_MEMBERS) or name.isupper()
+    return is_written and not name.startswith("__") and name not in UNDERSCORED_IN_0_3
+
+
+def is_replaceable(member: object) -> bool:
+    """Return whether a collection leaves the program if a user takes its name. It exists only for subclasses, so it needs no alias."""
+    return isinstance(member, Collection) and "_is_replaceable" in vars(member)
+
+
+def is_ours(cls: type) -> bool:
+    """Return whether a class belongs to bloompy or to one of its systems."""
+    return _package_of(cls) in OUR_PACKAGES
+
+
+def _package_of(cls: type) -> str:
+    return str(cls.__module__).partition(".")[0]
+
+
+def alias_of(name: str) -> str:
+    """Return the name of our member in a class whose user has taken `name`."""
+    return name + ALIAS_SUFFIX
+
+
+def our_member(holder: Any, name: str, *default: Any) -> Any:
+    """Do what `getattr` does for a private collection or param of an instance or an inner module, but never return the user's member."""
+    return getattr(holder, alias_of(name) if alias_of(name) in vars(holder) else name, *default)
+
+
+def taken_names(cls: type, owners: Iterable[type]) -> frozenset[str]:
+    """Return the private names of `owners` for which a user has given `cls` or one of its bases another member."""
+    users = [base for base in cls.__mro__[:-1] if not is_ours(base)]
+    names = {name for base in users for name in vars(base) if not name.startswith("__")}
+    private = {name for owner in owners for name in names.intersection(vars(owner)) if is_private(owner, name)} if names else ()
+    return frozenset(name for name in private if any(_takes(base, name) for base in users))
+
+
+def means_ours(author: type, name: str) -> bool:
+    """Return whether a private name stands for our member in the body of the class `author`."""
+    if is_ours(author):
+        return True
+    return not any(_takes(base, name) for base in author.__mro__) and any(is_private(base, name) for base in author.__mro__)
+
+
+def _takes(cls: type, name: str) -> bool:
+    """Return whether the body of a user's class has this name, without saying that it overrides an inherited member."""
+    if name not in vars(cls) or is_ours(cls):
+        return False
+    member = vars(cls)[name]
+    if isinstance(member, RuleMethod):
+        return not (member.overrides or member.calls_super)
+    if isinstance(member, Param):
+        return not getattr(member, "overrides", False)
+    # `typing.override` sets `__override__`.
+    functions = functions_of(member)
+    return not any(hasattr(function, "__override__") or {"super", name} <= mentioned_names(function.__code__) for function in functions)
