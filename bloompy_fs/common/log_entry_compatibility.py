@@ -12,7 +12,10 @@ PIPELINES = "hdfs-pipelines"
 OPEN_CHUNKS = "open-chunks"
 """A feature of version 0.5.0: no request drops an open chunk that may have synced bytes (`rules/wings/open_chunks.py`)."""
 
-FEATURES = (PIPELINES, OPEN_CHUNKS)
+WHOLE_TREES = "whole-trees"
+"""A feature of version 0.5.0: `rm -r` honours sticky directories, and `within` has its whole tree (`rules/wings/tree_permissions.py`)."""
+
+FEATURES = (PIPELINES, OPEN_CHUNKS, WHOLE_TREES)
 """The features that this version understands.
 
 Add a name whenever you change log entries so that an earlier version would apply them differently. A new write needs no name here,

@@ -1,7 +1,7 @@
 """Optional features of the NameNode. Each *wing* is one class in one file, and the core works without it.
 
 - Metadata: `listings.py` (`ls`, `stat`), `times.py`, `permissions.py`, `directory_totals.py`, `summaries.py`, `quotas.py`.
-- Writes that depend on a whole subtree: `large_subtrees.py`, `tallies.py`.
+- Writes that depend on a whole subtree: `tree_permissions.py`, `large_subtrees.py`, `tallies.py`.
 - Many writes that wait for each other: `backlog.py`.
 - Changing files: `appending.py`, `lengths.py` (`truncate`, `concat`), `clearing.py` (the background work of `rm -r`), `long_files.py`.
 - Writers that use the HDFS protocol: `generations.py`, `pipelines.py`, `flushes.py`, `recovery.py`, `open_chunks.py`, `block_ids.py`.

@@ -4,6 +4,7 @@ bloompy's own classes pay almost nothing for these rules. A rule is dropped if t
 its view (`bloompy_fs.common.operation_dispatch`).
 """
 
+from random import Random
 from typing import Any
 from zlib import crc32
 
@@ -50,6 +51,12 @@ def upload_step(op: str, path: str, args: tuple[Any, ...]) -> tuple[str, str]:
     return "cancel_upload" if op == "rm" else op, final_path(path)
 
 
+def _requests_to_send(requests: frozenset[Any], step: int) -> list[Any]:
+    """Return the rows of `own_request` that a tick sends. The choice varies, so that requests which always fail cannot starve others."""
+    chosen = Random(step).sample(sorted(requests, key=repr), min(len(requests), OWN_REQUESTS_PER_TICK))
+    return sorted(chosen, key=repr)
+
+
 class ExtensionPoints(Permissions, Mistakes):
     """The collections and the method through which a subclass takes part in all requests."""
 
@@ -71,8 +78,6 @@ class ExtensionPoints(Permissions, Mistakes):
     checked_result = scratch("session, reqid -> code, result")
     # What `rewritten` has made of a well-formed request. If that is not a valid request, `code` and `words` say why.
     rewritten_request = scratch("session, reqid -> acked, op, path, args, code, words")
-    # This replica has the feature, but its group has not adopted it yet. `ReplicatedNameNode` fills it.
-    unadopted_feature = scratch("feature")
     # A request needs an operation that the group has not adopted yet.
     unadopted_request = scratch("session, reqid, op")
 
@@ -189,4 +194,4 @@ class ExtensionPoints(Permissions, Mistakes):
             wanted = (row(requests=agg.collect_set((o.op, o.path, plain_arguments(self._ops, o.op, o.args)))) for o in self.own_request)
             self.request <~ ((self.me, self.me, f"leader-{crc32(repr(b.ballot).encode())}", first + place, first, op, path, args)
                              for w in wanted for b in self.leads for first in [self.step * OWN_REQUESTS_PER_TICK]
-                             for place, (op, path, args) in enumerate(sorted(w.requests, key=repr)[:OWN_REQUESTS_PER_TICK]))
+                             for place, (op, path, args) in enumerate(_requests_to_send(w.requests, self.step)))

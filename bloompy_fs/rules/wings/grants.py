@@ -1,6 +1,6 @@
 """Lets a user's subclass take part in permission checks: it sees each check, and can grant or forbid the access.
 
-Three places check permissions: the tick of a request (`permissions.py`), the walk of a subtree (`summaries.py`), and the survey of
+Three places check permissions: the paths of a request (`permissions.py`), its subtree (`tree_permissions.py`), and the survey of
 `fsck` (`surveys.py`). This file shows their checks in `access_check`, and sums up the answers in `access_ruling`.
 All three places then decide with `is_allowed`, which joins what the permission bits grant with that ruling.
 
@@ -14,7 +14,6 @@ from bloompy_fs.common.openings import opening
 from bloompy_fs.common.operations import EVERYWHERE
 from bloompy_fs.common.paths import parent_of
 from bloompy_fs.common.permissions import (
-    ALL,
     OWNER,
     READ_EXECUTE,
     SUPERUSER,
@@ -51,7 +50,7 @@ class Grants(LargeSubtrees, ExtensionPoints):
     superuser_need = scratch("session, reqid -> path")
     # A request in `bound` needs this access or role. The access may have several parts, like ALL.
     attempt_need = scratch("session, reqid, path, access")
-    # The same for a directory that a walk or a survey visits in this tick, for the user of the session `who`.
+    # The same for an inode that a request, a walk or a survey visits in this tick, for the user of the session `who`.
     visit_need = scratch("session, reqid, path, access -> fid, op, who, time")
     # The node looks for the cause of a failure, and no read is left to try. So it tries a walk or a survey, or fails it with this error.
     blamed_visit = scratch("-> error")
@@ -81,18 +80,11 @@ class Grants(LargeSubtrees, ExtensionPoints):
             needs = (row(n, access=access, op="rename" if b.op in ("give", "take") else b.op, user=b.user, groups=b.groups, time=a.time)
                      for n in self.attempt_need for b in self.bound(n) for a in self.attempt(n) for access in parts_of(n.access))
             self.access_check <= (row(n, fid=p.fid) for n in needs for p in self.found(n.path))
-            self.access_check <= (row(n, fid=w.fid) for n in needs for w in self.within(n))
 
     @rule
     def show_checks_of_visits(self) -> None:
         if "access_check" in self._ops.read:
-            for v in self.walk_visit:
-                if v.fid in self.children:
-                    if v.session == OWN:
-                        self.visit_need <= (row(v, access=ALL, op="rm", who=c.session, time=w.time)
-                                            for c in self.removal_check(v.reqid) for w in self.waiting(v.reqid))
-                    else:
-                        self.visit_need <= row(v, access=READ_EXECUTE, op="summary", who=v.session, time=self.now)
+            self.visit_need <= (row(n) for n in self._tree_need)
             self.visit_need <= (row(s, d, access=READ_EXECUTE, op="fsck", who=s.session, time=self.now)
                                 for s in self.survey_step for u in self.up for d in self.path_of(u.parent))
             self.access_check <= (row(n, access=access, user=user_of(n.who), groups=groups_of(n.who)) for n in self.visit_need

@@ -9,7 +9,6 @@ This file finds the large subtrees, and checks the permissions for `rm -r` with 
 from bloompy import agg, row, rule, scratch, table
 from bloompy_fs.common.internal_proposals import OWN, TRANSACTIONS
 from bloompy_fs.common.paths import ROOT, steps
-from bloompy_fs.common.permissions import ALL
 from bloompy_fs.common.session_names import is_bound
 from bloompy_fs.common.subtree_sums import NO_TOTALS
 from bloompy_fs.rules import pieces
@@ -61,11 +60,12 @@ class LargeSubtrees(Summaries):
                              for d in self.child_directory((p.fid, s.name)))
         self.probe_visit <= ((e.index, p.fid, pieces.WALK_PIECE) for e in self.probing_entry for p in self.probed_path(e.path))
         for v in self.probe_visit:
-            for c in self.children(v.fid):
-                if c.directories > v.budget:
-                    self.large_subtree <= (row(e, p) for e in self.probing_entry(v.index) for p in self.probed_path(e.path))
-                else:
-                    self.probe_visit <= ((v.index, d.fid, v.budget // c.directories - 1) for d in self.child_directory(parent=v.fid))
+            entries = (self._entries_to_visit(v.fid, "rm", self.bound_removal[v.index].session) if v.index in self.bound_removal
+                       else self.children[v.fid].directories)
+            if entries > v.budget:
+                self.large_subtree <= (row(e, p) for e in self.probing_entry(v.index) for p in self.probed_path(e.path))
+            elif entries:
+                self.probe_visit <= ((v.index, d.fid, v.budget // entries - 1) for d in self.child_directory(parent=v.fid))
 
     @rule
     def delay_large_removals(self) -> None:
@@ -88,7 +88,7 @@ class LargeSubtrees(Summaries):
 
     @rule
     def begin_removal_checks(self) -> None:
-        # The walk begins with the subdirectories. The tick that applies the entry checks the directory itself.
+        # The walk begins below the directory. The tick that applies the entry checks the directory itself.
         for n in self.new_removal_check:
             self.removal_check <+ row(n, words=(), is_done=False)
             self.summary_walk <+ row(n, session=OWN, reqid=n.index, totals=NO_TOTALS, step=self.step)
@@ -96,7 +96,8 @@ class LargeSubtrees(Summaries):
 
     @rule
     def follow_removal_checks(self) -> None:
-        self.walk_need <= (row(w, who=c.session, access=ALL) for w in self.resumed_walk(session=OWN) for c in self.removal_check(w.reqid))
+        self._walker <= (row(w, op="rm", who=c.session, time=e.time) for w in self.resumed_walk(session=OWN)
+                         for c in self.removal_check(w.reqid) for e in self.waiting(w.reqid))
         # The walk goes on after a denial, because the stored answer must have the same message at all replicas.
         self.removal_denial <= ((d.reqid, (agg.min(d.words),)) for d in self.walk_denial(session=OWN))
         self.removal_check <+- (row(c, words=tuple(sorted(c.words + self.removal_denial[c.index].words)[:1]),

@@ -6,6 +6,7 @@ directory may remove the entry. The declaration of each operation says what else
 
 The check has three steps. `need` lists the access that a request needs. `denied` lists the access that the user lacks.
 The rule `say_why_not` turns each denial into an error. A subclass can add to what the bits grant, or take from it (`grants.py`).
+`tree_permissions.py` checks what lies below the path of a request.
 
 A writer's permissions are checked when it gets its lease. It may then continue, even if the permissions change. A lease number is not a
 secret, so it counts only for the user who got it.
@@ -17,7 +18,7 @@ from bloompy import agg, param, row, rule, scratch, table
 from bloompy_fs.common.argument_types import Actions, Permission, UserName
 from bloompy_fs.common.declarations import per_file, read, write
 from bloompy_fs.common.operations import AS_EVER, SOMETHING, Route
-from bloompy_fs.common.paths import ancestors, join, parent_of
+from bloompy_fs.common.paths import ancestors, parent_of
 from bloompy_fs.common.permissions import (
     ANYONE,
     EXECUTE,
@@ -71,12 +72,8 @@ class Permissions(Shortages, Lengths, DirectoryTotals):
     speaker = scratch("session, reqid -> who", default="")
     # An attempt that must pass the checks: its user is not the superuser, and not in the supergroup.
     bound = scratch("session, reqid -> user, groups, op, path, args")
-    # A directory at or below the path of a request that walks a whole subtree, such as `rm -r`.
-    within = scratch("session, reqid, path -> fid")
-    # Earlier ticks have checked the directories below the path of an `rm -r`. `words` has the message of a denial, or is ().
-    checked_subtree = scratch("path -> words")
-    # A request in `within` that need not visit the directories below its path.
-    prechecked_request = scratch("session, reqid -> words")
+    # This replica has the feature, but its group has not adopted it yet. `ReplicatedNameNode` fills it.
+    unadopted_feature = scratch("feature")
     # The owner, group and actual permission bits of a path that a check may need.
     mode = scratch("path -> is_dir, owner, group, permission")
     # A request in `bound` acts as the writer of this file, and names this lease number.
@@ -167,29 +164,12 @@ class Permissions(Shortages, Lengths, DirectoryTotals):
                 self.need <= row(t, access=READ)
                 self.need <= (row(t, path=over, access=EXECUTE) for over in ancestors(t.path))
                 self.need <= row(t, path=parent_of(t.path), access=WRITE)
-        # `rm -r` empties every directory of the subtree, so it needs access to each non-empty directory there.
-        # It walks the subtree only for that check. A user's operation with `below=` needs the subtree for its own rules, too.
-        # `summaries.py` checks its directories itself, over several ticks.
-        self.within <= (row(a, p) for a in self.attempt if a.op in self._ops.on_subtrees and a.op not in ("rm", "summary")
-                        for p in self.found(a.path, is_dir=True))
-        self.within <= (row(r, p) for r in self.to_rm(recursive=True) if r in self.bound for p in self.found(r.path, is_dir=True))
-        self.within <= (row(w, path=join(w.path, i.name), fid=i.fid)
-                        for w in self.within if w not in self.prechecked_request for i in self.child_directory(parent=w.fid))
-        for b in self.bound(op="rm"):
-            if b in self.irrevocable:
-                self.prechecked_request <= row(b, words=())
-            else:
-                self.prechecked_request <= (row(b, c) for c in self.checked_subtree(b.path))
-        self.need <= (row(w, access=self._ops.operations[b.op].below) for w in self.within for b in self.bound(w)
-                      if b.op in self._ops.on_subtrees and w.fid in self.children)
 
     @rule
     def what_they_may(self) -> None:
         # Get the modes of all paths that this tick has looked up, but only if some request must be checked.
         self.mode <= (row(p, self.rights[p], permission=permission_of(self.rights[p].permission, p.is_dir))
                       for p in self.found if self.bound)
-        self.mode <= (row(w, self.rights[w], permission=permission_of(self.rights[w].permission, True), is_dir=True)
-                      for w in self.within)
         # Compare each need with the bits. EXECUTE on a file above the path is not checked, because that request fails with ENOTDIR.
         self.denied <= (row(n) for n in self.need for b in self.bound(n) for m in self.mode(n.path)
                         if (m.is_dir or n.access != EXECUTE or (b.op == "access" and n.path == b.path))
@@ -232,8 +212,6 @@ class Permissions(Shortages, Lengths, DirectoryTotals):
                                     words=denial(d.access, b.user, d.path, m.is_dir, m.owner or self.superuser.user, group_of(m.group),
                                                  m.permission))
                                 for d in self.denied for b in self.bound(d) for m in self.mode(d.path))
-        self.fault <= (row(p, order=4, code="EACCES") for p in self.prechecked_request if p.words)
-        self.denial_message <= (row(p, code="EACCES", words=words) for p in self.prechecked_request for words in p.words)
         self.reason <= (row(d, words=agg.min(d.words)) for d in self.denial_message)
         # Only the superuser may use administrative operations. Reject other users' requests before they reach the log.
         too_much = (row(r) for r in self.asked if r.op in self._ops.for_superuser and is_bound(r.session, self.superuser.user)

@@ -9,6 +9,7 @@ everything once that stays in its place, but it may miss what moves meanwhile, o
 
 Walks are neither durable nor replicated. After a crash, the client's retry starts a new one.
 A walk of the session `OWN` has no client: it checks the `rm -r` in the log entry `reqid` (`large_subtrees.py`).
+In a guarded directory (`tree_permissions.py`), its budgets and pages count the files, too.
 """
 
 from operator import add
@@ -18,12 +19,12 @@ from bloompy_fs.common.declarations import read
 from bloompy_fs.common.internal_proposals import OWN
 from bloompy_fs.common.operations import FIELDS, SOMETHING, merged_summaries
 from bloompy_fs.common.paths import join, name_of, parent_of
-from bloompy_fs.common.permissions import ANYONE, READ_EXECUTE, denial, group_of, is_allowed, permission_of
-from bloompy_fs.common.session_names import groups_of, is_bound, user_of
+from bloompy_fs.common.permissions import ANYONE, OWNER, READ_EXECUTE
+from bloompy_fs.common.session_names import is_bound
 from bloompy_fs.common.subtree_sums import NO_TOTALS
 from bloompy_fs.rules import pieces
 from bloompy_fs.rules.pieces import portions
-from bloompy_fs.rules.wings.permissions import Permissions
+from bloompy_fs.rules.wings.tree_permissions import TreePermissions
 
 
 def summary_fields(totals: tuple[int, ...], names_quota: int, space_quota: int) -> tuple[int, ...]:
@@ -37,7 +38,7 @@ def spare_budget(pages: tuple[tuple[str, int], ...]) -> int:
     return pieces.WALK_PIECE // sum(size for _, size in pages) - 1
 
 
-class Summaries(Permissions):
+class Summaries(TreePermissions):
     """The operation `summary`."""
 
     # A request to count the directories, files and bytes at and below a path.
@@ -74,8 +75,8 @@ class Summaries(Permissions):
     advanced_walk = scratch("session, reqid -> path, fid, totals")
     # The walk has directories left after this tick.
     incomplete_walk = scratch("session, reqid")
-    # The user of the session `who` needs this access to each directory of an active walk that is not empty.
-    walk_need = scratch("session, reqid -> who, access")
+    # A walk of this tick checks this operation for the user of the session `who`. The superuser's walks have no row.
+    _walker = scratch("session, reqid -> op, who, time", default=("", "", 0.0))
     # The user of a walk lacks access to a directory that it visits in this tick.
     walk_denial = scratch("session, reqid, words")
     # The walk fails with this errno name. `result` has the message, if there is one.
@@ -121,15 +122,21 @@ class Summaries(Permissions):
         self.frontier_page <= (row(w, directories=tuple(sorted((f.path, f.fid) for f in self.walk_frontier(session=w.session, reqid=w.reqid)
                                                                )[:pieces.WALK_PIECE + 1]))
                                for w in self.resumed_walk if w not in self.failed_walk)
-        self.frontier_portions <= (row(p, pages=portions([(path, self.children[fid].directories) for path, fid in p.directories],
-                                                         pieces.WALK_PIECE)) for p in self.frontier_page)
+        self.frontier_portions <= (row(p, pages=portions([(path, self._entries_to_visit(fid, u.op, u.who)) for path, fid in p.directories],
+                                                         pieces.WALK_PIECE)) for p in self.frontier_page for u in [self._walker[p]])
         self.incomplete_walk <= (row(p) for p in self.frontier_page if len(p.directories) > len(self.frontier_portions[p].pages))
         self.frontier_portion <= (row(f, size=size, budget=budget) for p in self.frontier_portions for budget in [spare_budget(p.pages)]
                                   for path, size in p.pages for f in self.walk_frontier((p.session, p.reqid, path)))
-        self.subdirectory_page <= (row(f, entries=tuple(sorted((d.name, d.fid) for d in self.child_directory(parent=f.fid)
-                                                               if d.name > f.after)[:f.size + 1])) for f in self.frontier_portion)
+        for f in self.frontier_portion:
+            if self._is_guarded(f.fid, self._walker[f].op, self._walker[f].who):
+                self.subdirectory_page <= row(f, entries=tuple(sorted((i.name, i.fid) for i in self.inode(parent=f.fid)
+                                                                      if i.name > f.after)[:f.size + 1]))
+            else:
+                self.subdirectory_page <= row(f, entries=tuple(sorted((d.name, d.fid) for d in self.child_directory(parent=f.fid)
+                                                                      if d.name > f.after)[:f.size + 1]))
         for p in self.subdirectory_page:
-            self.walk_visit <= (row(p, path=join(p.path, name), fid=fid) for name, fid in p.entries[:p.size])
+            self.walk_visit <= (row(p, path=join(p.path, name), fid=fid) for name, fid in p.entries[:p.size]
+                                if (p.fid, name) in self.child_directory)
             self.walk_frontier <- row(p)
             if len(p.entries) > p.size:
                 self.new_frontier <= row(p, after=p.entries[p.size - 1][0])
@@ -137,30 +144,34 @@ class Summaries(Permissions):
     @rule
     def visit_directories_of_walks(self) -> None:
         for v in self.walk_visit:
-            for c in self.children(v.fid):
-                if c.directories > v.budget:
-                    self.new_frontier <= row(v, after="")
-                elif c.directories:
-                    self.walk_visit <= (row(v, path=join(v.path, d.name), fid=d.fid, budget=v.budget // c.directories - 1)
-                                        for d in self.child_directory(parent=v.fid))
-        # For a summary, the user must be allowed to list each directory that is not empty.
-        self.walk_need <= (row(w, who=w.session, access=READ_EXECUTE) for w in self.active_walk
-                           if w.session != OWN and is_bound(w.session, self.superuser.user))
-        for n in self.walk_need:
-            for v in self.walk_visit(session=n.session, reqid=n.reqid):
-                rights = self.rights[v.fid]
-                user = user_of(n.who)
-                group = group_of(rights.group)
-                bits = permission_of(rights.permission, True)
-                ruling = self.access_ruling[v].ruling
-                if v.fid in self.children and not is_allowed(n.access, user, groups_of(n.who), rights.owner, group, bits, ruling):
-                    self.walk_denial <= row(n, words=denial(n.access, user, v.path, True, rights.owner or self.superuser.user, group, bits))
-        self.walk_fault <= (row(d, code="EACCES", result=(d.words,)) for d in self.walk_denial if d.session != OWN)
+            entries = self._entries_to_visit(v.fid, self._walker[v].op, self._walker[v].who)
+            if entries > v.budget:
+                self.new_frontier <= row(v, after="")
+            elif entries:
+                self.walk_visit <= (row(v, path=join(v.path, d.name), fid=d.fid, budget=v.budget // entries - 1)
+                                    for d in self.child_directory(parent=v.fid))
         self.visited_totals <= (row(v, totals=(agg.count(), agg.sum(c.n - c.directories - u.n), agg.sum(b.length - u.length),
                                                agg.sum(b.space), agg.sum(u.n)))
                                 for v in self.walk_visit for c in [self.children[v.fid]] for b in [self.child_bytes[v.fid]]
                                 for u in [self.unfinished_children[v.fid]])
         self.advanced_walk <= (row(w, totals=tuple(map(add, w.totals, self.visited_totals[w].totals))) for w in self.active_walk)
+
+    @rule
+    def _check_visits_of_walks(self) -> None:
+        self._walker <= (row(b, who=b.session, time=self.now) for b in self.bound(op="summary"))
+        self._walker <= (row(w, op="summary", who=w.session, time=self.now) for w in self.resumed_walk
+                         if w.session != OWN and is_bound(w.session, self.superuser.user))
+        for u in self._walker:
+            for v in self.walk_visit(session=u.session, reqid=u.reqid):
+                if v.fid in self.children:
+                    self._tree_need <= row(u, path=v.path, fid=v.fid, access=self._ops.operations[u.op].below)
+                if self._is_guarded(v.fid, u.op, u.who) and v not in self.new_frontier:
+                    self._tree_need <= (row(u, path=join(v.path, i.name), fid=i.fid, access=OWNER) for i in self.inode(parent=v.fid))
+            for p in self.subdirectory_page(session=u.session, reqid=u.reqid):
+                if self._is_guarded(p.fid, u.op, u.who):
+                    self._tree_need <= (row(u, path=join(p.path, name), fid=fid, access=OWNER) for name, fid in p.entries[:p.size])
+        self.walk_denial <= (row(d) for d in self._tree_denial if self._walker(d, op=d.op) and d in self.active_walk)
+        self.walk_fault <= (row(d, code="EACCES", result=(d.words,)) for d in self.walk_denial if d.session != OWN)
 
     @rule
     def end_or_suspend_walks(self) -> None:
