@@ -26,16 +26,16 @@ UNDOCUMENTED_IN_0_4 = {
         discardable_inode disowned_batch disowning_batch divided_directory divided_path division_breach division_checksum division_doubt
         division_doubted division_fault division_query division_refusal division_report doubt_the_division doubtful_change drain_change
         drain_cursor drain_goes_on drain_mark drain_piece drain_turn dropped_tally due_access_times due_clearing due_cue due_entry
-        due_flaw_page due_read due_rehearsal_phase end_copy_orders end_deletions end_or_suspend_walks endangered ended_copy
-        ended_deletion ended_streams ending_deletions ending_deletions_goes_on exposed_inode failed_entry failed_rehearsal failed_step
-        failed_walk file_of_weighed_chunk find_copy_targets find_endangered_paths find_files_that_need_recovery find_recoverable_files
+        due_flaw_page due_read due_rehearsal_phase end_copy_orders end_deletions end_or_suspend_walks ended_copy ended_deletion
+        ended_streams ending_deletions ending_deletions_goes_on exposed_inode failed_entry failed_rehearsal failed_step failed_walk
+        file_of_weighed_chunk find_copy_targets find_endangered_paths find_files_that_need_recovery find_recoverable_files
         find_unneeded_replicas finished_survey first_nameless_file first_orphan first_outdated_span first_solo_entry
         first_unblocked_entry first_waiting_at first_waiting_change first_waiting_entry first_waiting_solo first_waiting_within
         flaw_answer flaw_page flaw_query follow_removal_checks forgotten_namenode front_entry front_length front_page frontier_page
         frontier_portion frontier_portions full_report_cursor full_report_page further_removal garbage_batch garbage_index
         give_decisions_their_own_ticks give_steps_their_own_slots guarded_division has_committed_chunk has_exact_tally
         has_no_deputy_with_room heard_ballot idle_session_page impossible_wish incomplete_walk index_waiting_entries inquired_partition
-        inquiring_goes_on is_in_departing_directory keep_addresses_to_one_partition keep_and_drop_surveys keep_as keep_backup_images
+        inquiring_goes_on is_in_departing_directory keep_addresses_to_one_partition keep_and_drop_surveys keep_backup_images
         keep_moves_of_a_file_in_order keep_private_files_private keep_tallies_for_quotas keep_writers_at_their_files keeping_obstacle
         keeping_plan keeping_quota keeping_wish keeps_tombstones kept_file kept_survey large_subtree last_dead_letter last_repair_round
         last_target_offer learn_rosters lease_check lease_check_page least_queue_bound leave_tombstones length_in_file
@@ -55,27 +55,27 @@ UNDOCUMENTED_IN_0_4 = {
         queue_may_stall queue_up_to_the_first_solo_entry queue_waiting_entries queued_chunk queued_source queueing_round quota_within
         rechecked_share reconcile_files_of_chunks record_replicas recounting_replicas refuse_impossible_wishes refuse_to_misplace_files
         registration_ends rehearsal_outcome rehearsal_phase rehearsal_vote rehearse_commits removable_inode removal_check removal_denial
-        removal_wish remove_further_paths remove_too removed_at_once removed_gradually removed_long_file removed_with_chunks
-        repeat_deletions repeated_deletion repeating_deletions replaced_tallies replica_index_probe replica_site report_deadline
-        report_due report_nudge report_rehearsals report_round report_window reported_division request_tallies_for_arrivals
-        requested_tally resend_late_reports resolved_growth resolved_request resume_a_walk resume_deferred_reports resumed_report
-        resumed_tail resumed_walk resuming_node ripe_chunk roomy_sites roster_gossip roster_receiver roster_reply rosters_due
-        running_rehearsal running_survey schedule_surveys seeking_target send_backup_images session_cutoff shared_before shed_chunk
-        shed_chunks_of_removed_files shifted_contents short_on_leaving shortlist_for_chains show_all_files_to_zones_and_fsck
-        show_checks_of_attempts show_checks_of_visits show_rights_to_subclasses shrinking_file solo_entry span_chunk span_factor
-        span_wanted spanned_factor spanned_file spare_kept_inodes spared_inode spent_survey spread_backup_markers
-        spread_factors_over_spans spread_rosters spread_tallies starting_turn subdirectory_page subtree_entry subtree_tally
-        sum_up_the_division summary_walk superuser_need survey_goes_on survey_piece survey_step survey_sum surveyed_file suspect_read
-        suspect_survey suspect_work take_from_copy_queues take_grants_of_subclasses take_no_work_in_doubt take_the_turn taken_turn
-        tallied_names tallied_space tally_count tally_cursor tally_demand tally_frontier tally_page tally_piece tally_portion
-        tally_portions tally_seed tally_summands tally_visit target_offer tickets_for_locations tidied_chunk token_of_upload
-        total_up_directories touched_tally trash_page trash_portion truncated_position trusted_division try_or_fail_visits
-        unaffected_read unbriefed_client unconfirming_partition uncued_entry unfinished_children unqueued_chunk unreported_loss
-        unresolved_request unripe_chunk untallied_quota untidy_chunk usage_change vacated_path visit_directories_of_walks visit_need
-        visited_totals voted_division wait_for_tallies wait_for_the_turn waiting_session waiting_without_path waiting_write walk_denial
-        walk_fault walk_frontier walk_need walk_outcome walk_through_redirects walk_untidy_chunks walk_visit wanted_by_a_file
-        wanted_chunk_page wanted_front wanted_rehearsal was_draining watched_transaction wished_inode wished_path wished_step
-        writers_ascent writers_path zone_before_purge zone_of_replicas
+        removal_wish remove_further_paths removed_at_once removed_gradually removed_long_file removed_with_chunks repeat_deletions
+        repeated_deletion repeating_deletions replaced_tallies replica_index_probe replica_site report_deadline report_due report_nudge
+        report_rehearsals report_round report_window reported_division request_tallies_for_arrivals requested_tally resend_late_reports
+        resolved_growth resolved_request resume_a_walk resume_deferred_reports resumed_report resumed_tail resumed_walk resuming_node
+        ripe_chunk roomy_sites roster_gossip roster_receiver roster_reply rosters_due running_rehearsal running_survey schedule_surveys
+        seeking_target send_backup_images session_cutoff shared_before shed_chunk shed_chunks_of_removed_files shifted_contents
+        short_on_leaving shortlist_for_chains show_all_files_to_zones_and_fsck show_checks_of_attempts show_checks_of_visits
+        show_rights_to_subclasses shrinking_file solo_entry span_chunk span_factor span_wanted spanned_factor spanned_file
+        spare_kept_inodes spared_inode spent_survey spread_backup_markers spread_factors_over_spans spread_rosters spread_tallies
+        starting_turn subdirectory_page subtree_entry subtree_tally sum_up_the_division summary_walk superuser_need survey_goes_on
+        survey_piece survey_step survey_sum surveyed_file suspect_read suspect_survey suspect_work take_from_copy_queues
+        take_grants_of_subclasses take_no_work_in_doubt take_the_turn taken_turn tallied_names tallied_space tally_count tally_cursor
+        tally_demand tally_frontier tally_page tally_piece tally_portion tally_portions tally_seed tally_summands tally_visit
+        target_offer tickets_for_locations tidied_chunk token_of_upload total_up_directories touched_tally trash_page trash_portion
+        truncated_position trusted_division try_or_fail_visits unaffected_read unbriefed_client unconfirming_partition uncued_entry
+        unfinished_children unqueued_chunk unreported_loss unresolved_request unripe_chunk untallied_quota untidy_chunk usage_change
+        vacated_path visit_directories_of_walks visit_need visited_totals voted_division wait_for_tallies wait_for_the_turn
+        waiting_session waiting_without_path waiting_write walk_denial walk_fault walk_frontier walk_need walk_outcome
+        walk_through_redirects walk_untidy_chunks walk_visit wanted_by_a_file wanted_chunk_page wanted_front wanted_rehearsal
+        was_draining watched_transaction wished_inode wished_path wished_step writers_ascent writers_path zone_before_purge
+        zone_of_replicas
     """),
     "bloompy_mr": _names("""
         abandoned answer_failed_questions answer_from_job_receipts answer_settled_requests answered_by_receipt ask_missing_outputs
@@ -94,32 +94,30 @@ UNDOCUMENTED_IN_0_4 = {
     "bloompy_paxos": _names("""
         above_answers accuser acknowledged_slot adopt_tombstones amendable amended_slots amending_failed_entries amending_vote amendment
         announced_slot answerable_read answering_blamed_messages answering_inquests answering_verdicts apply_later
-        applying_tentative_values applying_verdicts asked_vote audience awaited_witness aye backers ballot ballots_of_its_own batch
-        batches begin behind being_careful best best_reported_store blamed_message blamed_work brings_news busy_arrival busy_excuse
-        busy_notice busy_plea calling_the_roll cannot_hand_over careful_since change claim claiming_past_amendments code_edition
-        command_with_verdict comparing_room comparing_with_the_snapshot comparison_result counting counting_own_excuses current_patch
-        decided departed_veteran deposed displacing_shared_slots donated_history doubtful_change dropping_chunks earlier_replica
-        earlier_vote earlier_weight encoded_snapshot encoding_due encoding_slices enrolling entries_to_hash entry_is_unfinished
-        entry_on_hold evicted_command excused_member expiry_is_due failed_adoption failed_decree failed_entry failing_edition fenced_by
-        finishing_a_large_sweep first_cut_vote forced forgetting fresh granting_excuses greeted handover_peer hashed_history
+        applying_tentative_values applying_verdicts asked_vote awaited_witness being_careful best_reported_store blamed_message
+        blamed_work brings_news busy_arrival busy_excuse busy_notice busy_plea calling_the_roll cannot_hand_over careful_since
+        claiming_past_amendments code_edition command_with_verdict comparing_room comparing_with_the_snapshot comparison_result
+        counting_own_excuses current_patch departed_veteran displacing_shared_slots donated_history doubtful_change dropping_chunks
+        earlier_replica earlier_vote earlier_weight encoded_snapshot encoding_due encoding_slices enrolling entries_to_hash
+        entry_is_unfinished entry_on_hold evicted_command excused_member expiry_is_due failed_adoption failed_decree failed_entry
+        failing_edition fenced_by finishing_a_large_sweep first_cut_vote granting_excuses handover_peer hashed_history
         hashing_deleted_entries holding_entries holding_inquests honouring_excuses inherited_history inheriting_hashes inquest
-        inquest_answer inquest_members inquest_record installation_due installation_step installing_snapshot introducing is_elected_by
-        is_same_group is_snapshot_ready is_undisputed just_chosen keeping_acknowledged_entries keeping_values_tentative keeps_log_hashes
-        keeps_tombstones lacking large_snapshot largest_batch last_piece last_resort_ballot leader_edition leads learned
-        learning_past_amendments leaving_tombstones loaded_chunk loaded_snapshot loading loading_slices log_is_held lone_command
-        lowest_session_seen mark_a_mixed_state may_stand newly_tentative next_decided next_entry next_round next_slot no_room_elsewhere
-        noting_failed_entries novice objector only_log_entries_change_the_state open_installation outdated_for overtaken_slot
-        own_excuses pacing_the_installation patch_progress patchable_table patched_snapshot patched_table patching_the_state
-        possible_installation_step postponed_read presented presented_group propose_alone proposing_amendments queue read_on_trial
-        reconfiguring recovering_from_an_installation releasing_addresses remembering_earlier_votes remembering_editions
-        remembering_veterans reported reported_store restorable_snapshot restored_chunks retried_adoption retrying_failed_adoptions
-        retrying_failed_entries roll_answer roll_call roll_call_over room_notice room_warning roomless_ballot roomless_peer
-        roomless_self safe_claim separating_commands short_lease_peer skipping_by_snapshot snapshot_begun snapshot_comparison
-        snapshot_donor snapshot_in_work snapshot_patch split_peer start start_token starting state_is_mixed stays_mixed stood_aside
-        store_is_undisputed stuck_notice summoned suspect_leader suspect_work sweep_goes_on sweep_step swept_session synced_patch
-        tentative testifying testimony to_amend told top trying_reads_alone turn unbearable_slot undecided unfinished_sweep unrestored
-        usual_claim vacant vain_handovers verdict_count verdicts_barred veteran veteran_roster voter voting_for_amendments voucher
-        waiting wanted_sweep weighing_from weighing_the_log weight_part what_may_be_claimed what_may_be_proposed whole
+        inquest_answer inquest_members inquest_record installation_due installation_step installing_snapshot introducing is_same_group
+        is_snapshot_ready is_undisputed just_chosen keeping_acknowledged_entries keeping_values_tentative keeps_log_hashes
+        keeps_tombstones large_snapshot largest_batch last_piece last_resort_ballot leader_edition learning_past_amendments
+        leaving_tombstones loaded_chunk loaded_snapshot loading loading_slices log_is_held lone_command lowest_session_seen
+        mark_a_mixed_state may_stand newly_tentative next_decided next_entry next_round no_room_elsewhere noting_failed_entries novice
+        objector only_log_entries_change_the_state open_installation outdated_for overtaken_slot own_excuses pacing_the_installation
+        patch_progress patchable_table patched_snapshot patched_table patching_the_state possible_installation_step postponed_read
+        presented presented_group propose_alone proposing_amendments read_on_trial recovering_from_an_installation releasing_addresses
+        remembering_earlier_votes remembering_editions remembering_veterans reported_store restorable_snapshot restored_chunks
+        retried_adoption retrying_failed_adoptions retrying_failed_entries roll_answer roll_call roll_call_over room_notice room_warning
+        roomless_ballot roomless_peer roomless_self safe_claim separating_commands short_lease_peer skipping_by_snapshot snapshot_begun
+        snapshot_comparison snapshot_donor snapshot_in_work snapshot_patch split_peer start_token state_is_mixed stays_mixed stood_aside
+        store_is_undisputed stuck_notice suspect_leader suspect_work sweep_goes_on sweep_step swept_session synced_patch tentative
+        testifying testimony to_amend trying_reads_alone unbearable_slot unfinished_sweep unrestored usual_claim vain_handovers
+        verdict_count verdicts_barred veteran veteran_roster voting_for_amendments voucher wanted_sweep weighing_from weighing_the_log
+        weight_part
     """),
 }
 """By package, the names without an underscore that 0.4.0 added to our classes, and that its manual does not offer to subclasses."""
