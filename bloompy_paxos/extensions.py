@@ -20,7 +20,9 @@ from bloompy.ir.nodes import Clause, Condition, Const, Exists, Field, Member, Pr
 from bloompy.lang.rule_decorators import RuleMethod
 from bloompy.program.class_cache import cached_per_class
 from bloompy.program.inheritance import written_name
+from bloompy.program.private_names import means_ours
 from bloompy.program.rule_methods import method_scope_name
+from bloompy.program.shared_names import shared_names
 from bloompy_paxos.class_features import CLASS, class_feature, users_classes
 from bloompy_paxos.state_tables import StateTables, unnamed_tables
 
@@ -45,7 +47,8 @@ def combined(program: type[Bloom], shape: type[P]) -> type[P]:
 def _combined(program: type[Bloom], shape: type[Bloom]) -> type:
     keywords = {}
     if issubclass(program, StateTables) and hasattr(shape, program.LOG):
-        keywords["state"] = [table for table in unnamed_tables(program) if table not in shape.program_ir.by_name]
+        of_shape = {collection.name for collection in shape.program_ir.collections if collection.durable}
+        keywords["state"] = [table for table in unnamed_tables(program) if table not in of_shape]
     return type(program.__name__, (program, shape), _namespace(program, (combined, program, shape)), **keywords)
 
 
@@ -101,7 +104,7 @@ def _switches(cls: type[Bloom]) -> tuple[dict[str, _Switch], dict[str, RuleMetho
     switches = {}
     overridden = {}
     for name in names:
-        owners = [base for base in cls.__mro__ if name in vars(base)]
+        owners = [base for base in cls.__mro__ if name in vars(base) and not (name in shared_names(cls) and means_ours(base, name))]
         off: tuple[str, ...] = ()
         for position, owner in enumerate(owners):
             written: RuleMethod = vars(owner)[name]

@@ -131,6 +131,23 @@ def _schema_with_node_column(columns: tuple[Column, ...], span: Span) -> Schema:
     return schema_of([Column(AT_NODE, str, "str"), *(attrs.evolve(column, address=False) for column in columns)], span)
 
 
+def renamed(tree: T, of_collection: Callable[[str], str], of_param: Callable[[str], str], of_helper: Callable[[str], str]) -> T:
+    """Return a rule or a temporary in which each collection, param and helper method has the name that the function for its kind gives."""
+    fields = {
+        Rule: ("head", of_collection),
+        Collection: ("name", of_collection),
+        Parameter: ("name", of_param),
+        Method: ("name", of_helper),
+    }
+
+    def change(node: Any) -> Any:
+        field, new_name = fields.get(type(node), ("collection", of_collection))
+        old = getattr(node, field, "")
+        return _with_field(node, field, new) if old and (new := new_name(old)) != old else node
+
+    return rebuild(tree, change)
+
+
 def prefixed(program: Program, prefix: str, shared: frozenset[str], was: tuple[str, ...] = ()) -> Program:
     """Return the program as an inner module. Every collection, param and helper method is renamed to `prefix.name`.
 

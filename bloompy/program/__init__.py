@@ -6,6 +6,8 @@ Begin with `Bloom._compile` and `Bloom.__init__` in `bloom.py`, which call these
 - `class_cache.py`: keeps further results, which all its instances and subclasses share.
 - `class_body.py`: prepares and checks the members of a class body.
 - `inheritance.py`: merges them with the members of the base classes.
+- `private_names.py`, `released_names.py`: say which of our members give way to a user's member of the same name.
+- `shared_names.py`: lets a program have both members.
 - `batching.py`: decides whether each tick takes only one input.
 - `rule_methods.py`: compiles the rule methods.
 - `assembly.py`: assembles collections, rules and inner modules into a program.

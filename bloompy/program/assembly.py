@@ -32,7 +32,9 @@ from bloompy.ir.rewrite import of_cluster, prefixed
 from bloompy.lang.rule_decorators import RuleMethod
 from bloompy.program.class_cache import cached_per_class
 from bloompy.program.param_values import param_defaults
+from bloompy.program.private_names import key_of
 from bloompy.program.rule_methods import compile_rule_methods, compiled_method
+from bloompy.program.shared_names import collection_name, shared_names
 from bloompy.schema import parse_schema
 
 if TYPE_CHECKING:
@@ -64,7 +66,8 @@ def all_collections(cls: type[ProgramClass], form: _ModuleForm = "program_ir") -
     collections = {"dead_letter": _DEAD_LETTER_IN_IR}
     for name, declaration in cls._declared.items():
         if isinstance(declaration, Collection):
-            collections[name] = _collection_in_ir(cls, name, declaration)
+            collection = _collection_in_ir(cls, name, declaration)
+            collections[collection.name] = collection
         elif isinstance(declaration, ModuleDeclaration):
             collections |= _module_program(declaration, name, form).by_name
     return collections
@@ -80,17 +83,23 @@ def _collection_in_ir(cls: type[ProgramClass], name: str, declaration: Collectio
     """Convert a declaration to the IR. All classes that inherit it share the result."""
     owner = cls._owners[name]
     # A subclass may repeat a declaration. The base class then remains the owner, but the row class and the span are new.
-    converted = _converted_collections(owner) if owner._declared.get(name) is declaration else {}
+    converted = _converted_collections(owner) if owner._declared.get(name) is declaration and not shared_names(cls) else {}
     if name not in converted or converted[name].owner != owner.__qualname__:
         options = {option: _option_in_ir(cls, value, declaration) for option, value in declaration.said.items()}
         is_lattice = declaration.lattice is not None
         converted[name] = nodes.Collection(
-            name, declaration.kind, declaration.schema, owner=owner.__qualname__, span=declaration.span, lattice=is_lattice, **options
+            collection_name(cls, name),
+            declaration.kind,
+            declaration.schema,
+            owner=owner.__qualname__,
+            span=declaration.span,
+            lattice=is_lattice,
+            **options,
         )
     return converted[name]
 
 
-def _option_in_ir(cls: type, value: Any, declaration: Collection[Any, Any]) -> Any:
+def _option_in_ir(cls: type[ProgramClass], value: Any, declaration: Collection[Any, Any]) -> Any:
     """Convert the value of one option of a declaration, such as `ttl_s`, to its form in the IR.
 
     The IR refers to params and tables by name. So the param in `periodic(interval)` becomes a `nodes.Parameter`, and the table in
@@ -102,7 +111,8 @@ def _option_in_ir(cls: type, value: Any, declaration: Collection[Any, Any]) -> A
     if not isinstance(value, Param | Collection):
         return value
     if any(value is member for base in cls.__mro__ for member in vars(base).values()):
-        return nodes.Parameter(value.name) if isinstance(value, Param) else value.name
+        key = key_of(cls._declared, value)
+        return nodes.Parameter(key) if isinstance(value, Param) else collection_name(cls, key)
     if isinstance(value, Collection):
         message = f"{declaration.name!r} is for a table that this class does not have"
         raise DeclarationError(message, declaration.span, hint="give expired(…) a table of this class, or of a base class")
@@ -138,8 +148,9 @@ def bottom_scope_name(name: str) -> str:
 def _bottom_rule(cls: type[ProgramClass], collection: LatticeCollection) -> nodes.Rule:
     """Return the rule `collection <= bottom`, which initializes a lattice collection with its least value."""
     query = nodes.Select((nodes.Global("bottom", collection.span),), (), collection.span)
-    label = f"{cls._owners[collection.name].__name__}.{collection.name}"
-    return nodes.Rule(label, -1, "rule", collection.name, "<=", query, scope=bottom_scope_name(collection.name), span=collection.span)
+    key = key_of(cls._declared, collection)
+    label = f"{cls._owners[key].__name__}.{collection.name}"
+    return nodes.Rule(label, -1, "rule", collection_name(cls, key), "<=", query, scope=bottom_scope_name(key), span=collection.span)
 
 
 # --- programs ---------------------------------------------------------------------------------------------------

@@ -61,6 +61,7 @@ from bloompy.program.param_values import ITSELF as ITSELF
 from bloompy.program.param_values import param_values
 from bloompy.program.reloaded_bases import note_inlined_helpers, warn_if_outdated
 from bloompy.program.rule_methods import compile_rule_methods, warn_of_surprises
+from bloompy.program.shared_names import check_shared_names
 from bloompy.program.uncalled_helpers import warn_of_uncalled_helpers
 
 if TYPE_CHECKING:
@@ -212,6 +213,7 @@ class Bloom:
             warn_of_unsendable_types(name, declaration)
         check_mixins(cls, Bloom)
         cls._declared, cls._owners = merge_declarations(cls, body_declarations, Bloom)
+        check_shared_names(cls)
         check_batch_attribute(cls)
 
         # Compile the rule methods, and reject Bloom statements in methods that lack a decorator.

@@ -6,7 +6,7 @@ The user's keeps the attribute, and ours gets an *alias*. `shared_names.py` lead
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Container, Iterable, Mapping
 from types import FunctionType
 from typing import Any
 
@@ -52,9 +52,21 @@ def alias_of(name: str) -> str:
     return name + ALIAS_SUFFIX
 
 
+def key_of(declared: Mapping[str, object], member: Collection[Any, Any] | Param) -> str:
+    """Return the key of a collection or param in the merged declarations of a class: its name, or its alias."""
+    return alias_of(member.name) if declared.get(alias_of(member.name)) is member else member.name
+
+
+def our_name(names: Container[str], name: str) -> str:
+    """Return the name that a private collection or param has among `names`, which are usually a program's `by_name`."""
+    return alias_of(name) if alias_of(name) in names else name
+
+
 def our_member(holder: Any, name: str, *default: Any) -> Any:
     """Do what `getattr` does for a private collection or param of an instance or an inner module, but never return the user's member."""
-    return getattr(holder, alias_of(name) if alias_of(name) in vars(holder) else name, *default)
+    if hasattr(holder, alias_of(name)):
+        return getattr(holder, alias_of(name))
+    return default[0] if default and not means_ours(type(holder), name) else getattr(holder, name, *default)
 
 
 def taken_names(cls: type, owners: Iterable[type]) -> frozenset[str]:

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 from bloompy.analysis.dependencies import expressions, references
 from bloompy.errors import ParameterError
 from bloompy.ir.nodes import Program, TickValue
+from bloompy.program.private_names import our_name
 from bloompy.std.hashing import stable_hash
 from bloompy.user_code.ownership import Owner, owner_of
 from bloompy_fs.placement import partition_of
@@ -32,10 +33,11 @@ def overrides_division(cls: type) -> bool:
 
 def check_reads_no_state(program: Program) -> None:
     """Raise ParameterError if the method of a partition's program reads anything that can change while it runs."""
+    arguments = {our_name(program.by_name, name) for name in ("overridden_division", "divided_path")}
     # The compiler has put all such reads into the rule of `Dividing` that calls the method.
     for rule in program.rules:
-        if rule.head == "divided_directory":
-            state = {reference.collection for reference in references(rule, {})} - {"overridden_division", "divided_path"}
+        if rule.head == our_name(program.by_name, "divided_directory"):
+            state = {reference.collection for reference in references(rule, {})} - arguments
             state |= {node.name for node in expressions(rule.query) if isinstance(node, TickValue)}
             if state:
                 message = f"{program.name} cannot run in partitions: its {METHOD} reads self.{min(state)}, so it could lose track of files"

@@ -78,7 +78,7 @@ class OperationCatalog:
         """The name of the class that declares each operation."""
         self.is_extended = bool(users_classes)
         """Whether the class or a base comes from a user."""
-        self.takes_turns = self.is_extended and getattr(cls, "_TAKES_TURNS", False)
+        self.takes_turns = self.is_extended and getattr(cls, "__takes_turns__", False)
         """Whether the rules of `wings/turns.py` apply."""
         self.users_read_chunks = False
         """Whether a user's rules read the chunks of files. The stage of `Operations` sets this, once the rules are compiled."""

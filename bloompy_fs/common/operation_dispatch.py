@@ -21,6 +21,7 @@ from bloompy.base.human_readable_text import did_you_mean
 from bloompy.errors import DeclarationError
 from bloompy.ir.equality_condition_classes import equal
 from bloompy.ir.nodes import Collection, Const, Expression, Field, Get, Method, Program, Python, RowVariable, Rule, Scan, Select
+from bloompy.program.private_names import our_name
 from bloompy_fs.common.catalog_folding import folded
 from bloompy_fs.common.declarations import operation_of
 from bloompy_fs.common.internal_proposals import TRANSACTIONS
@@ -87,9 +88,10 @@ def declared(cls: type[Operations], program: Program) -> Program:
     rules = naming(program, catalog.operations).rules
     needed = [*filter(None, (folded(rule, catalog) for rule in rules if rule.head not in unread))]
     of_tables = (rule for table in catalog.per_file.values() for rule in table.rules(program))
+    hooks = (our_name(program.by_name, name) for name in _HOOKS)
     openings = (name for name, declaration in cls._declared.items() if is_opening(declaration))
     # `bloompy check` must not take the collections of the dropped rules for mistakes.
-    idle = {rule.head for rule in rules}.difference(rule.head for rule in needed).union(_HOOKS, openings)
+    idle = {rule.head for rule in rules}.difference(rule.head for rule in needed).union(hooks, openings)
     collections = (attrs.evolve(collection, optional=True) if collection.name in idle else collection for collection in program.collections)
     program = attrs.evolve(program, collections=tuple(collections), rules=(*needed, *of_tables))
     if catalog.takes_turns:

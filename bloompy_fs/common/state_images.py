@@ -5,18 +5,21 @@ from __future__ import annotations
 import attrs
 
 from bloompy.ir.nodes import Program, Rule
+from bloompy.program.private_names import our_name
 from bloompy_paxos.snapshots import image_query
 from bloompy_paxos.state_tables import StateTables, tables_named
 
 
 def copying_state(cls: type[StateTables], program: Program) -> Program:
     """Add a rule for each table of the state, which copies it to `backup_cut_table` while `backup_cut_taken` has a row. This is a stage."""
-    span = program.by_name["backup_cut_table"].span
+    copies = our_name(program.by_name, "backup_cut_table")
+    trigger = our_name(program.by_name, "backup_cut_taken")
+    span = program.by_name[copies].span
     if f"{cls.LOG}.image" in program.by_name:
         names = {table for name in cls._state_names for table in tables_named(program, name, cls.LOG, span)}
     else:
         names = {collection.name for collection in program.collections if collection.durable}
-    queries = [image_query(program.by_name[name], "backup_cut_taken", span) for name in sorted(names)]
+    queries = [image_query(program.by_name[name], trigger, span) for name in sorted(names)]
     label = "BackingUp.copying_state"
-    rules = [Rule(label, number, "rule", "backup_cut_table", "<=", query, span=span) for number, query in enumerate(queries)]
+    rules = [Rule(label, number, "rule", copies, "<=", query, span=span) for number, query in enumerate(queries)]
     return attrs.evolve(program, rules=(*program.rules, *rules))

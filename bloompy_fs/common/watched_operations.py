@@ -16,6 +16,7 @@ from bloompy.analysis.ignored_rows import ignores_rows
 from bloompy.analysis.rule_authors import is_users_rule
 from bloompy.ir.nodes import Field, Program, Rule
 from bloompy.lang.rule_decorators import RuleMethod
+from bloompy.program.private_names import our_name
 from bloompy.program.rule_methods import method_scope_name
 from bloompy.user_code.ownership import is_our_file
 from bloompy_fs.common.internal_proposals import OWN_OPERATIONS
@@ -47,7 +48,7 @@ class RequestFlow:
             **dict.fromkeys(("decided", "queue", "decree"), logged),
             "write_outcome": attempted - catalog.reads,
             # The later ticks of a walk belong to its request, too.
-            "visit_need": frozenset({"rm", "summary", "fsck", "short"}),
+            our_name(program.by_name, "visit_need"): frozenset({"rm", "summary", "fsck", "short"}),
             "ready_read": catalog.reads,
             "found": attempted | logged,
         }

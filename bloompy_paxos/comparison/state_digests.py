@@ -18,6 +18,7 @@ from bloompy.engine.rows.tick_types import Commit, DurableChanges, PlainRow, Tic
 from bloompy.ir.nodes import Collection
 from bloompy.program import machine_of
 from bloompy.program.class_cache import cached_per_class
+from bloompy.program.private_names import our_name
 from bloompy.schema import Key
 from bloompy.stores.canonical_key_bytes import row_bytes
 from bloompy_paxos.state_tables import StateTables, state_tables
@@ -130,11 +131,14 @@ class StateDigests:
 
     def log_row(self, table: str, key: Key = ()) -> PlainRow | None:
         """Return a row of one of the log's tables, or None."""
-        return self._machine.evaluator.read(self._log_prefix + table).get(key)
+        return self._log_rows(table).get(key)
+
+    def _log_rows(self, table: str) -> Mapping[Key, PlainRow]:
+        return self._machine.evaluator.read(our_name(self._machine.program.by_name, self._log_prefix + table))
 
     def is_restoring(self) -> bool:
         """Return whether the last tick has replaced the state by a snapshot, or belongs to the installation of a large one."""
-        return any(self._machine.evaluator.read(self._log_prefix + name) for name in ("restoring", "installing_snapshot"))
+        return any(self._log_rows(name) for name in ("restoring", "installing_snapshot"))
 
     def _run_and_follow(self, batch: TickBatch, commit: Commit | None = None, *, recorded: bool = False) -> Tick:
         """Run a tick as `Machine.run` does. Then update the digests, or make a checkpoint."""

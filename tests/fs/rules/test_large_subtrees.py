@@ -30,6 +30,8 @@ class InOneTick(NameNode):
     def may_delay_entries_of(self, op: str) -> bool:
         return False
 
+    may_delay_entries_of.__override__ = True  # As `typing.override`, which Python 3.11 lacks. Otherwise our private helper would stay.
+
     @rule(override=True)
     def keep_tallies_for_quotas(self) -> None:
         pass

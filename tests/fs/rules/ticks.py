@@ -26,7 +26,7 @@ def lent(program: P, to: object) -> P:
 class Watched(NameNode):
     """The NameNode with what must always hold of it."""
 
-    _TAKES_TURNS = False
+    __takes_turns__ = False
 
     litter = scratch("fid")
 

@@ -54,7 +54,7 @@ class Replica(MultiPaxos):
     def introducing(self):
         """The members know each other, so introductions would only add states."""
 
-    @invariant
+    @invariant(override=True)
     def store_is_undisputed(self):
         """A model's node cannot stop. The log must be safe even if an accused replica runs on."""
 
