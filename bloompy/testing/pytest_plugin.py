@@ -36,7 +36,6 @@ from bloompy.errors import (
     NothingChecked,
     StatesMiscounted,
 )
-from bloompy.search.campaign import Campaign
 from bloompy.search.running import DECORATED, REPORT, Outcome, Plan, plan_of
 from bloompy.search.server_rules import warn_if_servers_changed
 from bloompy.sim.simulation import Simulation
@@ -44,7 +43,6 @@ from bloompy.sim.vacuity.failure_comparison import kind_of
 from bloompy.testing.decorated_tests import describes_model
 from bloompy.testing.entry import COLLECTED, SEARCH_FIXTURE
 from bloompy.testing.failure_pages import FailurePages
-from bloompy.testing.gc_freezing import freeze_after_first_test, freeze_once
 from bloompy.testing.rule_coverage import RuleCoverage, merged, summary
 from bloompy.testing.runner_session import Session, install_session
 from bloompy.testing.stale_regressions import stale_run_warnings
@@ -108,8 +106,6 @@ class PytestPlugin:
             return result
         finally:
             install_session(previous_session)
-            if is_ours:
-                freeze_after_first_test()
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_makereport(
@@ -152,11 +148,6 @@ class PytestPlugin:
             if interrupted:  # After Ctrl-C, pytest may never call `pytest_runtest_logreport` for this test.
                 self._campaigns.append((item.nodeid, kind, text))
 
-        def on_progress(status: object) -> None:
-            if isinstance(status, Campaign) and _is_decorated(item):
-                freeze_once()  # The first run has imported the servers, and compiled most rules.
-            self._show_progress(name, status)
-
         def stop(reason: str) -> None:
             item.session.shouldstop = reason
 
@@ -173,7 +164,7 @@ class PytestPlugin:
             test=(Path(item.path), item.nodeid),
             search=item.callspec.params.get(SEARCH_FIXTURE) if hasattr(item, "callspec") else None,
             archive_path=lambda: self._archive_path(item),
-            progress=on_progress,
+            progress=lambda status: self._show_progress(name, status),
             on_search_end=record_campaign,
             covered=lambda sentence: item.user_properties.append((_COVERED, sentence)),
             stop=stop,
