@@ -41,6 +41,9 @@ class DefaultCluster(LocalCluster):
     def _datanode_names(self) -> list[str]:
         return DATANODES
 
+    def _datanode_defaults(self) -> dict[str, float]:
+        return {}
+
     def _datanode_options(self) -> list[str]:
         return []
 

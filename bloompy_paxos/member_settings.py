@@ -19,12 +19,14 @@ from bloompy.machine import current_machine
 from bloompy.runtime.observing.health import Health
 from bloompy.transports.greeting import Greeting
 from bloompy.transports.tcp import TcpTransport
+from bloompy_paxos.param_checksums import ParamChecksums
 from bloompy_paxos.rules.state import ReplicatedState
 
 _LOG = logging.getLogger("bloompy.node")
 
 _CLOCK_NOISE_S = 0.05
 """A smaller difference between the wall clock and the monotonic clock does not count as a jump."""
+_OTHER_PARAMS = "has other values for your params"
 _OTHER_CODE = (
     "has other code under the same class names. That is safe only if it mends an error: a new command stops the replicas that lack it, "
     "and other results make their rows differ. Put such changes into a subclass with a new name"
@@ -32,7 +34,7 @@ _OTHER_CODE = (
 
 
 class _Settings(NamedTuple):
-    """The field `settings` of a greeting.
+    """The first numbers in the field `settings` of a greeting. Those of `ParamChecksums` follow, which release 0.4.0 skips.
 
     Attributes:
         session_retention_s: 0 at a NameNode, where only the leader's value counts.
@@ -55,6 +57,7 @@ class MemberSettings:
         retention_s = program.session_retention_s if isinstance(program, ReplicatedState) else 0
         edition = crc32(getattr(program.log, "code_edition", "").encode())
         self._own = _Settings(float(program.log.lease_s), float(retention_s), edition, sys.version_info.minor)
+        self._params = ParamChecksums(program)
         self._differences: dict[str, list[str]] = {}  # by replica
         self._short_leases: set[str] = set()  # the rows of `short_lease_peer`, which the table shows only after a tick
         self._last_clocks: tuple[float, float] | None = None  # the monotonic clock and the wall clock in the last round
@@ -62,7 +65,7 @@ class MemberSettings:
     def install(self, transport: TcpTransport) -> None:
         """Name the settings in the greeting of a transport that has not started, and compare those of its peers."""
         self._transport = transport
-        transport.greeting = evolve(transport.greeting, settings=tuple(self._own))
+        transport.greeting = evolve(transport.greeting, settings=(*self._own, *self._params.numbers))
         transport.greeting_listeners.append(self._greeted)
 
     def health(self) -> Health:
@@ -93,7 +96,8 @@ class MemberSettings:
         self._note_lease(address, other.lease_s)
         differences = list(self._describe(address, other, greeting))
         for text in differences:
-            if address in self._members() and text not in self._differences.get(address, ()):
+            # A replica that joins applies the log before it is a member, so its params matter at once.
+            if (address in self._members() or _OTHER_PARAMS in text) and text not in self._differences.get(address, ()):
                 _LOG.warning("%s: %s", self._program.me, text)
         self._differences[address] = differences
 
@@ -113,6 +117,8 @@ class MemberSettings:
         for name in ("lease_s", "session_retention_s"):
             if getattr(other, name) != getattr(own, name):
                 yield f"it has {name}={getattr(own, name):g}, but {address} has {getattr(other, name):g}; give all members the same value"
+        if names := ", ".join(self._params.differing((greeting.settings or ())[len(own) :])):
+            yield f"{address} {_OTHER_PARAMS} ({names}), so a write can make it differ; give all members the same values"
         own_greeting = self._transport.greeting
         is_comparable = other.python == own.python and greeting.version == own_greeting.version
         if is_comparable and {*greeting.features} == {*own_greeting.features} and other.edition != own.edition:

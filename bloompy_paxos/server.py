@@ -16,6 +16,7 @@ from attrs import asdict, evolve, frozen
 
 from bloompy.errors import BloomError, UsageError
 from bloompy.program.param_values import param_defaults
+from bloompy.program.user_params import chosen_defaults
 from bloompy.runtime.node import Node
 from bloompy.runtime.oversized_replies import report_oversized_replies
 from bloompy.stores.main_file_creation import has_data
@@ -141,7 +142,7 @@ def state_machine_name(program: type[ReplicatedState]) -> str:
 def _completed(program: type[ReplicatedState], parameters: dict[str, Any]) -> dict[str, Any]:
     """Check the params of the log. Add the timeouts of real servers, unless the caller or the class has chosen others."""
     usual = param_defaults(ReplicatedState)
-    chosen = {name: default for name, default in param_defaults(program).items() if default != usual.get(name)} | parameters
+    chosen = chosen_defaults(program) | parameters
     timeouts = {} if "election_s" in chosen else {name: seconds for name, seconds in RHYTHM.items() if name not in chosen}
     check_parameters({name: value for name, value in (timeouts | chosen).items() if name in usual})
     return timeouts | parameters

@@ -19,7 +19,10 @@ class Param:
         name: the name of the class attribute. It is empty until Python has created the class.
         private: whether to hide the value when a node records its ticks for replay. The recording then has only a hash.
         draw: for a `start_param`, the function that returns its value in a real node.
+        overrides: whether the author has said that this is the param of the same name in another class.
     """
+
+    overrides = False
 
     def __init__(self, default: Any, span: Span, private: bool = False, draw: Callable[[NodeStart], Any] | None = None) -> None:
         self.default = default
@@ -36,16 +39,20 @@ class Param:
         return f"<param {self.name} = {self.default!r}>"
 
 
-def param(default: T, *, private: bool = False) -> T:
+def param(default: T, *, private: bool = False, override: bool = False) -> T:
     """Declare a constant that each instance can set: `Program(name=value)`. Rules read it as `self.name`.
 
     Args:
         default: the value for instances that do not set the param.
         private: hide the value when a node records its ticks for replay. The recording then has only a keyed hash, as for a `private`
             column.
+        override: you mean the param of this name in one of bloompy's classes. Without it, you get a warning if your class declares such
+            a param again, and also reads it.
     """
+    declaration = Param(default, Span.of_caller(), private)
+    declaration.overrides = override
     # The declared return type is the type of the value, so that type checkers understand `self.name` in rules.
-    return Param(default, Span.of_caller(), private)  # type: ignore[return-value]
+    return declaration  # type: ignore[return-value]
 
 
 class NodeStart(NamedTuple):

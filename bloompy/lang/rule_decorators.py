@@ -89,7 +89,7 @@ def rule(function: Any = None, *, override: bool = False) -> RuleMethod | Callab
 
     Args:
         override: you replace an inherited method on purpose. Without it, you get a warning if you replace a method of one of bloompy's
-            classes, but fill none of the collections that it fills.
+            classes by other rules.
 
     Raises:
         DeclarationError: this is not a plain method, or it has `override=True` and overrides nothing.
@@ -104,10 +104,10 @@ def bootstrap(function: Any) -> RuleMethod: ...
 
 
 @overload
-def bootstrap(*, once: bool) -> Callable[[Any], RuleMethod]: ...
+def bootstrap(*, once: bool = False, override: bool = False) -> Callable[[Any], RuleMethod]: ...
 
 
-def bootstrap(function: Any = None, *, once: bool = False) -> RuleMethod | Callable[[Any], RuleMethod]:
+def bootstrap(function: Any = None, *, once: bool = False, override: bool = False) -> RuleMethod | Callable[[Any], RuleMethod]:
     """Mark a method whose rules run only in the first tick after each start. They can use `<=` and `<+`.
 
         @bootstrap(once=True)
@@ -117,11 +117,12 @@ def bootstrap(function: Any = None, *, once: bool = False) -> RuleMethod | Calla
     Args:
         once: run the rules only in the first tick of a new store. Use it for the first rows of durable tables: if you delete them, a
             restart does not bring them back. In all other respects, `@bootstrap(once=True)` works like `@migration`.
+        override: you replace an inherited method on purpose, as with `@rule`.
     """
     kind: MethodKind = "migration" if once else "bootstrap"
     if function is None:
-        return lambda method: _decorated(method, kind)
-    return _decorated(function, kind)
+        return lambda method: _decorated(method, kind, overrides=override)
+    return _decorated(function, kind, overrides=override)
 
 
 def migration(function: Any) -> RuleMethod:
@@ -143,15 +144,18 @@ def invariant(function: Any, /) -> RuleMethod: ...
 
 
 @overload
-def invariant(*, scope: InvariantScope) -> Callable[[Any], RuleMethod]: ...
+def invariant(*, scope: InvariantScope = "node", override: bool = False) -> Callable[[Any], RuleMethod]: ...
 
 
-def invariant(function: Any = None, /, *, scope: InvariantScope = "node") -> RuleMethod | Callable[[Any], RuleMethod]:
+def invariant(
+    function: Any = None, /, *, scope: InvariantScope = "node", override: bool = False
+) -> RuleMethod | Callable[[Any], RuleMethod]:
     """Mark a method whose queries must find nothing. If one finds a row, the tick fails with an InvariantViolation.
 
     Args:
         scope: "node" checks the rows of each node in every tick. "cluster" checks the rows of all nodes together, after every tick of any
             node, and only in simulations. With "cluster", each row has an extra key column in front: `at_node`, the address of its node.
+        override: you replace an inherited method on purpose, as with `@rule`.
 
     Raises:
         DeclarationError: there is no such scope.
@@ -159,8 +163,8 @@ def invariant(function: Any = None, /, *, scope: InvariantScope = "node") -> Rul
     if scope not in ("node", "cluster"):
         raise DeclarationError(f"@invariant has no scope {scope!r}", Span.of_caller(1), hint='write "node" or "cluster"')
     if function is None:
-        return lambda method: _decorated(method, "invariant", scope)
-    return _decorated(function, "invariant", scope)
+        return lambda method: _decorated(method, "invariant", scope, override)
+    return _decorated(function, "invariant", scope, override)
 
 
 def _decorated(function: Any, kind: MethodKind, scope: InvariantScope = "node", overrides: bool = False) -> RuleMethod:

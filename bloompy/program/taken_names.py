@@ -1,46 +1,95 @@
-"""Warns if a user's class takes the name of one of bloompy's rule methods."""
+"""Warns if a user's class takes the name of one of bloompy's params or rule methods, or a name that a server adds later."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import TYPE_CHECKING
+import sys
+import traceback
+import warnings
+from typing import Any
 
+from bloompy.base.notebook_cells import file_for_warnings
 from bloompy.base.source_span import Span
-from bloompy.lang.mistakes.suspicious_code import issue_warning
+from bloompy.declarations import Param
+from bloompy.lang.helper_methods import functions_of
 from bloompy.lang.rule_decorators import RuleMethod
-from bloompy.program.inheritance import span_of, written_name
+from bloompy.program.class_cache import cached_per_class
+from bloompy.program.inheritance import DECLARATIONS, span_of
+from bloompy.program.later_names import later_owner, sets_later_default
+from bloompy.program.private_names import is_ours, is_private
 from bloompy.program.rule_methods import compiled_method
+from bloompy.program.user_params import is_read_by_user, written_by_user
 from bloompy.user_code.ownership import is_our_file
 
-if TYPE_CHECKING:
-    from bloompy.program.class_protocol import ProgramClass
+_MEANT_TO_BE_REPLACED = {("Fair", "pools")}
+"""The rule methods that the manual of some release tells users to replace."""
 
 
-def warn_of_taken_names(cls: type[ProgramClass]) -> None:
-    """Warn of each name that the class seems to take by accident."""
-    for name, method in cls._declared.items():
-        if isinstance(method, RuleMethod) and method.scope == "node" and cls._owners[name] is cls:
-            for span, text in _accidental_overrides(cls, name, method):
-                issue_warning(method.function, span, text)
+def warn_of_taken_names(cls: type) -> None:
+    """Warn of each name that the class seems to take by accident, unless a base class has had that warning."""
+    users = written_by_user(cls)
+    told = {name for base in cls.__mro__[1:] if hasattr(base, "_declared") for name in _told_names(base)} if users else set()
+    for name in dict.fromkeys(name for base in users for name in vars(base) if not name.startswith("__") and name not in told):
+        authors = [base for base in users if name in vars(base)]
+        if text := _collision(cls, name, authors):
+            _told_names(cls).add(name)
+            _warn(vars(authors[0])[name], f"{authors[0].__name__}.{name} {text}")
 
 
-def _accidental_overrides(cls: type[ProgramClass], name: str, method: RuleMethod) -> Iterator[tuple[Span, str]]:
-    """Yield a warning if a user's method replaces one of bloompy's, and the two seem to have nothing in common but their name."""
-    if method.overrides or method.calls_super or is_our_file(method.function.__code__.co_filename):
+@cached_per_class
+def _told_names(cls: type) -> set[str]:
+    """Return the place where a class keeps the names of which it has warned."""
+    return set()
+
+
+def _collision(cls: type, name: str, authors: list[type]) -> str:
+    """Describe how the members that these classes of the user have under a name collide with ours. Return "" if they do not."""
+    members = [vars(author)[name] for author in authors]
+    if any(isinstance(member, Param | RuleMethod) and member.overrides for member in members):
+        return ""
+    member = members[0]
+    owner = next((base for base in cls.__mro__ if name in vars(base) and is_ours(base)), None)
+    if owner is None:
+        shape = later_owner(cls, name)
+        if not shape or sets_later_default(cls, name):
+            return ""
+        return f"collides with {shape}.{name}, which a server may add to this class. {_remedy(member)}"
+    ours = vars(owner)[name]
+    if member is ours or not isinstance(ours, Param | RuleMethod) or is_private(owner, name):
+        return ""
+    if isinstance(member, RuleMethod):
+        if (owner.__name__, name) in _MEANT_TO_BE_REPLACED or not _replaces_by_rules(name, authors):
+            return ""
+        return f"replaces {owner.__name__}.{name}, so the class loses its rules. {_remedy(member)}"
+    if isinstance(member, Param):
+        text = f"is also the param {owner.__name__}.{name}, so your code and bloompy's rules share one value. {_remedy(member)}"
+        return text if is_read_by_user(cls, name) else ""
+    return f"collides with {owner.__name__}.{name}. {_remedy(member)}"
+
+
+def _replaces_by_rules(name: str, authors: list[Any]) -> bool:
+    """Return whether the method that drops our rules has rules itself. An empty method can have no other purpose than to drop them."""
+    dropping = [author for author in authors if isinstance(method := vars(author)[name], RuleMethod) and not method.calls_super]
+    return bool(dropping) and bool(compiled_method(dropping[-1], name).rules)
+
+
+def _remedy(member: object) -> str:
+    if isinstance(member, Param):
+        mark = "param(…, override=True)"
+    elif isinstance(member, RuleMethod) and member.kind != "migration":
+        mark = f"@{member.kind}(override=True)"
+    else:
+        return "Give yours another name."
+    return f"Give yours another name. If you mean bloompy's, write {mark}."
+
+
+def _warn(member: object, text: str) -> None:
+    """Issue a warning at the line of a member. A constant has none, so its warning points to the class statement."""
+    if isinstance(member, DECLARATIONS):
+        span = span_of(member)
+    elif functions := functions_of(member):
+        span = Span.of_code(functions[-1].__code__)
+    else:
+        files = (frame.f_code.co_filename for frame, _ in traceback.walk_stack(sys._getframe()))
+        warnings.warn(text, SyntaxWarning, stacklevel=next((level for level, file in enumerate(files, 1) if not is_our_file(file)), 1))
         return
-    base = next((base for base in cls.__mro__[1:] if isinstance(vars(base).get(name), RuleMethod)), None)
-    if base is None or not is_our_file(vars(base)[name].function.__code__.co_filename):
-        return
-    filled = _filled_by(cls, name)
-    lost = _filled_by(base, name)
-    if filled and lost and filled.isdisjoint(lost):
-        loss = ", ".join(sorted(collection or "an invariant" for collection in lost))
-        mark = " To replace them on purpose, write @rule(override=True)." if method.kind == "rule" else ""
-        text = f"{cls.__name__}.{name} replaces {base.__name__}.{name}, so the class loses its rules for {loss}. "
-        yield span_of(method), f"{text}Give your method another name.{mark}"
-
-
-def _filled_by(cls: type[ProgramClass], name: str) -> set[str]:
-    """Return the collections that a method fills, also through `super()`, without its temporaries. An invariant fills ""."""
-    rules = (rule for key in cls._declared if written_name(key) == name for rule in compiled_method(cls, key).rules)
-    return {rule.head for rule in rules if rule.operator != "=" or not rule.head}
+    warnings.warn_explicit(text, SyntaxWarning, file_for_warnings(span.file), span.line)

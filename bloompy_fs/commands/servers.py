@@ -207,7 +207,11 @@ def datanode_command(
         listen = own_address([member for group in groups(address) for member in group])
         if not typed("address"):  # An address in the configuration belongs to another server, which has a fixed port.
             ports["address"] = None
-    settings |= {"host": host, "rack": rack, "heartbeat_s": heartbeat_s, "web": web, "name": serving.name, **ports}
+    for name, value in (("rack", rack), ("heartbeat_s", heartbeat_s)):
+        # The default of an option must not overrule that of the user's class.
+        if click.get_current_context().get_parameter_source(name) is not ParameterSource.DEFAULT:
+            settings[name] = value
+    settings |= {"host": host, "web": web, "name": serving.name, **ports}
     server = DataNodeServer(address, data_dir, listen, secret, program=program, retire=retire, **settings)
 
     def announce(started: DataNodeServer) -> None:

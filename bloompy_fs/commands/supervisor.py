@@ -155,9 +155,14 @@ class ServedDirectory(LocalCluster):
         existing_count = len(self._existing_datanodes())
         default_count = 0 if existing_count else DATANODES
         self._count = max(self._count or default_count, existing_count)
+
+    def _namenode_defaults(self) -> dict[str, Any]:
         # Cap the replicas at the number of DataNodes. Otherwise a file that asks for 3 replicas would stay under-replicated forever on a
         # single DataNode.
-        self._parameters.setdefault("most_replicas", self._count)
+        return {"most_replicas": self._count}
+
+    def _datanode_defaults(self) -> dict[str, Any]:
+        return {"heartbeat_s": HEARTBEAT_S}
 
     def _acquire_lock(self, name: str, timeout_s: float) -> IO[str]:
         """Lock the file `name` in the directory, and return the open file. Raise UsageError if the lock is not free within `timeout_s`.
@@ -285,7 +290,7 @@ class ServedDirectory(LocalCluster):
         """
         listen = join_address(split_address(self._addresses()[0])[0], 0)
         shared = {name: value for name, value in self._parameters.items() if name == "profile"}
-        return ["--listen", listen, "--heartbeat-s", str(HEARTBEAT_S), *settings_options(shared)]
+        return ["--listen", listen, *settings_options(shared)]
 
     def _joined(self) -> int:
         """Return how many DataNodes have joined. Suppress the client's warnings meanwhile, because timeouts are normal during startup."""

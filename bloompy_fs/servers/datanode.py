@@ -25,6 +25,7 @@ from bloompy.base.traceback_logger import traceback_logger
 from bloompy.errors import UsageError
 from bloompy.machine import current_machine
 from bloompy.monitoring.health import HEALTHY
+from bloompy.program.param_values import param_defaults
 from bloompy.runtime.node import Node
 from bloompy.runtime.not_running import set_at_start
 from bloompy.runtime.observing.disk_watch import DiskWatch
@@ -46,7 +47,6 @@ from bloompy_fs.dataport.connection import listening
 from bloompy_fs.dataport.scanner import ChunkScanner
 from bloompy_fs.dataport.server import DataPortEvents, DataPortServer
 from bloompy_fs.hdfs.user_authentication import WebHdfsTickets
-from bloompy_fs.placement import DEFAULT_RACK
 from bloompy_fs.rules.datanode import DataNode
 from bloompy_fs.rules.wings.datanode_key import DataNodeWithKey
 from bloompy_fs.servers.errors import ClusterMismatch
@@ -80,7 +80,7 @@ class DataNodeServer:
         secret: the secret of the cluster, or a list of two while it is being changed. Hosts other than loopback need a secret or TLS.
         host: name of the machine, so that clients and tasks find data near them.
         rack: rack of the machine, such as "/hall/rack3". The replicas of a chunk are on two racks, if there are two.
-        heartbeat_s: seconds between heartbeats.
+        heartbeat_s: seconds between heartbeats, by default 3. For this, `host` and `rack`, your `program` can declare other defaults.
         scrub_s: seconds between two scans that read and verify all chunks; None: verify a chunk only when it is read.
         timeout_s: how long to wait for each packet of data.
         look_s: seconds between two checks that all chunk files exist and are unchanged; None: never check.
@@ -121,8 +121,8 @@ class DataNodeServer:
         secret: Secret = None,
         *,
         host: str | None = None,
-        rack: str = DEFAULT_RACK,
-        heartbeat_s: float = 3.0,
+        rack: str | None = None,
+        heartbeat_s: float | None = None,
         scrub_s: float | None = 7 * 24 * 3_600.0,
         timeout_s: float = 30.0,
         look_s: float | None = 30.0,
@@ -160,15 +160,16 @@ class DataNodeServer:
         self._web_address = web_address
         if web_address and web is None:
             raise UsageError("--web-address names a port that this DataNode does not open", hint="also give --web HOST:PORT")
-        self.host = host or self._machine.host_name()
-        self.rack = rack_of(rack)
-        self._heartbeat_s = heartbeat_s
         self._scrub_s = scrub_s
         self._timeout_s = timeout_s
         self._secret = credentials_of(secret, tls)
         if self._secret.tls is not None:
             self._secret.tls.check_serves()
         self._rules = datanode_class(program, uses_tls=self._secret.tls is not None)
+        defaults = param_defaults(self._rules)
+        self.host: str = host or defaults["host"] or self._machine.host_name()
+        self.rack = rack_of(defaults["rack"] if rack is None else rack)
+        self._heartbeat_s: float = defaults["heartbeat_s"] if heartbeat_s is None else heartbeat_s
         self._limits = connection_limits(pop_max_connections(program, parameters))
         self._extensions = store_extensions(program, retire)
         limits = {"look_s": look_s, "scrub_s": scrub_s, "scrub_bytes_per_s": scrub_bytes_per_s, "timeout_s": timeout_s}

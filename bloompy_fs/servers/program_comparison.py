@@ -1,4 +1,4 @@
-"""Compares the user's classes and params among the NameNodes of a file system. Digests compare only the states within one log."""
+"""Compares the user's classes and params among the partitions of a file system. Digests compare only the states within one log."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from bloompy_fs.common.division import METHOD
 from bloompy_fs.common.partition_labels import label_in, label_of
 from bloompy_fs.rules.namenode import NameNode
 from bloompy_fs.servers.store_owner import NameNodeStoreOwner
-from bloompy_paxos.class_features import CLASS, users_classes
+from bloompy_paxos.class_features import users_classes
 from bloompy_paxos.program_checks import added_params
 
 log = logging.getLogger(__name__)
@@ -31,7 +31,7 @@ _PARAM_HASHES = 2**16
 
 
 class ProgramComparison:
-    """Warns of a NameNode with other classes or params, and keeps a replica from starting beside one that divides the files otherwise."""
+    """Warns of a partition with other classes or params, and keeps a replica from starting beside one that divides the files otherwise."""
 
     def __init__(self, node: Node[Any], owner: NameNodeStoreOwner, program: type[NameNode] | None) -> None:
         self._node = node
@@ -71,15 +71,12 @@ class ProgramComparison:
             log.warning("%s, so it may answer otherwise; give all NameNodes the same --program and --set", difference)
 
     def _difference(self, address: str, greeting: Greeting) -> str:
-        """Describe a peer whose hash differs from ours. Return "" if that does no harm."""
+        """Describe a peer whose hash differs from ours. Return "" if it belongs to our partition."""
         label = label_in(greeting.features)
-        other_values = f"other values for your params ({', '.join(self._param_names) or 'none here'})"
-        if label is not None and label != self._label:
-            text = f"partition {label.number} at {address} has other classes than this one ({', '.join(self._class_names) or 'none'})"
-            return f"{text}, or {other_values}" if self._class_names else text
-        # Replicas may differ in their classes, because the group uses a class only once all have it.
-        class_names = {feature.removeprefix(CLASS) for feature in greeting.features if feature.startswith(CLASS)}
-        return f"the replica at {address} has {other_values}" if class_names == {*self._class_names} else ""
+        if label is None or label == self._label:
+            return ""  # `MemberSettings` compares the replicas of one partition.
+        text = f"partition {label.number} at {address} has other classes than this one ({', '.join(self._class_names) or 'none'})"
+        return f"{text}, or other values for your params ({', '.join(self._param_names) or 'none here'})" if self._class_names else text
 
 
 def _public_params(program: type[NameNode]) -> list[str]:

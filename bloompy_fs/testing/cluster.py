@@ -54,8 +54,11 @@ class HdfsCluster(LocalCluster):
         for name in ("hdfs", "web"):
             if not options.get(name, True):
                 raise UsageError(f"an HdfsCluster cannot have {name}={options[name]!r}", hint="leave that out, or use a LocalCluster")
-        defaults: dict[str, Any] = {"hdfs": True, "web": True, "secret": "", "most_replicas": datanodes, **_LONG_TIMEOUTS}
+        defaults: dict[str, Any] = {"hdfs": True, "web": True, "secret": ""}
         super().__init__(datanodes, namenodes=namenodes, processes=processes, **(defaults | options))
+
+    def _namenode_defaults(self) -> dict[str, Any]:
+        return {**super()._namenode_defaults(), "most_replicas": self._count, **_LONG_TIMEOUTS}
 
     def _start(self) -> None:
         super()._start()

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 import click
+from click.core import ParameterSource
 
 from bloompy.tools.credential_options import server_secret_option
 from bloompy.tools.options import typed
@@ -56,6 +57,7 @@ def jobtracker_command(
     With --group, one member leads, and the others are hot standbys. Give TaskTrackers and clients the group's address as --jobtracker.
     """
     from bloompy.monitoring.health import Health
+    from bloompy.program.user_params import chosen_defaults
     from bloompy.tools.run_command import check_member_options
     from bloompy.tools.serving.private_directories import with_privacy_warning
     from bloompy.transports.addresses import is_unspecified, split_address
@@ -66,7 +68,12 @@ def jobtracker_command(
 
     if submitters and tls_in(require_secret(secret)) is None:
         raise click.UsageError("--submitter needs --tls: without certificates, everybody who has the secret may submit jobs")
-    parameters = {**scheduling, "secret": require_secret(secret), "submitters": submitters, "expiry_s": expiry_s}
+    parameters = {**scheduling, "secret": require_secret(secret)}
+    # The default of an option must not overrule that of the user's program or policy.
+    chosen = {name for choice in scheduling.values() if isinstance(choice, type) for name in chosen_defaults(choice)}
+    for name, value in (("submitters", submitters), ("expiry_s", expiry_s)):
+        if name not in chosen or click.get_current_context().get_parameter_source(name) is not ParameterSource.DEFAULT:
+            parameters[name] = value
     place: dict[str, Any] = {}
     if group is None:
         if typed("joins", "adopt"):
@@ -77,7 +84,9 @@ def jobtracker_command(
             told_host(listen, address)
         # Derive the first job id from the clock, so that a restart does not reuse ids. TaskTrackers may still know the jobs of the previous
         # JobTracker.
-        program = make_jobtracker(**parameters, first_job=int(time.time()) * 20)
+        if "first_job" not in chosen:
+            parameters["first_job"] = int(time.time()) * 20
+        program = make_jobtracker(**parameters)
     else:
         if "/" in group or ";" in group:
             raise click.UsageError(f"--group {group} has several partitions, but a JobTracker has one: separate its members by commas")

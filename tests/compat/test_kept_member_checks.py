@@ -1,8 +1,10 @@
-"""Tombstones, reports of votes and the settings in a greeting keep the formats of release 0.4.0."""
+"""Tombstones, reports of votes and the settings in a greeting keep their formats."""
 
 from msgspec import msgpack
 
+from bloompy import Bloom, param
 from bloompy.transports.authentication_handshake import Hello
+from bloompy_paxos.param_checksums import ParamChecksums
 from bloompy_paxos.tombstones import EARLIEST_TIME, KEPT_TOMBSTONES, TOMBSTONES
 from bloompy_paxos.vote_reports import VoteReport
 
@@ -21,3 +23,11 @@ def test_a_greeting_is_read():
     assert (greeting.settings, greeting.witnessed) == ((0.5, 3600.0, 0, 11), ((7, 9),))
     of_partition = msgpack.decode(msgpack.encode([*earlier_fields, None, [], ["store 1:0a1b2c3d"], [5, 0]]), type=Hello).greeting()
     assert (of_partition.stores, of_partition.program_hashes) == (("store 1:0a1b2c3d",), (5, 0))
+
+
+def test_the_checksums_of_params_are_those_of_release_0_5():
+    class Expiring(Bloom):
+        lifetime_s = param(60.0)
+        limits = param({"ann": [1, 2], "bob": {"x", "y"}})
+
+    assert ParamChecksums(Expiring()).numbers == (370979842, 218520929)

@@ -28,7 +28,7 @@ class Journal(ReplicatedKeyValueStore, state="written"):
     def fits(self, kind, command):
         return command == ("count", "") or (super().fits(kind, command) and command[-1] != "rude")
 
-    @rule
+    @rule(override=True)
     def through_the_log(self):
         super().through_the_log()
         self.written <+ ((c.request, c.command[1]) for c in self.command)

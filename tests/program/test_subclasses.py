@@ -235,7 +235,7 @@ def test_a_replacement_must_be_a_subclass_of_every_module_that_it_replaces():
 
 
 def test_only_a_stray_name_gets_a_warning():
-    with pytest.warns(SyntaxWarning, match="Stray.remembering replaces ReplicatedState.remembering, so the class loses its rules for"):
+    with pytest.warns(SyntaxWarning, match="Stray.remembering replaces ReplicatedState.remembering, so the class loses its rules"):
 
         class Stray(ReplicatedState):
             seen = table("command")
@@ -262,6 +262,6 @@ def test_only_a_stray_name_gets_a_warning():
             def reporting(self):
                 """This replica does not tell its status."""
 
-            @rule
+            @rule(override=True)
             def reading(self):
                 self.asking <- self.asking
