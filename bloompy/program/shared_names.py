@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import ast
 from collections.abc import Iterator, Mapping
+from inspect import getattr_static
 from types import FunctionType
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias, TypeVar
 
@@ -57,15 +58,14 @@ def shared_names(cls: type[ProgramClass]) -> dict[str, SharedName]:
     shared = {}
     for name in sorted(taken_names(cls, classes)):
         members = {means_ours(base, name): vars(base)[name] for base in reversed(classes) if name in vars(base)}
-        shared[name] = SharedName(members[True], members[False], _is_pinned(name, members[True], members[False]))
+        shared[name] = SharedName(members[True], members[False], _is_pinned(members[True], members[False]))
     for prefix, module in modules_of(cls).items():
         shared |= {f"{prefix}.{name}": members for name, members in shared_names(module.program).items()}
     return shared
 
 
-def _is_pinned(name: str, ours: object, users: object) -> bool:
-    # By convention, a node sends `…_goes_on` only to itself.
-    return not isinstance(users, Collection) or (_is_known_outside(ours) and not name.endswith("_goes_on"))
+def _is_pinned(ours: object, users: object) -> bool:
+    return not isinstance(users, Collection) or _is_known_outside(ours)
 
 
 def _is_known_outside(member: object) -> bool:
@@ -197,9 +197,14 @@ class _Uncompiled:
 def class_in_view(cls: type[ProgramClass], view: View) -> type[ProgramClass]:
     """Return a class that passes for `cls`, and whose attributes are those of a view. Rules read constants and helpers from it."""
     members = {name: shared.ours if name in view else shared.users for name, shared in shared_names(cls).items() if "." not in name}
-    if not members:
+    if not view and all(getattr_static(cls, name) is member for name, member in members.items()):
         return cls
-    namespace = {"__module__": cls.__module__, "__qualname__": cls.__qualname__, "_declared": values_in_view(cls._declared, view)}
+    namespace: dict[str, object] = {
+        "__module__": cls.__module__,
+        "__qualname__": cls.__qualname__,
+        "_declared": values_in_view(cls._declared, view),
+    }
+    namespace["__class__"] = cls  # Some helpers analyse the program of `self.__class__`.
     return type(cls.__name__, (_Uncompiled, cls), members | namespace)
 
 

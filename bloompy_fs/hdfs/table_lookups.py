@@ -22,7 +22,7 @@ def path_to(program: Any, fid: int) -> str:
 
 def files_with(program: Any, chunk: int) -> list[int]:
     """Return the ids of the files that have a chunk. Only in a `SharingNameNode` can there be several."""
-    if hasattr(program, "_SHARES_CHUNKS"):
+    if hasattr(program, "__shares_chunks__"):
         return [fid for _, fid, _ in program.chunk_uses[chunk].uses]
     owner = program.owner.get(chunk)
     return [] if owner is None else [owner.fid]

@@ -26,6 +26,7 @@ from bloompy.errors import UsageError
 from bloompy.machine import current_machine
 from bloompy.monitoring.health import HEALTHY
 from bloompy.program.param_values import param_defaults
+from bloompy.program.private_names import our_member
 from bloompy.runtime.node import Node
 from bloompy.runtime.not_running import set_at_start
 from bloompy.runtime.observing.disk_watch import DiskWatch
@@ -380,7 +381,7 @@ class DataNodeServer:
 
             return report
 
-        batcher = ReportBatcher(while_running(lambda: program.report_nudge.insert(("written",))))
+        batcher = ReportBatcher(while_running(lambda: our_member(program, "report_nudge").insert(("written",))))
 
         def note_intact(chunk: int, length: int) -> None:
             chunk_lengths[chunk] = length
@@ -389,7 +390,7 @@ class DataNodeServer:
 
         def stored(chunk: int, length: int) -> None:
             note_intact(chunk, length)
-            program.report_nudge.insert(("stored",))
+            our_member(program, "report_nudge").insert(("stored",))
 
         def written(chunk: int, length: int) -> None:
             # A rename may take the file to another partition, which has not seen the commit, and so needs the report.
@@ -409,13 +410,13 @@ class DataNodeServer:
             damaged_chunks.discard(chunk)
             program.local.delete(chunk)
             program.vanished.insert((chunk,))
-            program.report_nudge.insert(("gone",))
+            our_member(program, "report_nudge").insert(("gone",))
 
         def damaged(chunk: int, length: int) -> None:
             chunk_lengths[chunk] = length
             damaged_chunks.add(chunk)
             program.local.upsert((chunk, length, "corrupt"))
-            program.report_nudge.insert(("corrupt",))
+            our_member(program, "report_nudge").insert(("corrupt",))
 
         callbacks: list[Callable[..., None]] = [stored, checked, gone, damaged, written]
         return DataPortEvents(*map(while_running, callbacks))

@@ -16,7 +16,7 @@ _MOST_PATHS = 5
 def check_can_share(program: type[Any], tables: Mapping[str, Sequence[Any]], source: object) -> None:
     """Raise StoreError if files share chunks in the tables of the store or backup `source`, but the class is not a `SharingNameNode`."""
     chunks = tables.get("fchunk", ())  # Its rows are (fid, seq, chunk, length).
-    if hasattr(program, "_SHARES_CHUNKS") or len(set(map(itemgetter(2), chunks))) == len(chunks):
+    if hasattr(program, "__shares_chunks__") or len(set(map(itemgetter(2), chunks))) == len(chunks):
         return
     uses = Counter(map(itemgetter(2), chunks))
     fids = sorted({fid for fid, _, chunk, _ in chunks if uses[chunk] > 1})

@@ -15,6 +15,7 @@ import msgspec
 
 from bloompy.errors import UsageError
 from bloompy.program import machine_of
+from bloompy.program.private_names import our_member
 from bloompy_mr.errors import JobError
 from bloompy_mr.jobs.job_signing import sign
 from bloompy_mr.jobs.user_values import plain_job_values, values_in
@@ -206,8 +207,8 @@ class Simulator:
         for submission in sorted(self._arrivals):
             self._machine.deliver("submit", submission)
             self._receive(self.jobtracker.tick(now=self._agenda.now).sent)
-            self.jobtracker.matching_pause.insert("arrivals")
-        self.jobtracker.matching_pause.delete("arrivals")
+            our_member(self.jobtracker, "matching_pause").insert("arrivals")
+        our_member(self.jobtracker, "matching_pause").delete("arrivals")
         self._arrivals.clear()
 
     def _tick(self) -> None:

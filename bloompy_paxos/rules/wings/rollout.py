@@ -34,7 +34,7 @@ class Rollout(ReplicatedState):
         if super().fits(kind, command):
             return True
         # `ReplicatedState` accepts every command, but no group runs it without a subclass.
-        extensions = (cls for cls in users_classes(type(self)) if ReplicatedState not in cls.__bases__)
+        extensions = (cls for cls in users_classes(self.__class__) if ReplicatedState not in cls.__bases__)
         return any(_fits_below(self, cls, kind, command) for cls in extensions)
 
     def refusal(self, kind: str, command: Any, session: str) -> str:
@@ -43,7 +43,7 @@ class Rollout(ReplicatedState):
 
     def needs_class(self, feature: str, kind: str, command: Any) -> bool:
         """Return whether a feature stands for the class that introduces this request."""
-        classes = (cls for cls in users_classes(type(self)) if class_feature(cls) == feature)
+        classes = (cls for cls in users_classes(self.__class__) if class_feature(cls) == feature)
         return any(_fits_from(self, cls, kind, command) and not _fits_below(self, cls, kind, command) for cls in classes)
 
     @rule
@@ -73,25 +73,29 @@ class Rollout(ReplicatedState):
 
     @rule
     def retrying_failed_adoptions(self) -> None:
-        self.failed_adoption <+- ((d.session.removeprefix(ADOPTION), d.error, self.now, False) for d in self.log.failed_decree
-                                  if d.command is None)
+        self.failed_adoption < +-(
+            (d.session.removeprefix(ADOPTION), d.error, self.now, False) for d in self.log.failed_decree if d.command is None
+        )
         # A retry holds back the writes of its moment. It needs a write in between, so that retries cannot hold back all of them.
-        self.failed_adoption <+- (row(f, may_pass=True) for f in self.failed_adoption(may_pass=False) if self.command)
-        self.retried_adoption <= (row(f) for b in self.before_class for f in self.failed_adoption(b.feature, may_pass=True)
-                                  if self.log.leading and not self.adoption.awaited(feature=f.feature)
-                                  and not 0 <= self.now - f.since < ADOPTION_RETRY_S)
+        self.failed_adoption < +-(row(f, may_pass=True) for f in self.failed_adoption(may_pass=False) if self.command)
+        self.retried_adoption <= (
+            row(f)
+            for b in self.before_class
+            for f in self.failed_adoption(b.feature, may_pass=True)
+            if self.log.leading and not self.adoption.awaited(feature=f.feature) and not 0 <= self.now - f.since < ADOPTION_RETRY_S
+        )
         self.log.propose <= ((ADOPTION + r.feature, 0, None) for r in self.retried_adoption)
-        self.failed_adoption <- self.retried_adoption
+        self.failed_adoption < -self.retried_adoption
 
 
 def _fits_from(program: Any, cls: type, kind: str, command: Any) -> bool:
     """Return whether `cls` and the classes after it in the MRO accept a request. `super` binds any kind of method."""
-    classes: tuple[Any, ...] = type(program).__mro__
+    classes: tuple[Any, ...] = program.__class__.__mro__
     return bool(super(classes[classes.index(cls) - 1], program).fits(kind, command))
 
 
 def _fits_below(program: Any, cls: type, kind: str, command: Any) -> bool:
     """Return whether the program accepts a request without `cls`. The plain mixins right after `cls` count as a part of it."""
-    classes = type(program).__mro__
+    classes = program.__class__.__mro__
     next_program = next(base for base in classes[classes.index(cls) + 1 :] if issubclass(base, Bloom))
     return _fits_from(program, next_program, kind, command)
