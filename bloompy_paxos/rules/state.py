@@ -122,20 +122,8 @@ class ReplicatedState(Snapshots, CommandClasses, Service, state=("answered", "se
     sweep = periodic(sweep_s)
 
     # The log that orders the commands.
-    log = module(
-        MultiPaxos,
-        members=members,
-        pulse_s=pulse_s,
-        election_s=election_s,
-        window=window,
-        keep=keep,
-        lease_s=lease_s,
-        keep_bytes=keep_bytes,
-        keep_s=keep_s,
-        drift=drift,
-        batch_commands=batch_commands,
-        piece_bytes=piece_bytes,
-    )
+    log = module(MultiPaxos, members=members, pulse_s=pulse_s, election_s=election_s, window=window, keep=keep, lease_s=lease_s,
+                 keep_bytes=keep_bytes, keep_s=keep_s, drift=drift, batch_commands=batch_commands, piece_bytes=piece_bytes)
     # Decides when the group begins to use the features of a new version.
     adoption = module(Adoption, features=log_features)
 
@@ -216,12 +204,8 @@ class ReplicatedState(Snapshots, CommandClasses, Service, state=("answered", "se
         """
         if kind != "member":
             return kind in ("write", "read", "stale")
-        return (
-            isinstance(command, tuple)
-            and len(command) == 2
-            and command[0] in ("add-member", "remove-member")
-            and isinstance(command[1], str)
-        )
+        return (isinstance(command, tuple) and len(command) == 2 and command[0] in ("add-member", "remove-member")
+                and isinstance(command[1], str))
 
     def feature_of(self, command: Any) -> str:
         """Return the feature from `log_features` that a command needs, or "".
@@ -259,38 +243,26 @@ class ReplicatedState(Snapshots, CommandClasses, Service, state=("answered", "se
         # Every replica rejects bad requests at once, before they can reach the log.
         judged = (row(r, code=self.refusal(r.kind, r.command, r.session)) for r in self.request)
         self.refused <= (row(r) for r in judged if r.code)
-        self.reply < ~(row(r, replica=self.me, result=None) for r in self.refused if r.code)
+        self.reply <~ (row(r, replica=self.me, result=None) for r in self.refused if r.code)
         # The leader handles the valid requests, and a follower forwards them to the leader. Stale reads are not forwarded, because any
         # replica may answer them.
         self.led <= (row(r) for r in self.request if self.log.leading and r not in self.refused and r not in self.answered)
-        self.request < ~(
-            row(r, replica=x.address)
-            for r in self.request
-            for x in self.log.leader
-            if x.address != self.me and r.kind != "stale" and not self.log.leading and r not in self.refused
-        )
+        self.request <~ (row(r, replica=x.address) for r in self.request for x in self.log.leader
+                         if x.address != self.me and r.kind != "stale" and not self.log.leading and r not in self.refused)
 
         # The leader proposes each write. The entry also names the client, so that a later leader can reply.
         # The log drops the copies of a write that it still has. A copy that comes after the client has acknowledged it is dropped here.
         # While the disk is low on space (`cramped`), the leader drops the writes that need space, and their clients retry.
-        self.log.propose <= (
-            row(r, command=(r.client, r.acked, r.kind, r.command))
-            for r in self.led(kind="write")
-            if r not in self.premature and not (self.log.cramped and self.needs_room(r.command)) and r.number >= self.session[r].acked
-        )
+        self.log.propose <= (row(r, command=(r.client, r.acked, r.kind, r.command)) for r in self.led(kind="write")
+                             if r not in self.premature and not (self.log.cramped and self.needs_room(r.command))
+                             and r.number >= self.session[r].acked)
         # If the shortage lasts (`full`), such writes get an error.
-        self.reply < ~(
-            row(r, replica=self.me, code="ENOSPC", result=None)
-            for f in self.log.full
-            for r in self.led(kind="write")
-            if self.needs_room(r.command) and r.number >= self.session[r].acked
-        )
+        self.reply <~ (row(r, replica=self.me, code="ENOSPC", result=None) for f in self.log.full for r in self.led(kind="write")
+                       if self.needs_room(r.command) and r.number >= self.session[r].acked)
         # A membership change goes to a separate input of the log: "add-member" becomes "add", and "remove-member" becomes "remove".
-        self.log.reconfigure <= (
-            row(r, change=(r.command[0].removesuffix("-member"), r.command[1]), command=(r.client, r.acked, r.kind, r.command))
-            for r in self.led(kind="member")
-            if r.number >= self.session[r].acked
-        )
+        self.log.reconfigure <= (row(r, change=(r.command[0].removesuffix("-member"), r.command[1]),
+                                     command=(r.client, r.acked, r.kind, r.command)) for r in self.led(kind="member")
+                                 if r.number >= self.session[r].acked)
 
     @rule
     def applying(self) -> None:
@@ -299,98 +271,71 @@ class ReplicatedState(Snapshots, CommandClasses, Service, state=("answered", "se
         # Skip duplicates: a duplicate has a stored answer, or its client has already acknowledged the answer.
         # Stop the replica if it does not understand a client's command.
         # An entry without a client comes from the program itself, and need not pass `fits`.
-        self.entry <= (
-            row(d, client=client, acked=acked, kind=kind, command=command)
-            for d in self.log.decree
-            if d.command is not None
-            for client, acked, kind, command in [d.command]
-            if kind != "sweep"
-            and d not in self.answered
-            and d.number >= self.session[d].acked
-            and (not client or self.fits(kind, command) or stop_at_command(command))
-        )
+        self.entry <= (row(d, client=client, acked=acked, kind=kind, command=command)
+                       for d in self.log.decree if d.command is not None for client, acked, kind, command in [d.command]
+                       if kind != "sweep" and d not in self.answered and d.number >= self.session[d].acked
+                       and (not client or self.fits(kind, command) or stop_at_command(command)))
         # The subclass sees only the writes. The log itself has carried out the membership changes.
         self.command <= (row(e, request=e.index) for e in self.entry(kind="write"))
 
     @rule
     def answering(self) -> None:
         # Every replica stores the result, so that any of them can answer a retry. Only the leader replies now.
-        self.answered < +(row(e, code="", result=self.result[e.index].result) for e in self.entry)
-        self.reply < ~(
-            row(e, replica=self.me, code="", result=self.answer_to(e.command, self.result[e.index].result))
-            for e in self.entry
-            if self.log.leading
-        )
+        self.answered <+ (row(e, code="", result=self.result[e.index].result) for e in self.entry)
+        self.reply <~ (row(e, replica=self.me, code="", result=self.answer_to(e.command, self.result[e.index].result))
+                       for e in self.entry if self.log.leading)
         # If the log has given up a membership change, send its error to the client.
-        self.reply < ~(row(d, client=d.command[0], replica=self.me, result=None) for d in self.log.declined)
+        self.reply <~ (row(d, client=d.command[0], replica=self.me, result=None) for d in self.log.declined)
         # Answer a retry from the stored result, without applying the command again.
-        self.reply < ~(
-            row(r, a, replica=self.me, result=self.answer_to(r.command, a.result)) for r in self.request for a in self.answered(r)
-        )
+        self.reply <~ (row(r, a, replica=self.me, result=self.answer_to(r.command, a.result)) for r in self.request
+                       for a in self.answered(r))
 
     @rule
     def reading(self) -> None:
         # The leader asks the log when a linearizable read is safe, and keeps the read in `asking` until then.
         # A copy must not begin that wait again.
         self.log.read <= (row(id=(r.session, r.number)) for r in self.led(kind="read") if not self.asking(request=(r.session, r.number)))
-        self.asking < +-(
-            row(r, request=(r.session, r.number)) for r in self.led(kind="read") if not self.asking(request=(r.session, r.number))
-        )
-        self.asked <= (
-            row(a, session=session, number=number) for x in self.log.readable for a in self.asking(x.id) for session, number in [x.id]
-        )
+        self.asking <+- (row(r, request=(r.session, r.number)) for r in self.led(kind="read")
+                         if not self.asking(request=(r.session, r.number)))
+        self.asked <= (row(a, session=session, number=number) for x in self.log.readable for a in self.asking(x.id)
+                       for session, number in [x.id])
         # A stale read does not wait: any replica answers it from its own state.
-        self.asked <= (
-            row(r, request=(r.session, r.number))
-            for r in self.request(kind="stale")
-            if r not in self.refused and not self.log.state_is_mixed
-        )
+        self.asked <= (row(r, request=(r.session, r.number)) for r in self.request(kind="stale")
+                       if r not in self.refused and not self.log.state_is_mixed)
         # A replica in the middle of a snapshot has no state to answer from.
-        self.request < ~(
-            row(r, replica=x.address)
-            for m in self.log.state_is_mixed
-            for r in self.request(kind="stale")
-            for x in self.log.leader
-            if x.address != self.me and r not in self.refused
-        )
+        self.request <~ (row(r, replica=x.address) for m in self.log.state_is_mixed for r in self.request(kind="stale")
+                         for x in self.log.leader if x.address != self.me and r not in self.refused)
         # Let the subclass compute the result, and reply in the same tick.
         self.query <= (row(a) for a in self.asked)
-        self.reply < ~(row(a, replica=self.me, code="", result=self.result[a.request].result) for a in self.asked)
+        self.reply <~ (row(a, replica=self.me, code="", result=self.result[a.request].result) for a in self.asked)
         # Forget the answered reads. A sweep or the loss of the leadership also drops the unanswered ones. Their clients retry.
-        self.asking < -(x.id for x in self.log.readable)
-        self.asking < -(a for a in self.asking if self.sweep or not self.log.leading)
+        self.asking <- (x.id for x in self.log.readable)
+        self.asking <- (a for a in self.asking if self.sweep or not self.log.leading)
 
     @rule
     def remembering(self) -> None:
         # Update each session from its decided requests, and delete the answers that the client has acknowledged.
         # `acked` never decreases, so `applying` still recognizes a late duplicate after its answer is deleted.
         self.acked_now <= (row(e, acked=agg.max(e.acked), seen=agg.max(e.time)) for e in self.entry)
-        self.session < +-(row(n, acked=max(n.acked, self.session[n].acked)) for n in self.acked_now)
-        self.answered < -(a for n in self.acked_now for a in self.answered(session=n.session) if a.number < n.acked)
+        self.session <+- (row(n, acked=max(n.acked, self.session[n].acked)) for n in self.acked_now)
+        self.answered <- (a for n in self.acked_now for a in self.answered(session=n.session) if a.number < n.acked)
 
         # All replicas must delete the same sessions at the same point of the log.
         # So the leader proposes a sweep if it sees an idle session.
-        self.wanted_sweep <= (
-            s.no
-            for s in self.sweep
-            if self.log.leading
-            for seen, _ in sorted((x.seen, x.session) for x in self.session if x.seen >= EARLIEST_TIME)[:1]
-            if seen + self.session_retention_s < s.time
-        )
-        self.log.propose <= (
-            ("", 0, ("", 0, "sweep", None)) for w in self.wanted_sweep if self.adoption.keeps_tombstones or w.no % POSTPONED_SWEEPS == 0
-        )
+        self.wanted_sweep <= (s.no for s in self.sweep if self.log.leading
+                              for seen, _ in sorted((x.seen, x.session) for x in self.session if x.seen >= EARLIEST_TIME)[:1]
+                              if seen + self.session_retention_s < s.time)
+        self.log.propose <= (("", 0, ("", 0, "sweep", None)) for w in self.wanted_sweep
+                             if self.adoption.keeps_tombstones or w.no % POSTPONED_SWEEPS == 0)
         # When the sweep is decided, each replica judges idleness by the time in the log entry, not by its own clock.
         self.sweep_step <= (d.time for d in self.log.decree(session="") if d.command[2] == "sweep")
-        self.swept_session <= (
-            session
-            for s in self.sweep_step
-            for seen, session in sorted((x.seen, x.session) for x in self.session if x.seen >= EARLIEST_TIME)[:EXPIRED_SESSIONS]
-            if seen + self.session_retention_s < s.time
-        )
+        self.swept_session <= (session for s in self.sweep_step
+                               for seen, session in sorted((x.seen, x.session) for x in self.session
+                                                           if x.seen >= EARLIEST_TIME)[:EXPIRED_SESSIONS]
+                               if seen + self.session_retention_s < s.time)
         self.expired <= (s for s in self.swept_session if s not in self.acked_now)
-        self.session < -self.expired
-        self.answered < -(a for x in self.expired for a in self.answered(session=x.session))
+        self.session <- self.expired
+        self.answered <- (a for x in self.expired for a in self.answered(session=x.session))
 
     @rule
     def leaving_tombstones(self) -> None:
@@ -400,46 +345,29 @@ class ReplicatedState(Snapshots, CommandClasses, Service, state=("answered", "se
                 self.log.inquiry <= w.no
                 self.adoption.expiry_is_due <= ((c.peers,) for c in self.log.condition)
         counted = (row(sessions=agg.count()) for x in self.expired)
-        self.lowest_session_seen <= (
-            (seen, c.sessions)
-            for c in counted
-            if self.adoption.keeps_tombstones
-            for seen, _ in sorted((x.seen, x.session) for x in self.session)[:1]
-        )
+        self.lowest_session_seen <= ((seen, c.sessions) for c in counted if self.adoption.keeps_tombstones
+                                     for seen, _ in sorted((x.seen, x.session) for x in self.session)[:1])
         # This upsert wins over the deletion in `remembering`.
-        self.session < +-(
-            (x.session, max(self.session[x].acked, self.above_answers[x].number), min(n.seen, EARLIEST_TIME) - n.sessions)
-            for n in self.lowest_session_seen
-            for x in self.expired
-            if x.session not in ANONYMOUS_SESSIONS
-        )
+        self.session <+- ((x.session, max(self.session[x].acked, self.above_answers[x].number), min(n.seen, EARLIEST_TIME) - n.sessions)
+                          for n in self.lowest_session_seen for x in self.expired if x.session not in ANONYMOUS_SESSIONS)
         self.above_answers <= (row(x, number=agg.max(a.number + 1)) for x in self.expired for a in self.answered(session=x.session))
-        self.session < -(
-            session
-            for n in self.lowest_session_seen
-            for seen, session in sorted((x.seen, x.session) for x in self.session if x.seen >= n.seen + KEPT_TOMBSTONES)[:EXPIRED_SESSIONS]
-            if seen < EARLIEST_TIME
-        )
+        self.session <- (session for n in self.lowest_session_seen
+                         for seen, session in sorted((x.seen, x.session) for x in self.session
+                                                     if x.seen >= n.seen + KEPT_TOMBSTONES)[:EXPIRED_SESSIONS] if seen < EARLIEST_TIME)
         # The client may still wait for the answer that the sweep has deleted.
-        self.reply < ~(
-            row(r, replica=self.me, code="ESTALE", result=None)
-            for k in self.adoption.keeps_tombstones
-            for r in self.led
-            for s in self.session(r.session)
-            if s.seen < EARLIEST_TIME and r.number < s.acked and r.kind in ("write", "member")
-        )
+        self.reply <~ (row(r, replica=self.me, code="ESTALE", result=None) for k in self.adoption.keeps_tombstones for r in self.led
+                       for s in self.session(r.session) if s.seen < EARLIEST_TIME and r.number < s.acked and r.kind in ("write", "member"))
 
     @rule
     def finishing_a_large_sweep(self) -> None:
         # A sweep of many sessions takes several ticks. The log waits for them, so the effect is that of one tick, as in earlier releases.
         self.log.entry_is_unfinished <= (1 for u in self.unfinished_sweep)
-        self.sweep_goes_on < +(u for u in self.unfinished_sweep if not self.log.installing_snapshot)
-        self.sweep_step <= (
-            u for s in self.sweep_goes_on for u in self.unfinished_sweep if not (self.log.restoring or self.log.installing_snapshot)
-        )
-        self.unfinished_sweep < +-(s for s in self.sweep_step if len(self.swept_session) == EXPIRED_SESSIONS)
-        self.unfinished_sweep < -(u for s in self.sweep_step for u in self.unfinished_sweep)
-        self.unfinished_sweep < -(u for r in self.log.restoring for u in self.unfinished_sweep)
+        self.sweep_goes_on <+ (u for u in self.unfinished_sweep if not self.log.installing_snapshot)
+        self.sweep_step <= (u for s in self.sweep_goes_on for u in self.unfinished_sweep
+                            if not (self.log.restoring or self.log.installing_snapshot))
+        self.unfinished_sweep <+- (s for s in self.sweep_step if len(self.swept_session) == EXPIRED_SESSIONS)
+        self.unfinished_sweep <- (u for s in self.sweep_step for u in self.unfinished_sweep)
+        self.unfinished_sweep <- (u for r in self.log.restoring for u in self.unfinished_sweep)
 
     @rule
     def adopting_features(self) -> None:
@@ -452,20 +380,15 @@ class ReplicatedState(Snapshots, CommandClasses, Service, state=("answered", "se
         # A decided entry without a command adopts a feature. The entry's `session` column holds the feature's name.
         self.adoption.adopt <= (d.session.removeprefix(ADOPTION) for d in self.log.decree if d.command is None)
         # The leader does not propose a write that needs a feature before the group has adopted that feature.
-        self.premature <= (
-            row(r, p)
-            for p in self.adoption.pending
-            for r in self.led(kind="write")
-            if self.feature_of(r.command) == p.feature and r.number >= self.session[r].acked
-        )
+        self.premature <= (row(r, p) for p in self.adoption.pending for r in self.led(kind="write")
+                           if self.feature_of(r.command) == p.feature and r.number >= self.session[r].acked)
         # Reject that write if the adoption is still waiting for some member.
         # Otherwise send no reply: the adoption is in flight, and the client's next try succeeds.
-        self.reply < ~(
-            row(p, replica=self.me, code="ENOTSUP", result=None) for p in self.premature if self.adoption.awaited(feature=p.feature)
-        )
+        self.reply <~ (row(p, replica=self.me, code="ENOTSUP", result=None) for p in self.premature
+                       if self.adoption.awaited(feature=p.feature))
 
     @rule
     def reporting(self) -> None:
         # Answer each request for the status with the `condition` that the log computes in the same tick.
         self.log.inquiry <= (row(m) for m in self.status_request)
-        self.status < ~(row(m, x, replica=self.me) for m in self.status_request for x in self.log.condition)
+        self.status <~ (row(m, x, replica=self.me) for m in self.status_request for x in self.log.condition)

@@ -14,13 +14,8 @@ from bloompy_fs.common.sharing_stages import diverting
 from bloompy_fs.common.tickets import WANTS_TICKETS, holders_with_tickets
 from bloompy_fs.rules.namenode import NameNode
 
-_DETOURS = diverting(
-    "SharedChunks.reconcile_files_of_chunks",
-    owner="chunk_use",
-    wanted="wanted_by_a_file",
-    named="named_chunk",
-    continued="continuable_chunk",
-)
+_DETOURS = diverting("SharedChunks.reconcile_files_of_chunks",
+                     owner="chunk_use", wanted="wanted_by_a_file", named="named_chunk", continued="continuable_chunk")
 
 
 class SharedChunks(NameNode, stages=[_DETOURS]):
@@ -58,54 +53,33 @@ class SharedChunks(NameNode, stages=[_DETOURS]):
         # `Chunks` rejects a chunk in `named` unless the file is its owner. Its other files need no such check.
         self.named <= (n for n in self.named_chunk for p in self.found(n.path) if self.length_in_file(n.chunk, p.fid) == WRITING)
         # The last test matters only if the marks are lost, because an earlier release was told to retire the class.
-        self.continued <= (
-            c
-            for c in self.continuable_chunk
-            if c.base >= self.shared_before[c.fid].index and c.fid not in self.begins_to_share and len(self.chunk_uses[c.base].uses) == 1
-        )
+        self.continued <= (c for c in self.continuable_chunk if c.base >= self.shared_before[c.fid].index
+                           and c.fid not in self.begins_to_share and len(self.chunk_uses[c.base].uses) == 1)
 
     @rule
     def mark_files_that_share(self) -> None:
         # The target of `concat` gets the shared chunks of its sources.
         self.begins_to_share <= ((j.goal, self.allowed[j].index) for j in self.joining if j.fid in self.shared_before)
-        self.shared_before < +-(b for b in self.begins_to_share if b.fid not in self.removed)
+        self.shared_before <+- (b for b in self.begins_to_share if b.fid not in self.removed)
 
     @rule
     def protect_shared_chunks(self) -> None:
         # No correct writer sends these requests. They would change the length or the id of a chunk that other files have.
-        self.fault <= (
-            row(c, order=6, code="EINVAL")
-            for c in self.to_commit
-            for p in self.found(c.path)
-            if c.chunk < self.shared_before[p.fid].index and self.length_in_file(c.chunk, p.fid) != WRITING
-        )
-        self.fault <= (
-            row(c, order=5, code="EBADF") for c in self.continuing for o in self.owner(c.chunk) if c.chunk < self.shared_before[o.fid].index
-        )
+        self.fault <= (row(c, order=6, code="EINVAL") for c in self.to_commit for p in self.found(c.path)
+                       if c.chunk < self.shared_before[p.fid].index and self.length_in_file(c.chunk, p.fid) != WRITING)
+        self.fault <= (row(c, order=5, code="EBADF") for c in self.continuing for o in self.owner(c.chunk)
+                       if c.chunk < self.shared_before[o.fid].index)
 
     @rule
     def tickets_for_locations(self) -> None:
         # This replaces the rule of `Tickets`. A ticket must not cover bytes that only another file has.
-        self.verdict <= (
-            row(
-                a,
-                code="",
-                result=holders_with_tickets(
-                    r.value, a.chunk, self.length_in_file(a.chunk, p.fid), a.session, self.ticket_keys.keys, self.now
-                ),
-            )
-            for a in self.to_locations
-            if a.session.startswith(WANTS_TICKETS) and a in self.allowed
-            for p in self.found(a.path)
-            for r in self.result(a)
-        )
+        self.verdict <= (row(a, code="", result=holders_with_tickets(r.value, a.chunk, self.length_in_file(a.chunk, p.fid), a.session,
+                                                                     self.ticket_keys.keys, self.now))
+                         for a in self.to_locations if a.session.startswith(WANTS_TICKETS) and a in self.allowed
+                         for p in self.found(a.path) for r in self.result(a))
 
     @rule
     def show_all_files_to_zones_and_fsck(self) -> None:
         self.file_of_weighed_chunk <= ((x.chunk, fid) for x in self.weighed for length, fid, seq in self.chunk_uses[x.chunk].uses)
-        self.flaw <= (
-            row(f, fid=fid)
-            for f in self.flaw
-            if f.kind != "writing" and self.owner(f.chunk, fid=f.fid)
-            for length, fid, seq in self.chunk_uses[f.chunk].uses
-        )
+        self.flaw <= (row(f, fid=fid) for f in self.flaw if f.kind != "writing" and self.owner(f.chunk, fid=f.fid)
+                      for length, fid, seq in self.chunk_uses[f.chunk].uses)

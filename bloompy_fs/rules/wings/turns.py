@@ -61,18 +61,11 @@ class Turns(Backlog):
             self.solo_entry <= (q.index for q in self.queue if q.op not in self._ops.sharing_ticks and not self.before_turns)
             self.solo_entry <= (s.index for f in self.wanted_front for s in self.first_waiting_solo if not self.before_turns)
             self.first_solo_entry <= (agg.min(s.index) for s in self.solo_entry)
-            self.due_entry <= (
-                q
-                for q in self.queue
-                if q.index < self.first_solo_entry.index
-                and q not in self.blocked
-                and q not in self.uncued_entry
-                and q not in self.delayed_entry
-            )
+            self.due_entry <= (q for q in self.queue if q.index < self.first_solo_entry.index and q not in self.blocked
+                               and q not in self.uncued_entry and q not in self.delayed_entry)
             # If a lock blocks the first solo entry, later entries must pass it. They do so one by one, and so in one order at all replicas.
-            self.first_unblocked_entry <= (
-                agg.min(q.index) for s in self.first_solo_entry for q in self.queue if q not in self.blocked and q not in self.uncued_entry
-            )
+            self.first_unblocked_entry <= (agg.min(q.index) for s in self.first_solo_entry for q in self.queue
+                                           if q not in self.blocked and q not in self.uncued_entry)
             # They do not pass a delayed entry, which another replica may apply at once.
             self.due_entry <= (q for f in self.first_unblocked_entry for q in self.queue(f.index) if q not in self.delayed_entry)
-            self.waiting < +(d for d in self.decided if d.index not in self.decree)
+            self.waiting <+ (d for d in self.decided if d.index not in self.decree)

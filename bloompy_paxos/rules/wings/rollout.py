@@ -73,19 +73,15 @@ class Rollout(ReplicatedState):
 
     @rule
     def retrying_failed_adoptions(self) -> None:
-        self.failed_adoption < +-(
-            (d.session.removeprefix(ADOPTION), d.error, self.now, False) for d in self.log.failed_decree if d.command is None
-        )
+        self.failed_adoption <+- ((d.session.removeprefix(ADOPTION), d.error, self.now, False) for d in self.log.failed_decree
+                                  if d.command is None)
         # A retry holds back the writes of its moment. It needs a write in between, so that retries cannot hold back all of them.
-        self.failed_adoption < +-(row(f, may_pass=True) for f in self.failed_adoption(may_pass=False) if self.command)
-        self.retried_adoption <= (
-            row(f)
-            for b in self.before_class
-            for f in self.failed_adoption(b.feature, may_pass=True)
-            if self.log.leading and not self.adoption.awaited(feature=f.feature) and not 0 <= self.now - f.since < ADOPTION_RETRY_S
-        )
+        self.failed_adoption <+- (row(f, may_pass=True) for f in self.failed_adoption(may_pass=False) if self.command)
+        self.retried_adoption <= (row(f) for b in self.before_class for f in self.failed_adoption(b.feature, may_pass=True)
+                                  if self.log.leading and not self.adoption.awaited(feature=f.feature)
+                                  and not 0 <= self.now - f.since < ADOPTION_RETRY_S)
         self.log.propose <= ((ADOPTION + r.feature, 0, None) for r in self.retried_adoption)
-        self.failed_adoption < -self.retried_adoption
+        self.failed_adoption <- self.retried_adoption
 
 
 def _fits_from(program: Any, cls: type, kind: str, command: Any) -> bool:

@@ -54,9 +54,7 @@ def tree(nodes: list[SimNode]) -> dict[str, Any]:
     found: dict[str, Any] = {}
     for node in nodes:
         replication = {row.fid: row.replication for row in node.inode}
-        chunks = {
-            fid: tuple((row.chunk, row.length) for row in rows) for fid, rows in itertools.groupby(sorted(node.fchunk), lambda row: row.fid)
-        }
+        chunks = {fid: tuple((row.chunk, row.length) for row in rows) for fid, rows in itertools.groupby(sorted(node.fchunk), lambda row: row.fid)}
         for row in paths[node.address]:
             assert row.is_dir or row.path not in found, f"{row.path} is twice"
             found[row.path] = (row.is_dir, replication.get(row.fid, 0), chunks.get(row.fid, ()))
