@@ -17,12 +17,13 @@ from bloompy_mr.rules.extensible.calls import Calls
 from bloompy_mr.rules.extensible.late_inputs import LateInputs
 from bloompy_mr.rules.extensible.lifecycle import Lifecycle
 from bloompy_mr.rules.jobtracker import FcfsJobTracker
+from bloompy_mr.supervision.counting_bars import with_counting_bars
 from bloompy_mr.supervision.supervisor import Supervised
 
 __all__ = ["ExtensibleJobTracker"]
 
 
-class ExtensibleJobTracker(FcfsJobTracker, Supervised, Admission, Lifecycle, Calls, LateInputs):
+class ExtensibleJobTracker(FcfsJobTracker, Supervised, Admission, Lifecycle, Calls, LateInputs, stages=[with_counting_bars]):
     """A JobTracker with collections through which your subclass admits, orders, places and ends jobs, and answers its own calls.
 
         from bloompy import row, rule

@@ -15,6 +15,8 @@ _STEERING = frozenset({
     "postponed", "priority_of", "barred_for", "job_to_kill", "attempt_to_kill", "pool_of", "share", "held", "job_ending", "ending",
 })  # fmt: skip
 """The collections that decide when, where or whether a job runs."""
+_ABOUT_ENDS = frozenset({"done", "failed_on", "attempt_end", "job_end"})
+"""These views read `attempt`, but a launch does not change them."""
 
 
 def statement_name(rule: Rule) -> str:
@@ -40,6 +42,12 @@ def steering_statements(program: Program) -> frozenset[str]:
     rules = list(filter(is_users_rule, program.rules))
     steering = _with_sources(_STEERING, rules)
     return frozenset(statement_name(rule) for rule in rules if rule.head in steering or rule.kind == "invariant")
+
+
+def bars_count_launches(program: Program) -> bool:
+    """Return whether the launch of an attempt can change `barred`, `barred_for` or `postponed`, also through views."""
+    views = [rule for rule in program.rules if rule.operator in ("<=", "=") and rule.head not in _ABOUT_ENDS]
+    return "attempt" in _with_sources(("barred", "barred_for", "postponed"), views)
 
 
 def _with_sources(collections: Iterable[str], rules: list[Rule]) -> set[str]:

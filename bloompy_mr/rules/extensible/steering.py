@@ -24,6 +24,11 @@ def checked_priority(jobid: int, priority: Any) -> Any:
     return priority
 
 
+def first_launch(triples: tuple[tuple[int, int, str], ...]) -> list[tuple[int, int, str]]:
+    """Return a list with the first (jobid, taskid, tracker) that a matching has assigned, if there is one."""
+    return [(jobid, taskid, tracker) for jobid, taskid, tracker in triples if tracker][:1]
+
+
 class Steering(Idle):
     """Filters the jobs that enter the queues (`queues.py`), and the offers that enter the matching (`fcfs.py`)."""
 
@@ -75,8 +80,11 @@ class Steering(Idle):
 
     @rule
     def steer_around_bars(self) -> None:
+        # A large job that resumes, or gets another priority, takes its place piece by piece. Until then, the wrong job would get the slots.
+        unsorted = (row(kind=d.kind) for o in self.outdated_piece for d in self.due_piece(o)
+                    if d in self.entered_piece or not self.page(jobid=d.jobid, kind=d.kind, host=""))
         self.steered_offer <= (row(o, trackers=agg.collect((excess, tracker, limit))) for o in self.offer if o not in self.postponed
-                               if not self.matching_pause for excess, tracker, limit in o.trackers
+                               if not self.matching_pause and o.kind not in unsorted for excess, tracker, limit in o.trackers
                                if tracker not in self.barred and (o.jobid, tracker) not in self.barred_for)
         # A failed task waits for a tracker on which it has not failed. It must not wait for a barred one.
         self.failed_on <= (row(f, b) for f in self.failures for b in self.barred)
@@ -90,6 +98,21 @@ class Steering(Idle):
         self.on_offer <= (row(p, ahead=0, shunned=()) for p in behind if not p.failed)
         self.on_offer <= (row(p, tasks=(taskid,), ahead=0, shunned=self.shunned[p.jobid, taskid].trackers)
                           for p in behind if p.failed for taskid in p.tasks)
+
+    @rule
+    def _launch_one_by_one(self) -> None:
+        # Only a class whose bars count attempts has these rules (`counting_bars.py`).
+        # A reduce that would wait for maps goes last, because it could raise a bar against those maps for ever.
+        firsts = (row(turn=(waits, j.priority, j.submit, jobid, m.kind), launch=(jobid, taskid, m.kind, tracker))
+                  for m in self.matching for jobid, taskid, tracker in first_launch(m.triples) for j in self.steered_job(jobid)
+                  for waits in [m.kind == "reduce" and self.finished[jobid, "map"].tasks < j.maps]
+                  if not (waits and self.outdated_piece))
+        earliest = (row(launch=agg.argmin(f.launch, f.turn)) for f in firsts)
+        self.given <= ((jobid, taskid, kind, tracker, (jobid, taskid) in self.taken)
+                       for e in earliest for jobid, taskid, kind, tracker in [e.launch])
+        # Each launch may postpone a job, and each end resume it. So its tasks stay in the queues, and the scheduler passes over them.
+        self.steered_job <= (row(j, priority=self.least_priority[j].priority if j in self.least_priority else j.priority)
+                             for j in self.active if j in self.postponed)
 
     @rule
     def reach_past_bars(self) -> None:

@@ -16,6 +16,7 @@ from bloompy_paxos import ExtensibleStore, ReplicatedKeyValueStore, RequestRefus
 from bloompy_paxos.backups.log_replay import replayed
 from bloompy_paxos.batches import value_of
 from bloompy_paxos.protocol import Service
+from bloompy_paxos.rules.wings.installation import ONE_TICK_ROWS
 from bloompy_paxos.value_boxes import Boxes
 from tests.paxos.extending.extensions import Change, Everything, Transaction
 from tests.paxos.pooled_groups import pooled_group
@@ -105,6 +106,33 @@ def test_a_snapshot_brings_instances_and_views_to_a_replica_that_lags(group: Sim
     assert Change(None, "name 0") in {row.change for row in lagging.past}
     assert set(lagging.past) == set(leader.past)
     assert len(lagging.holder) == 12
+
+
+@pytest.mark.slow
+def test_rules_never_see_a_part_of_a_large_command_or_snapshot() -> None:
+    group = pooled_group(Everything, keep=4, piece_bytes=4_000)
+    leader = group.elect()
+    lagging = next(replica for replica in group.replicas if replica is not leader)
+    lagging.crash()
+    keys = range(ONE_TICK_ROWS + 100)
+    group.ask("ann", "write", Transaction(puts=tuple((key, f"name {key}") for key in keys)))
+    for _ in range(12):
+        group.ask("ann", "write", ("add", "x", 1))
+    group.sim.run(for_s=1)
+    assert leader.log.truncated[()].slot > 1
+    lagging.restart()
+    group.sim.run_until(lambda: len(lagging.stored) or len(lagging.past))
+    assert len(lagging.holder) == len(keys)
+    group.sim.run_until(lambda: lagging.stored["x"].value == 12)
+    assert set(lagging.past) == set(leader.past)
+
+    leader.crash()
+    with pytest.raises(RequestRefused, match="is taken"):
+        group.put("ann", "other", f"name {keys[-1]}")
+    group.ask("ann", "write", Transaction(deletes=tuple(keys), puts=tuple((f"tmp/{key}", key) for key in keys)))
+    assert group.ask("ann", "read", "names") == 0
+    group.sim.run_until(lambda: len(lagging.stored) == 1)
+    assert len(lagging.past) == 4 * len(keys) + 12
 
 
 @pytest.mark.slow
