@@ -8,6 +8,7 @@ import pytest
 
 import bloompy_fs.commands.backups  # noqa: F401  # in Python 3.11, pytest may fail to load a module while servers run in threads
 from bloompy.errors import StoreError
+from bloompy.sim import Simulation
 from bloompy_fs import Client, FsError, LocalCluster, namenode_server
 from docs.examples.versions import Versions
 from tests.paxos.backups.disasters import CALM, done, run
@@ -19,6 +20,26 @@ PROGRAM = f"--program={Versions.__module__}:Versions"
 
 def versions(fs: Client, path: str) -> list[bytes]:
     return [fs.read(version) for version in fs.call(Versions.to_versions, path)]
+
+
+def test_a_stranger_neither_prunes_nor_takes_versions_in_a_sticky_directory():
+    with LocalCluster(1, program=Versions, most_versions=2, sim=Simulation()) as cluster:
+        root, ann, sam = (cluster.client(user=user, replication=1) for user in (None, "ann", "sam"))
+        root.mkdir("/drop", permission=0o1777)
+        for fs, initial in (ann, b"a"), (sam, b"s"):
+            for digit in b"1", b"2", b"3":
+                fs.put(initial + digit, "/drop/f", replace=True)
+            fs.rm("/drop/f")
+        assert versions(root, "/drop/f") == [b"a2", b"a3", b"s2", b"s3"]
+        with pytest.raises(PermissionError):
+            sam.mv(root.call(Versions.to_versions, "/drop/f")[0], "/drop/f")
+
+        ann.put(b"open", "/drop/f")
+        ann.chmod("/drop/f", 0o666)
+        sam.truncate("/drop/f", 3)
+        assert versions(root, "/drop/f") == [b"a2", b"a3", b"s2", b"s3", b"open"]
+        root.rm("/drop/f")
+        assert versions(root, "/drop/f") == [b"s2", b"s3", b"open", b"ope"]
 
 
 def test_hadoops_clients_make_versions_and_never_change_them():
