@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import importlib
+import warnings
 from collections.abc import Callable
 from functools import lru_cache
 from pathlib import Path
@@ -125,7 +126,9 @@ def _namespace_after(sources: tuple[tuple[str, str], ...]) -> dict[str, Any]:
     if not sources:
         return {"__name__": "mutant"}
     file, text = sources[-1]
-    return exec_source(text, dict(_namespace_after(sources[:-1])), file)
+    with warnings.catch_warnings():
+        warnings.filterwarnings("ignore", ".*Give yours another name")  # A copy of our class counts as a class of the user.
+        return exec_source(text, dict(_namespace_after(sources[:-1])), file)
 
 
 def right(subject: Subject) -> Mutant:

@@ -13,7 +13,7 @@ from bloompy.program.assembly import node_program
 
 HEAD = """
 from bloompy import *
-from bloompy_paxos.rules.synod import Synod as Base
+from bloompy_paxos.rules.synod import PatientSynod as Base
 class Inner(Bloom):
     retry_s = param(1.0)
 def outside(factor, program):

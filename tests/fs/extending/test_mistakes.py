@@ -28,7 +28,7 @@ with warnings.catch_warnings(action="ignore", category=SyntaxWarning):
     class Careless(ZonedNameNode):
         is_mended = param(False)
         made = table("-> n: int", durable=True, default=0)
-        share = table("path: str -> n: int", durable=True)
+        portion = table("path: str -> n: int", durable=True)
         marked = table("path: str", durable=True)
         ratio = scratch("path -> r")
         to_share = write(ANYTHING, needs=ANYONE, n=int)
@@ -45,17 +45,17 @@ with warnings.catch_warnings(action="ignore", category=SyntaxWarning):
         def serving(self):
             self.made <+- (self.made.n + 1 // (w.path != "/bad" or self.is_mended)
                            for w in self.write_outcome(code="") if w.op in COUNTED)
-            self.share <+- (row(s) for s in self.to_share)
-            self.ratio <= ((s.path, 100 // s.n) for s in self.share)
+            self.portion <+- (row(s) for s in self.to_share)
+            self.ratio <= ((s.path, 100 // s.n) for s in self.portion)
             self.result <= (row(d, value=self.made.n // d.n) for d in self.to_divide)
-            self.own_request <= (("mkdir", s.path, (-1,)) for t in self.asking_timer for s in self.share(n=7))
+            self.own_request <= (("mkdir", s.path, (-1,)) for t in self.asking_timer for s in self.portion(n=7))
             self.marked <+ (r.path for r in self.checked_request if r.op in ("stat", "mkdir") and r.path.startswith("/marked"))
-            self.marked <+ (s.path for t in self.marking_timer for s in self.share(n=8))
+            self.marked <+ (s.path for t in self.marking_timer for s in self.portion(n=8))
             self.zone <= ((1 // (d.host != "odd"), d.node) for d in self.located)
 
         @invariant
         def shares_are_small(self):
-            (s for s in self.share if s.n > 100)
+            (s for s in self.portion if s.n > 100)
 
 
 class Group:
@@ -149,7 +149,7 @@ def test_only_the_bad_requests_of_a_tick_fail(group: Group) -> None:
         node.crash(down_s=0.1)
     group.sim.run(for_s=2)
     for node in group.nodes:
-        assert (node.made.n, [*node.share], {inode.name for inode in node.inode}) == (2, [("/s", 5)], {"a", "b", "f"})
+        assert (node.made.n, [*node.portion], {inode.name for inode in node.inode}) == (2, [("/s", 5)], {"a", "b", "f"})
 
 
 def test_a_lagging_replica_with_the_mended_class_fails_the_same_write(sim: Simulation) -> None:

@@ -100,17 +100,17 @@ PIPELINE = ("d0", "d1")
 class OpenLog(NameNode):
     """A NameNode that knows two DataNodes, and one file with an open chunk at both."""
 
-    begun = table("-> yes: bool", durable=True, default=False)
+    has_begun = table("-> yes: bool", durable=True, default=False)
 
     @bootstrap
     def furnish(self):
         self.datanode <= ((node, node, node, node, 1, "r") for node in PIPELINE)
-        self.inode <+ ((0, "log", FID, False, 2, 0.0) for _ in self.starting if not self.begun.yes)
-        self.fchunk <+ ((FID, 0, CHUNK, -1) for _ in self.starting if not self.begun.yes)
-        self.lease <+ ((FID, LEASE, "writer") for _ in self.starting if not self.begun.yes)
-        self.pipeline <+ ((FID, PIPELINE, 0) for _ in self.starting if not self.begun.yes)
-        self.reached <+ ((CHUNK,) for _ in self.starting if not self.begun.yes)
-        self.begun <+ (True for _ in self.starting)
+        self.inode <+ ((0, "log", FID, False, 2, 0.0) for _ in self.starting if not self.has_begun.yes)
+        self.fchunk <+ ((FID, 0, CHUNK, -1) for _ in self.starting if not self.has_begun.yes)
+        self.lease <+ ((FID, LEASE, "writer") for _ in self.starting if not self.has_begun.yes)
+        self.pipeline <+ ((FID, PIPELINE, 0) for _ in self.starting if not self.has_begun.yes)
+        self.reached <+ ((CHUNK,) for _ in self.starting if not self.has_begun.yes)
+        self.has_begun <+ (True for _ in self.starting)
 
 
 class Packets(Bloom):
@@ -177,7 +177,7 @@ class PipelineNode(Packets, PipelineMessages):
 def closed_length(view):
     """The length of the file if it is closed; otherwise None."""
     nn = view["nn"]
-    return sum(one.length for one in nn.fchunk) if nn.up and len(nn.begun) and not len(nn.lease) else None
+    return sum(one.length for one in nn.fchunk) if nn.up and len(nn.has_begun) and not len(nn.lease) else None
 
 
 def recovery_model(crashing: tuple[str, ...], sweeps: int, stops_writers: bool = True) -> Model:

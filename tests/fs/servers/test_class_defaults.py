@@ -1,6 +1,9 @@
 """No cluster and no server overrules a default that the user's class has declared. An explicit value does."""
 
+import sys
+
 import pytest
+from click.testing import CliRunner
 
 import bloompy_paxos
 from bloompy import param
@@ -9,6 +12,7 @@ from bloompy_fs import DataNode, LocalCluster, NameNode
 from bloompy_fs.cluster import QUICK
 from bloompy_fs.commands.supervisor import ServedDirectory
 from bloompy_fs.testing import HdfsCluster
+from bloompy_mr.commands import mr
 
 pytestmark = pytest.mark.slow
 
@@ -70,3 +74,11 @@ def test_a_replica_keeps_a_default_that_equals_the_inherited_one():
 
     with bloompy_paxos.LocalCluster(1, program=Hasty, sim=Simulation()) as cluster:
         assert cluster.servers[cluster.leader()].program.election_s == Hasty.election_s.default
+
+
+def test_the_command_of_a_jobtracker_keeps_the_defaults(tmp_path, monkeypatch):
+    source = "from bloompy import param\nfrom bloompy_mr import ExtensibleJobTracker\n"
+    (tmp_path / "patient.py").write_text(f"{source}class Patient(ExtensibleJobTracker):\n    expiry_s = param(77.0)\n")
+    monkeypatch.setattr("bloompy_mr.node.jobtracker_node", lambda program, *_, **__: sys.exit(int(program.expiry_s)))
+    words = ["jobtracker", "--secret", "a secret of this test", "--program", f"{tmp_path}/patient.py:Patient"]
+    assert [CliRunner().invoke(mr, words + more).exit_code for more in ([], ["--expiry-s", "10"])] == [77, 10]

@@ -209,7 +209,7 @@ def test_the_client_gets_the_errors_of_a_policy_without_private_values(tmp_path:
         seen = table("n")
 
         @rule
-        def pick(self):
+        def pick_jobs(self):
             self.pool_of <= (row(j, pool=str(1 // j.priority)) for j in self.active)
             self.seen <+ (int(self.password) for _ in self.kill_job)
             self.seen <+ (int(self.password) for _ in self.ask_attempts)
@@ -218,11 +218,11 @@ def test_the_client_gets_the_errors_of_a_policy_without_private_values(tmp_path:
     job = Job(map=lambda offset, line: [(line, None)])
     with LocalCluster(1, policy=Picky, speculation="none", sim=Simulation(dead_letters="allow")) as cluster:
         client = cluster.client
-        with pytest.raises(JobError, match="ZeroDivisionError.*Picky.pick"):
+        with pytest.raises(JobError, match="ZeroDivisionError.*Picky.pick_jobs"):
             client.submit(job, tmp_path / "in", tmp_path / "out")
         jobid = client.submit(job, tmp_path / "in", tmp_path / "out", priority=1)
         for request in (lambda jobid: client.set_priority(jobid, 0), client.kill, client.attempts):
-            with pytest.raises(JobError, match="Error.*Picky.pick") as raised:
+            with pytest.raises(JobError, match="Error.*Picky.pick_jobs") as raised:
                 request(jobid)
             assert "swordfish" not in str(raised.value)
         client.wait(jobid)

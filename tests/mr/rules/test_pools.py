@@ -79,7 +79,7 @@ class Pooled(JobTracker):
     at_work = scratch("kind, pool -> tasks", default=0)
 
     @rule
-    def pools(self) -> None:
+    def given_pools(self) -> None:
         self.pool_of <= (row(j, pool=str(j.jobid)) for j in self.active)
         self.at_work <= (row(a, self.pool_of[a], tasks=agg.count()) for a in self.live)
         self.share <= (row(q, self.terms[q], running=self.at_work[q].tasks) for q in self.queued)
