@@ -10,11 +10,11 @@ from collections.abc import Container, Iterable, Mapping
 from types import FunctionType
 from typing import Any
 
+from bloompy.base.our_packages import OUR_PACKAGES
 from bloompy.declarations import Collection, Param
 from bloompy.lang.helper_methods import functions_of, mentioned_names
 from bloompy.lang.rule_decorators import RuleMethod
 from bloompy.program.released_names import UNDERSCORED_IN_0_3, UNDOCUMENTED_IN_0_4
-from bloompy.user_code.ownership import OUR_PACKAGES
 
 ALIAS_SUFFIX = "__bloompy"
 

@@ -40,7 +40,9 @@ def _guarded_rule(rule: Rule, program: Program) -> Rule:
 
 def _guards_of(scan: Scan, rule: Rule, program: Program) -> Iterator[Condition]:
     names = program.schemas[scan.collection].names
-    if scan.collection in ALL_REQUESTS and SETTLED not in read_by(rule):
+    # Only an `ExtensibleJobTracker` has all requests. In other classes, the user may have such a name.
+    is_request = scan.collection in ALL_REQUESTS and {"client", "reqid"} <= {*names}
+    if is_request and SETTLED not in read_by(rule):
         request = [_column(scan, names, "client"), _column(scan, names, "reqid")]
         yield _lacks(SETTLED, rule, Const(scan.collection), *request)
         # A user's rule sees an accepted submission once, unless it replaces our rule that answers the copies.

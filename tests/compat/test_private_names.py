@@ -107,7 +107,7 @@ def check_file_system(base: type, shape: dict[str, int], shift: int) -> None:
         with cluster, cluster.client(replication=1) as fs, cluster.client(user="ann") as ann:
             fs.mkdir("/a")
             fs.put(b"text", "/a/file")
-            fs.rename("/a", "/b")
+            fs.mv("/a", "/b")
             with pytest.raises(PermissionError):
                 ann.rm("/b", recursive=True)
             assert fs.read("/b/file") == b"text"
