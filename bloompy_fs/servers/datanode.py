@@ -48,8 +48,10 @@ from bloompy_fs.dataport.connection import listening
 from bloompy_fs.dataport.scanner import ChunkScanner
 from bloompy_fs.dataport.server import DataPortEvents, DataPortServer
 from bloompy_fs.hdfs.user_authentication import WebHdfsTickets
+from bloompy_fs.placement import DEFAULT_RACK
 from bloompy_fs.rules.datanode import DataNode
 from bloompy_fs.rules.wings.datanode_key import DataNodeWithKey
+from bloompy_fs.servers.argument_defaults import DefaultSeconds, DefaultText
 from bloompy_fs.servers.errors import ClusterMismatch
 from bloompy_fs.servers.metrics import datanode_health, datanode_metrics
 from bloompy_fs.servers.open_replica_service import ReplicaService
@@ -67,6 +69,8 @@ _ORDER_WORKERS = 4
 _USAGE_S = 10.0
 """The time between two measurements of the disk usage."""
 _OTHER_RESTORE = "DataNode %s of %s ignores the NameNode at %s, which has the id %s; if that is the new one, run `bloompy fs attach` again"
+_RACK = DefaultText(DEFAULT_RACK)
+_HEARTBEAT_S = DefaultSeconds(3.0)
 _GRACE_HEARTBEATS = 2
 """After one NameNode has rejected a DataNode, the other NameNodes have this many heartbeats in which to accept it."""
 
@@ -81,7 +85,7 @@ class DataNodeServer:
         secret: the secret of the cluster, or a list of two while it is being changed. Hosts other than loopback need a secret or TLS.
         host: name of the machine, so that clients and tasks find data near them.
         rack: rack of the machine, such as "/hall/rack3". The replicas of a chunk are on two racks, if there are two.
-        heartbeat_s: seconds between heartbeats, by default 3. For this, `host` and `rack`, your `program` can declare other defaults.
+        heartbeat_s: seconds between heartbeats. For this, `host` and `rack`, your `program` can declare other defaults.
         scrub_s: seconds between two scans that read and verify all chunks; None: verify a chunk only when it is read.
         timeout_s: how long to wait for each packet of data.
         look_s: seconds between two checks that all chunk files exist and are unchanged; None: never check.
@@ -122,8 +126,8 @@ class DataNodeServer:
         secret: Secret = None,
         *,
         host: str | None = None,
-        rack: str | None = None,
-        heartbeat_s: float | None = None,
+        rack: str = _RACK,
+        heartbeat_s: float = _HEARTBEAT_S,
         scrub_s: float | None = 7 * 24 * 3_600.0,
         timeout_s: float = 30.0,
         look_s: float | None = 30.0,
@@ -169,8 +173,8 @@ class DataNodeServer:
         self._rules = datanode_class(program, uses_tls=self._secret.tls is not None)
         defaults = param_defaults(self._rules)
         self.host: str = host or defaults["host"] or self._machine.host_name()
-        self.rack = rack_of(defaults["rack"] if rack is None else rack)
-        self._heartbeat_s: float = defaults["heartbeat_s"] if heartbeat_s is None else heartbeat_s
+        self.rack = rack_of(defaults["rack"] if isinstance(rack, DefaultText) else rack)
+        self._heartbeat_s: float = defaults["heartbeat_s"] if isinstance(heartbeat_s, DefaultSeconds) else heartbeat_s
         self._limits = connection_limits(pop_max_connections(program, parameters))
         self._extensions = store_extensions(program, retire)
         limits = {"look_s": look_s, "scrub_s": scrub_s, "scrub_bytes_per_s": scrub_bytes_per_s, "timeout_s": timeout_s}
