@@ -8,11 +8,13 @@ A program that does not need fsspec should use `bloompy_fs.Client` directly.
 
 from __future__ import annotations
 
+import errno
 import os
 import shutil
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
+from glob import has_magic
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, BinaryIO, TypeVar, cast
 
@@ -32,11 +34,12 @@ from bloompy.machine import machine_for
 from bloompy.tools.credential_options import read_secret
 from bloompy.transports.credentials import GivenTLS, Secret
 from bloompy_fs.blocking import Client
+from bloompy_fs.client.link_checks import warn_of_link
 from bloompy_fs.client.local_trees import check_is_no_alias, check_names_are_allowed
 from bloompy_fs.common.namenode_addresses import groups as groups_of
 from bloompy_fs.common.namenode_addresses import with_semicolons
-from bloompy_fs.common.paths import normal, parent_of
-from bloompy_fs.errors import FsNotADirectory, FsNotFound, error_of
+from bloompy_fs.common.paths import PinnedPath, is_under, lineage, normal, parent_of
+from bloompy_fs.errors import FsError, FsNotADirectory, FsNotFound, error_of
 from bloompy_fs.files import Status
 from bloompy_fs.fsspec_files import COPY_BYTES, CompressedWriteFile, FsspecReadFile, FsspecWriteFile, PerProcessValue
 
@@ -189,6 +192,73 @@ class BloompyFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has
         changed: datetime = self.info(path)["mtime"]
         return changed
 
+    # -- trees
+
+    def du(self, path: str, total: bool = True, maxdepth: int | None = None, withdirs: bool = False, **options: Any) -> Any:
+        """Return the bytes at and below a path: their sum, or without `total` a dict by path. A link counts as an empty file."""
+        entries = self.find(path, maxdepth=maxdepth, withdirs=withdirs, detail=True, **options)
+        sizes = {name: (details or self.info(name))["size"] for name, details in entries.items()}
+        return sum(sizes.values()) if total else sizes
+
+    def expand_path(self, path: Any, recursive: bool = False, maxdepth: int | None = None, **options: Any) -> list[str]:
+        """Return the paths that patterns match, and with `recursive` all below them. Links are left out unless you name them."""
+        patterns = self._strip_protocol([path] if isinstance(path, str | os.PathLike) else list(path))
+        keeps_links = options.pop("keeps_links", False)
+        if not (recursive or any(map(has_magic, patterns))) or not self.client._has_links():
+            return list(super().expand_path(patterns, recursive, maxdepth, **options))
+        named = {step for pattern in patterns for step in lineage(pattern) if options.get("assume_literal") or not has_magic(step)}
+        links = set[str]()
+        paths = self._pin_all(super().expand_path(patterns, False, maxdepth, **options), named, links)
+        if recursive:
+            below = set[str]()
+            for match in paths:
+                # As in fsspec, a wildcard uses up one level.
+                depth = maxdepth if maxdepth is None or match in named else maxdepth - 1
+                below.update([match] if depth == 0 else self.find(match, depth, withdirs=True))
+            paths = self._pin_all(below, named, links)
+        for link in sorted(links):
+            if keeps_links:
+                paths.append(link)
+            else:
+                warn_of_link(link)
+        if not paths:
+            raise error_of("ENOENT", patterns[0])
+        return sorted(paths)
+
+    def _pin_all(self, paths: Iterable[str], named: set[str], links: set[str]) -> list[str]:
+        """Return the paths that the user has `named`, and pin those below them. Put the paths that are links into `links` instead."""
+        kept = []
+        for path in paths:
+            top = max(named.intersection(lineage(path)), key=len)
+            try:
+                pinned = self.client._pin_below(top, str(path))
+            except FsError as error:
+                if error.errno != errno.ELOOP:
+                    raise
+                links.update({path} & {error.filename})
+                continue
+            if path == top or isinstance(pinned, PinnedPath):
+                kept.append(pinned)
+        return kept
+
+    def copy(self, path1: Any, path2: Any, recursive: bool = False, *arguments: Any, **options: Any) -> None:
+        """Copy files, with the arguments of fsspec's `copy`. A link below the target of a tree is an error."""
+        super().copy(path1, path2, recursive, *arguments, **self._guard_options(path2, recursive), **options)
+
+    def put(self, lpath: Any, rpath: Any, recursive: bool = False, *arguments: Any, **options: Any) -> None:
+        """Upload files, with the arguments of fsspec's `put`. A link below the target of a tree is an error."""
+        super().put(lpath, rpath, recursive, *arguments, **self._guard_options(rpath, recursive), **options)
+
+    def _guard_options(self, target: Any, recursive: bool) -> dict[str, str]:
+        """Return the options that make `cp_file` and `put_file` look for links. fsspec passes them on."""
+        is_guarded = recursive and isinstance(target, str | os.PathLike) and self.client._has_links()
+        return {"guarded_top": self._strip_protocol(target)} if is_guarded else {}
+
+    def _refuse_links(self, top: str, target: str) -> None:
+        """Raise ELOOP if a target leads through a link below `top`. With the `top` "", do nothing."""
+        if top and is_under(path := self._strip_protocol(target), top):
+            self.client._pin_below(top, path)
+
     # -- directories and names
 
     def mkdir(self, path: str, create_parents: bool = True, **options: Any) -> None:
@@ -219,12 +289,10 @@ class BloompyFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has
 
     def rm(self, path: str | list[str], recursive: bool = False, maxdepth: int | None = None) -> None:
         """Remove files and empty directories. With `recursive`, also remove directories with contents, each in one atomic step."""
-        if maxdepth is not None:
-            super().rm(path, recursive, maxdepth)
-            return
+        is_atomic = maxdepth is None
         # The paths are sorted, so in reverse order the entries of a directory come before the directory.
-        for expanded_path in reversed(self.expand_path(path)):
-            self.client.rm(expanded_path, recursive)
+        for expanded_path in reversed(self.expand_path(path, recursive and not is_atomic, maxdepth, keeps_links=True)):
+            self.client.rm(expanded_path, recursive and is_atomic)
 
     def mv(self, path1: str, path2: str, recursive: bool = False, maxdepth: int | None = None, **options: Any) -> None:
         """Rename a file or directory atomically. A file at `path2` is replaced, and if `path2` is a directory, the source moves into it."""
@@ -306,8 +374,14 @@ class BloompyFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has
         with self.open(path, "xb" if mode == "create" else "wb", **options) as file:
             file.write(value)
 
+    def put_file(self, lpath: Any, rpath: str, *arguments: Any, **options: Any) -> None:
+        """Upload a file. If `lpath` is a directory, create an empty directory at `rpath`."""
+        self._refuse_links(options.pop("guarded_top", ""), rpath)
+        super().put_file(lpath, rpath, *arguments, **options)
+
     def cp_file(self, path1: str, path2: str, **options: Any) -> None:
         """Copy a file. If `path1` is a directory, create an empty directory at `path2`."""
+        self._refuse_links(options.pop("guarded_top", ""), path2)
         if self.isdir(path1):
             self.makedirs(path2, exist_ok=True)
             return
@@ -335,7 +409,7 @@ class BloompyFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has
                 check_is_no_alias(os.fspath(lpath), written)
                 written.add(os.fspath(lpath))
         callback.set_size(status.size)
-        self.client.get(status.path, target or lpath, replace=True, progress=callback.absolute_update)
+        self.client.get(self._strip_protocol(rpath), target or lpath, replace=True, progress=callback.absolute_update)
 
 
 _OPTIONS = "namenode", "secret", "tls", "user", "groups", "replication", "chunk_size", "timeout_s"
@@ -344,6 +418,8 @@ _OPTIONS = "namenode", "secret", "tls", "user", "groups", "replication", "chunk_
 
 def _split(url: Any) -> tuple[str, str]:
     """Split a URL into the address of the NameNodes and the normalized path. The address is "" if the URL has none."""
+    if isinstance(url, PinnedPath):
+        return "", url
     text = str(stringify_path(url)).removeprefix(f"{PROTOCOL}::")
     if not text.startswith(_SCHEME):
         return "", normal(f"/{text}")

@@ -83,6 +83,13 @@ class Client(BlockingClient[AsyncClient]):
     get_tree = blocking_method(AsyncClient.get_tree)
     copy = blocking_method(AsyncClient.copy)
 
+    # links, for the operations on trees in commands, fsspec and MapReduce
+    _has_links = blocking_method(AsyncClient._has_links)
+    _leads_elsewhere = blocking_method(AsyncClient._leads_elsewhere)
+    _is_link = blocking_method(AsyncClient._is_link)
+    _without_links = blocking_method(AsyncClient._without_links)
+    _pin_below = blocking_method(AsyncClient._pin_below)
+
     # servers
     datanodes = blocking_method(AsyncClient.datanodes)
     capacity = blocking_method(AsyncClient.capacity)

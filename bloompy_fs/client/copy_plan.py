@@ -59,6 +59,10 @@ class CopyPlan(Generic[S]):
         else:
             self._files[target] = source
 
+    def has_targets_besides(self, path: str) -> bool:
+        """Return whether the plan writes to any other path."""
+        return any(target != path for target in (*self._directories, *self._files))
+
     def failed(self, error: OSError) -> None:
         """Pass the error of one source to `on_error`. Raise the error if there is no such callback, or if it is a timeout."""
         if self._on_error is None or isinstance(error, FsTimeout):

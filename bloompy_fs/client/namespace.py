@@ -12,7 +12,8 @@ from bloompy_fs.client.backoff import DataNodeBackoff
 from bloompy_fs.client.namenode_connection import ClientConnection
 from bloompy_fs.common.argument_checks import actions_of, path_of, permission_of, replication_of, timestamp_of, whole_number
 from bloompy_fs.common.operations import LENGTH_LIMIT, merged_summaries
-from bloompy_fs.common.paths import join, name_of, parent_of
+from bloompy_fs.common.paths import LINKS_PROBE, ROOT, PinnedPath, join, name_of, parent_of
+from bloompy_fs.common.pinned_writes import with_pin
 from bloompy_fs.errors import FsError, FsExists, FsIsADirectory, FsNotADirectory, FsNotFound, FsTimeout
 from bloompy_fs.files import Status, Summary
 
@@ -112,18 +113,19 @@ class NamespaceOperations(ClientConnection):
         Every other entry is listed exactly once. If somebody replaces the directory, you get the list of the old one or the new one, never
         a mixture.
         """
-        path = path_of(path)
         for _ in range(_TRIES):
             if (entries := await self._list_pages(path)) is not None:
                 return entries if len(self._metadata.groups) == 1 else [await self._complete_status(entry) for entry in entries]
         raise FsError(errno.ESTALE, "the directory was replaced several times while it was being listed; list it again", path)
 
-    async def _list_pages(self, path: str) -> list[Status] | None:
+    async def _list_pages(self, given: str) -> list[Status] | None:
         """List a directory page by page. Return None if the directory was replaced between two pages."""
+        path = path_of(given)
         entries: list[Status] = []
         directory_ids = set[int]()
         while True:
             fid, page = await self._metadata.ask("ls", path, entries[-1].name if entries else "", PAGE_LIMIT, writes=False)
+            await self._check_pin(given, fid)
             directory_ids.add(fid)
             if len(directory_ids) > 1:
                 return None
@@ -144,8 +146,26 @@ class NamespaceOperations(ClientConnection):
 
     async def stat(self, path: str) -> Status:
         """Return the details of a file or directory."""
-        path = path_of(path)
-        return Status(path, *await self._metadata.ask("stat", path, writes=False))
+        normal_path = path_of(path)
+        status = Status(normal_path, *await self._metadata.ask("stat", normal_path, writes=False))
+        await self._check_pin(path, status.fid)
+        return status
+
+    async def _check_pin(self, path: str, fid: int) -> None:
+        """Raise FsNotFound if a pinned path has led to another id than its own, and a link may be the reason."""
+        if isinstance(path, PinnedPath) and path.fid != fid and await self._has_links():
+            raise FsNotFound(errno.ENOENT, "it was replaced after it was listed, perhaps by a link; try again", str(path))
+
+    async def _has_links(self) -> bool:
+        """Return whether the NameNode's class may redirect paths. A restart can change that, so each operation asks again."""
+        if len(self._metadata.groups) > 1:
+            return False
+        try:
+            return (await self.stat(LINKS_PROBE)).fid == ROOT
+        except FsTimeout:
+            raise
+        except FsError as error:
+            return error.errno != errno.ENOENT
 
     async def exists(self, path: str) -> bool:
         """Return whether there is a file or directory at a path."""
@@ -168,22 +188,34 @@ class NamespaceOperations(ClientConnection):
 
     async def chmod(self, path: str, permission: int) -> None:
         """Set the permission bits of a file or directory, for example to 0o644. Only its owner and the superuser may do that."""
-        await self._metadata.ask("chmod", path_of(path), permission_of(permission))
+        await self._set_attribute("chmod", path, permission_of(permission))
 
     async def chown(self, path: str, owner: str | None = None, group: str | None = None) -> None:
         """Change the owner or the group of a file or directory.
 
         An argument that is None leaves its value unchanged. Only the superuser may change the owner.
         """
-        await self._metadata.ask("chown", path_of(path), owner or "", group or "")
+        await self._set_attribute("chown", path, owner or "", group or "")
 
     async def utime(self, path: str, modified: float | None = None, accessed: float | None = None) -> None:
         """Set the modification and access times, in seconds since 1970. An argument that is None leaves its time unchanged."""
-        await self._metadata.ask("utime", path_of(path), timestamp_of("modified", modified), timestamp_of("accessed", accessed))
+        await self._set_attribute("utime", path, timestamp_of("modified", modified), timestamp_of("accessed", accessed))
 
     async def setrep(self, path: str, replication: int) -> None:
         """Change the number of replicas of a file."""
-        await self._metadata.ask("setrep", path_of(path), replication_of(replication))
+        await self._set_attribute("setrep", path, replication_of(replication))
+
+    async def _set_attribute(self, op: str, path: str, *args: Any) -> None:
+        """Send a write. For a pinned path, send a pinned write, unless the NameNodes know none."""
+        if isinstance(path, PinnedPath) and path != "/":
+            try:
+                await self._metadata.ask(op, with_pin(path, path.fid), *args)
+                return
+            except FsError as error:
+                if error.errno != errno.ENOENT:
+                    error.filename = str(path)
+                    raise
+        await self._metadata.ask(op, path_of(path), *args)
 
     async def truncate(self, path: str, length: int) -> None:
         """Shorten a file to this many bytes."""

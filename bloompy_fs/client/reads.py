@@ -23,7 +23,7 @@ from bloompy_fs.client.backoff import DataNodeBackoff, expected_back
 from bloompy_fs.client.local_trees import local_path
 from bloompy_fs.client.namespace import NamespaceOperations
 from bloompy_fs.client.writes import Progress
-from bloompy_fs.common.argument_checks import byte_range_of, check_target, path_of
+from bloompy_fs.common.argument_checks import byte_range_of, check_target, path_of, source_path_of
 from bloompy_fs.common.operations import PAGE_LIMIT
 from bloompy_fs.common.paths import name_of
 from bloompy_fs.dataport.certificate_user import holder_of
@@ -51,9 +51,9 @@ class ReadOperations(AdminOperations, NamespaceOperations):
             FileChanged: the file was replaced or truncated during each of several attempts.
             ChunkLost: a Hadoop (HDFS) client has the file open for writing, and none of the DataNodes that hold its last chunk answers.
         """
-        path = path_of(path)
         for _ in range(_TRIES):
-            if (layout := await self._layout(path)) is not None:
+            if (layout := await self._layout(path_of(path))) is not None:
+                await self._check_pin(path, layout.edition[0])
                 return layout
         raise _file_changed_error(path, "it was replaced or truncated several times")
 
@@ -307,7 +307,7 @@ class ReadOperations(AdminOperations, NamespaceOperations):
             the number of bytes.
         """
         check_target(target)
-        path = path_of(path)
+        path = source_path_of(path)
         if not isinstance(target, str | os.PathLike):
             return await self._copy_out(path, target, progress)
         local = os.fspath(target)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import errno
 import os
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import aclosing
 from pathlib import Path
 from typing import Any, Literal, TypeAlias
@@ -22,8 +22,8 @@ from bloompy_fs.client.local_trees import LocalEntry, check_can_be_local, check_
 from bloompy_fs.client.reads import ReadOperations
 from bloompy_fs.client.tree_walk import TreeWalkOperations
 from bloompy_fs.client.writes import Progress, WriteOperations, opened
-from bloompy_fs.common.argument_checks import WrongArgument, check_source, check_target, path_of
-from bloompy_fs.common.paths import is_under, join, name_of, parent_of
+from bloompy_fs.common.argument_checks import WrongArgument, check_source, check_target, path_of, source_path_of
+from bloompy_fs.common.paths import PinnedPath, is_under, join, name_of, parent_of
 from bloompy_fs.errors import FsError, FsExists, FsIsADirectory, FsNotADirectory, FsNotFound
 from bloompy_fs.files import Status
 
@@ -66,16 +66,19 @@ class TreeCopyOperations(TreeWalkOperations, WriteOperations, ReadOperations):
         new_directories = set[str]()  # this copy created them, so they cannot contain conflicting files
 
         async def put(entry: LocalEntry, target: str, file_progress: Progress | None) -> None:
+            await refuse_links(target)
             if parent_of(target) not in new_directories:
                 await self._check_put_target(b"", target, replace)
             with await opened(entry.path) as file:
-                await self._write(file, target, True, replace, file_progress, file_settings)
+                await self._write(file, target, True, replace, file_progress, file_settings, refuse_links)
 
         async def make_directory(directory: str) -> None:
+            await refuse_links(directory)
             if await self._ensure_directory(directory):
                 new_directories.add(directory)
 
         async def copy_attributes(entry: LocalEntry, target: str) -> None:
+            target = await refuse_links(target, must_exist=True)
             info = os.stat(entry.path)
             await self.chmod(target, info.st_mode & 0o1777)  # the permission bits and the sticky bit
             await self.utime(target, info.st_mtime, info.st_atime)
@@ -92,6 +95,7 @@ class TreeCopyOperations(TreeWalkOperations, WriteOperations, ReadOperations):
                     with plan.errors():
                         check_name(entry.name, entry.path)
                         plan.add(entry, join(target, entry.name) if entry.name else target, entry.is_dir)
+        refuse_links = await self._link_check(path_of(path), plan)
         return await plan.carry_out(make_directory, put, copy_attributes if preserve else None, progress)
 
     async def get_tree(
@@ -138,14 +142,14 @@ class TreeCopyOperations(TreeWalkOperations, WriteOperations, ReadOperations):
             if os.path.lexists(target) and not replace:
                 raise FileExistsError(errno.EEXIST, os.strerror(errno.EEXIST), target)
             async with atomic_write_async(target, replace) as file:
-                await self._copy_to_new(status.path, file, file_progress)
+                await self._copy_to_new(PinnedPath(status.path, status.fid), file, file_progress)
             written.add(target)
 
         async def copy_attributes(status: Status, target: str) -> None:
             os.chmod(target, status.permission)
             os.utime(target, (status.accessed, status.modified))
 
-        for path in map(path_of, sources):
+        for path in map(source_path_of, sources):
             with plan.errors():
                 root = local_path(local, name_of(path)) if into else local
                 await self._add_tree_to_plan(path, root, plan)
@@ -207,31 +211,38 @@ class TreeCopyOperations(TreeWalkOperations, WriteOperations, ReadOperations):
         """
         plan = CopyPlan[Status](on_error)
         skipped = 0
-        sources = [path_of(path) for path in _source_list(paths)]
+        sources = [source_path_of(path) for path in _source_list(paths)]
         target_for = await self._resolve_target(target, len(sources) > 1, merge)
         mode: Literal["w", "x"] = "w" if replace else "x"
 
         async def copy(status: Status, target: str, file_progress: Progress | None) -> None:
             """Copy one file, unless `update` lets us skip it. If the source is in another file system, compare the checksums afterwards."""
             nonlocal skipped
+            await refuse_links(target)
             if update and await self._has_copy(source, status, target):
                 skipped += 1
                 return
 
             async def write() -> None:
                 writer = self.writer(target, mode, chunk_size=status.chunk_size or None, replication=status.replication)
-                async with writer, aclosing(source.blocks(status.path)) as blocks:
+                async with writer, aclosing(source.blocks(PinnedPath(status.path, status.fid))) as blocks:
                     async for block in blocks:
                         await writer.write(block)
                         if file_progress is not None:
                             file_progress(writer.position)
+                    await refuse_links(target)  # The file gets its name only now.
 
             await self._retry_if_changed(write)
             # None means that the checksums are not comparable, which is not an error.
             if source is not self and await self._is_alike(source, status.path, target) is False:
                 raise FsError(errno.EIO, "the source changed during the copy, so the two files differ; copy it again", target)
 
+        async def make_directory(directory: str) -> None:
+            await refuse_links(directory)
+            await self._ensure_directory(directory)
+
         async def copy_attributes(status: Status, target: str) -> None:
+            target = await refuse_links(target, must_exist=True)
             await self.chown(target, status.owner, status.group)
             await self.chmod(target, status.permission)
             await self.utime(target, status.modified, status.accessed)
@@ -245,7 +256,17 @@ class TreeCopyOperations(TreeWalkOperations, WriteOperations, ReadOperations):
                 if source is self and (destination == path or is_under(destination, path)):
                     raise FsError(errno.EINVAL, f"it cannot be copied into itself ({destination})", path)
                 await source._add_tree_to_plan(path, destination, plan)
-        return await plan.carry_out(self._ensure_directory, copy, copy_attributes if preserve else None, progress) - skipped
+        refuse_links = await self._link_check(path_of(target), plan)
+        return await plan.carry_out(make_directory, copy, copy_attributes if preserve else None, progress) - skipped
+
+    async def _link_check(self, top: str, plan: CopyPlan[Any]) -> Callable[..., Awaitable[str]]:
+        """Return a function that pins a target of the plan, and raises ELOOP if it leads through a link below `top`."""
+        has_links = plan.has_targets_besides(top) and await self._has_links()
+
+        async def refuse_links(target: str, must_exist: bool = False) -> str:
+            return await self._pin_below(top, target, must_exist) if has_links else target
+
+        return refuse_links
 
     async def _has_copy(self, source: TreeCopyOperations, status: Status, target: str) -> bool:
         """Return whether `target` already has the same size and checksum as a file in the source file system."""
@@ -269,10 +290,11 @@ class TreeCopyOperations(TreeWalkOperations, WriteOperations, ReadOperations):
     async def _add_tree_to_plan(self, path: str, target: str, plan: CopyPlan[Status]) -> None:
         """Add `path` and everything below it to a plan. The copy goes to `target`, which may be a local path or a path in any cluster."""
         async with aclosing(self.walk(path, on_error=plan.failed)) as statuses:
-            async for status in statuses:
-                relative = status.path.removeprefix(path).strip("/")
-                with plan.errors():
-                    plan.add(status, plan.target_below(target, relative) if relative else target, status.is_dir)
+            top, *below = [status async for status in statuses]
+        for status in top, *await self._without_links(below):
+            relative = status.path.removeprefix(path).strip("/")
+            with plan.errors():
+                plan.add(status, plan.target_below(target, relative) if relative else target, status.is_dir)
 
     async def _resolve_target(self, target: str, several: bool, merge: bool = False) -> Callable[[str, bool], str]:
         """Check the target of a copy, and return a function that computes where each source goes.

@@ -7,15 +7,15 @@ from contextlib import aclosing, suppress
 from functools import partial
 
 from bloompy_fs.client.concurrent_operations import OnError, in_order
-from bloompy_fs.client.namespace import NamespaceOperations
+from bloompy_fs.client.link_checks import LinkChecks
 from bloompy_fs.common.argument_checks import path_of
 from bloompy_fs.common.globs import ANY_DEPTH, alternatives, is_pattern, name_matcher
-from bloompy_fs.common.paths import join
+from bloompy_fs.common.paths import PinnedPath, join
 from bloompy_fs.errors import FsNotADirectory, FsNotFound
 from bloompy_fs.files import Status, Summary
 
 
-class TreeWalkOperations(NamespaceOperations):
+class TreeWalkOperations(LinkChecks):
     """The operations `walk`, `glob` and `usage` of `AsyncClient`."""
 
     async def walk(self, path: str = "/", *, on_error: OnError | None = None) -> AsyncGenerator[Status, None]:
@@ -35,7 +35,7 @@ class TreeWalkOperations(NamespaceOperations):
 
             The stream fetches listings ahead of time.
             """
-            return iter(entries), in_order(list_directory, [entry.path for entry in entries if entry.is_dir])
+            return iter(entries), in_order(list_directory, [PinnedPath(entry.path, entry.fid) for entry in entries if entry.is_dir])
 
         # The stack has one item for each directory from `path` down to the current directory. Recursion would fail for a tree that is a
         # thousand levels deep.
@@ -78,13 +78,16 @@ class TreeWalkOperations(NamespaceOperations):
                 is_match = name_matcher(name)
                 async with aclosing(in_order(self._list_or_empty, reached)) as listings:
                     matches = [status async for listing in listings for status in listing if is_match(status.name)]
+            elif ANY_DEPTH in names[:depth] and await self._has_links():
+                async with aclosing(in_order(partial(self._entry_or_empty, name), reached)) as results:
+                    matches = [status async for result in results for status in result]
             else:
                 reached = [join(path, name) for path in reached]
                 if depth < len(names):
                     continue  # a literal name in the middle needs no request: the next step finds out whether the path exists
                 async with aclosing(in_order(self._stat_or_empty, reached)) as results:
                     matches = [status async for result in results for status in result]
-            reached = list(dict.fromkeys(status.path for status in matches if status.is_dir))
+            reached = list(dict.fromkeys(PinnedPath(status.path, status.fid) for status in matches if status.is_dir))
         return matches if names else await self._stat_or_empty("/")
 
     async def _visible_tree(self, path: str, only_directories: bool) -> list[Status]:
@@ -111,6 +114,13 @@ class TreeWalkOperations(NamespaceOperations):
             if on_error is None:
                 raise
             on_error(error)
+        return []
+
+    async def _entry_or_empty(self, name: str, directory: str) -> list[Status]:
+        """Like `_stat_or_empty` for a name in a directory, but follow no link."""
+        with suppress(FsNotFound):
+            if entry := await self._entry(directory, join(directory, name)):
+                return [entry]
         return []
 
     async def _stat_or_empty(self, path: str) -> list[Status]:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import io
 import os
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from contextlib import nullcontext
 from typing import TYPE_CHECKING, Any, BinaryIO, Literal, TypeAlias
 
@@ -65,7 +65,14 @@ class WriteOperations(NamespaceOperations):
         return await self.stat(path)
 
     async def _write(
-        self, file: BinaryIO, path: str, is_whole: bool, replace: bool, progress: Progress | None, file_settings: tuple[int, int]
+        self,
+        file: BinaryIO,
+        path: str,
+        is_whole: bool,
+        replace: bool,
+        progress: Progress | None,
+        file_settings: tuple[int, int],
+        last_check: Callable[[str], Awaitable[object]] | None = None,
     ) -> None:
         """Copy an open source to a new file.
 
@@ -74,6 +81,7 @@ class WriteOperations(NamespaceOperations):
         Args:
             is_whole: the client opened the source itself, and so copies it from offset 0.
             file_settings: (chunk size, replication) of the new file.
+            last_check: called with `path` just before the file gets that name. An error discards the file.
         """
         from bloompy_fs.client.file_writer import NewFileWriter
         from bloompy_fs.client.resend_buffer import resend_buffer_for
@@ -81,6 +89,8 @@ class WriteOperations(NamespaceOperations):
         chunk_size, replication = file_settings
         async with NewFileWriter(self, path, chunk_size, replace, replication, AS_EVER, resend_buffer_for(file, is_whole)) as writer:
             await _copy(file, writer, min(chunk_size, _READ_BYTES), progress)
+            if last_check is not None:
+                await last_check(path)
 
     async def append(self, source: str | os.PathLike[str] | BinaryIO | bytes, path: str, *, progress: Progress | None = None) -> Status:
         """Append to a file.

@@ -136,7 +136,7 @@ def fsck(client: Client, path: str, files: bool, chunks: bool, as_json: bool) ->
     for file in client.walk(path) if files or chunks else ():
         if not file.is_dir:
             click.echo(f"{printable(file.path)}  {number_of(file.size, 'byte')}")
-            show_chunks(client.chunks(file.path) if chunks else ())
+            show_chunks(client.chunks(file.path) if chunks and (file.size or file.is_open) else ())
     findings = client.fsck(path)
     state = client.health()
     lost = sum(finding.lost for finding in findings)

@@ -81,7 +81,7 @@ def distcp(
         client_at(address_in([target]) or namenode, secret, timeout_s, user) as target_client,
     ):
         remember(source_client)
-        paths = list(expand_paths(source_client, sources))
+        paths = list(expand_paths(source_client, sources, skip_links=True))
         with (
             ErrorReporter(_HINTS) as failures,
             failures.one_of_many(),

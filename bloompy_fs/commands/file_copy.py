@@ -110,7 +110,7 @@ def get(client: Client, sources: tuple[str, ...], target: str | None, force: boo
     if not sources:  # click assigns a lone argument to TARGET, but the user means the source
         paths = (target,)
         target = "."
-    matched = list(expand_paths(client, paths))
+    matched = list(expand_paths(client, paths, skip_links=True))
     to_remove = [client.stat(path) for path in matched] if remove_sources else []
     if any(status.is_dir for status in to_remove) or (to_remove and target == _STREAM):
         raise click.UsageError("--remove-sources only moves files to files; otherwise copy with get, check the copy, then use rm")
@@ -143,11 +143,12 @@ def getmerge(client: Client, sources: tuple[str, ...], target: str, newline: boo
     A directory stands for the files in it. The target "-" is standard output.
     """
     from bloompy_fs.client.atomic_local_files import atomic_write
+    from bloompy_fs.common.paths import PinnedPath
 
     files = []
-    for path in expand_paths(client, sources):
-        entries = client.ls(path) if client.stat(path).is_dir else [client.stat(path)]
-        files += [entry.path for entry in entries if not entry.is_dir]
+    for path in expand_paths(client, sources, skip_links=True):
+        entries = client._without_links(client.ls(path)) if client.stat(path).is_dir else [client.stat(path)]
+        files += [PinnedPath(entry.path, entry.fid) for entry in entries if not entry.is_dir]
     opened: Any = nullcontext(sys.stdout.buffer) if target == _STREAM else atomic_write(target, replace=True)
     with opened as file:  # stop at the first error, because a result that lacks a part would look complete
         for path in files:
@@ -167,7 +168,7 @@ def cp(client: Client, sources: tuple[str, ...], target: str, force: bool, prese
 
     If TARGET is a directory, each source is copied into it under its own name. With several sources, TARGET must be a directory.
     """
-    paths = list(expand_paths(client, sources))
+    paths = list(expand_paths(client, sources, skip_links=True))
     with ErrorReporter(_HINTS) as failures, failures.one_of_many(), progress_bar(paths[0], lambda: size_of(client, paths)) as progress:
         failures.copied = client.copy(paths, resolve_path(target), replace=force, preserve=preserve, progress=progress, on_error=failures)
 

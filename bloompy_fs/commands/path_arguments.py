@@ -82,13 +82,19 @@ def hint_of_home(context: click.Context) -> str:
     return hint if exists else f"{hint}; create it: bloompy fs mkdir -p {home_path}"
 
 
-def expand_paths(client: Client, texts: Iterable[str]) -> Iterator[str]:
+def expand_paths(client: Client, texts: Iterable[str], *, skip_links: bool = False) -> Iterator[str]:
     """Yield the absolute paths for path arguments, with glob patterns expanded.
 
     As in a shell, a pattern without matches is yielded unchanged. If a file's name is literally the pattern, only that file is yielded.
+    With `skip_links`, the links that a wildcard matches are left out.
     """
     from bloompy_fs.common.globs import is_pattern
+    from bloompy_fs.common.paths import PinnedPath
 
     for path in list(map(resolve_path, texts)):
         matches = client.glob(path) if is_pattern(path) and not client.exists(path) else []
-        yield from [status.path for status in matches] or [path]
+        if matches and skip_links:
+            pinned: list[str] = [PinnedPath(status.path, status.fid) for status in client._without_links(matches)]
+            yield from pinned or [path]
+        else:
+            yield from [status.path for status in matches] or [path]

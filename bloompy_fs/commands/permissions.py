@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator
-from errno import ELOOP, ENOENT, ENOTDIR
+from errno import ESTALE
 from typing import TYPE_CHECKING
 
 import click
@@ -25,10 +25,15 @@ _recursive_option = click.option("-R", "--recursive", is_flag=True, help="Also c
 
 def _each_status(client: Client, paths: tuple[str, ...], recursive: bool, change: Callable[[Status], object]) -> None:
     """Call `change` with the status of each path, in several threads. With `recursive`, also call it for everything below the paths."""
+    from attrs import evolve
+
+    from bloompy_fs.common.paths import PinnedPath
+
     with ErrorReporter() as failures:
+        has_links = recursive and client._has_links()
 
         def statuses() -> Iterator[Status]:
-            for path in expand_paths(client, paths):
+            for path in expand_paths(client, paths, skip_links=True):
                 with failures.one_of_many():
                     if recursive:
                         yield from client.walk(path, on_error=failures)
@@ -36,22 +41,14 @@ def _each_status(client: Client, paths: tuple[str, ...], recursive: bool, change
                         yield client.stat(path)
 
         def change_unless_link(status: Status) -> None:
-            if not (recursive and _leads_elsewhere(client, status)):
-                change(status)
+            # A NameNode of 0.4.0 does not say that it has links, so an empty file is always suspect.
+            is_suspect = has_links or (recursive and not status.is_dir and not status.size)
+            if not (is_suspect and client._leads_elsewhere(status)):
+                change(evolve(status, path=PinnedPath(status.path, status.fid)) if has_links else status)
+            elif has_links and not client._is_link(status):
+                raise OSError(ESTALE, "it was replaced or removed after it was listed, so it was not changed; try again", status.path)
 
         each(change_unless_link, statuses(), at_once=_AT_ONCE)
-
-
-def _leads_elsewhere(client: Client, listed: Status) -> bool:
-    """Return whether a listed entry is an empty file that a subclass of the NameNode redirects. A change could then leave the tree."""
-    if listed.is_dir or listed.size:
-        return False
-    try:
-        return client.stat(listed.path).fid != listed.fid
-    except OSError as error:
-        if error.errno not in (ENOENT, ENOTDIR, ELOOP):
-            raise
-        return True
 
 
 @client_command()

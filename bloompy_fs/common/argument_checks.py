@@ -15,7 +15,7 @@ from typing import Any
 from bloompy.errors import UsageError
 from bloompy_fs.common.argument_types import are_actions
 from bloompy_fs.common.operations import LATEST_S, LENGTH_LIMIT, PERMISSION_LIMIT, REPLICATION_LIMIT, TEXT_LIMIT
-from bloompy_fs.common.paths import normal, path_fault
+from bloompy_fs.common.paths import PinnedPath, normal, path_fault
 from bloompy_fs.common.session_names import is_user_name, session_name
 from bloompy_fs.errors import error_of
 
@@ -42,6 +42,11 @@ def path_of(path: str) -> str:
     if fault:
         raise error_of(fault, path)
     return normal_path
+
+
+def source_path_of(path: Any) -> str:
+    """Like `path_of`, but a pinned path stays pinned."""
+    return path if isinstance(path, PinnedPath) else path_of(path)
 
 
 @lru_cache(256)

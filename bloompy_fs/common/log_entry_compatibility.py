@@ -13,7 +13,10 @@ OPEN_CHUNKS = "open-chunks"
 """A feature of version 0.5.0: no request drops an open chunk that may have synced bytes (`rules/wings/open_chunks.py`)."""
 
 WHOLE_TREES = "whole-trees"
-"""A feature of version 0.5.0: `rm -r` honours sticky directories, and `within` has its whole tree (`rules/wings/tree_permissions.py`)."""
+"""A feature of version 0.5.0: `rm -r` honours sticky directories, and `within` has its whole tree (`rules/wings/tree_permissions.py`).
+
+A class with links also accepts pinned writes (`pinned_writes.py`).
+"""
 
 FEATURES = (PIPELINES, OPEN_CHUNKS, WHOLE_TREES)
 """The features that this version understands.

@@ -7,7 +7,8 @@ from typing import Any, NamedTuple
 from bloompy_fs.common.extension_checks import RULE_FAILED, failure_words
 from bloompy_fs.common.operation_catalog import OperationCatalog
 from bloompy_fs.common.operations import EVERYWHERE
-from bloompy_fs.common.paths import ROOT, join, lineage, name_of, parent_of, path_fault
+from bloompy_fs.common.paths import LINKS_PROBE, ROOT, join, lineage, name_of, parent_of, path_fault
+from bloompy_fs.common.pinned_writes import UNPINNED
 from bloompy_fs.common.upload_names import final_path, temporary_path, upload_token
 
 REDIRECT_LIMIT = 40
@@ -90,6 +91,13 @@ def redirected(walk: Walk, target: object) -> Walk:
     return moved._replace(directory="/", fids=(ROOT,)) if target.startswith("/") else moved
 
 
+def checked_pin(walk: Walk, pin: int, next_fid: int) -> Walk:
+    """Return a finished walk, with an error unless it has reached the id `pin`. `next_fid` is the id of its remaining name."""
+    if pin in (UNPINNED, next_fid if walk.names else walk.fids[-1]):
+        return walk
+    return walk._replace(names=(), error=("ESTALE", "it was replaced after it was listed, so it was not changed; try again"))
+
+
 def _end_of(walk: Walk) -> str:
     """Return the path at which a finished walk has arrived."""
     # Dots remain only after a name that is not a directory. Any valid name in their place gives the right error, ENOENT or ENOTDIR.
@@ -109,7 +117,7 @@ def first_walks(catalog: OperationCatalog, op: str, path: str, args: tuple[Any, 
     `open_path` is the real path of the file that the request's writer has open, or "".
     """
     operation = catalog.operations[op]
-    if operation.at == EVERYWHERE:
+    if operation.at == EVERYWHERE or (op, path) == ("stat", LINKS_PROBE):
         paths = [("/", False)]
     elif open_path:
         paths = [(open_path, False)]

@@ -15,6 +15,8 @@ ROOT_PARENT = -1
 """Stands in for the parent of "/", which has none."""
 TRASH = -2
 """The id of an internal directory that has no path. Removed directories wait there until their contents are deleted."""
+LINKS_PROBE = "/.bloompy-redirects-paths"
+"""A NameNode whose class fills `redirect` answers a `stat` of this path with the status of "/". That tells clients to look for links."""
 
 _INVALID_NAME = re.compile(r"/\.{0,2}(?:/|\Z)|\0")
 """Matches an invalid part of a path: a name that is empty, "." or "..", or a NUL character."""
@@ -23,6 +25,17 @@ _BEFORE_ASCII = {byte: f"\0{chr(byte)}" for byte in range(128, 256)}
 
 No name contains NUL, so these bytes then sort before all ASCII characters.
 """
+
+
+class PinnedPath(str):
+    """A path from a listing, with the id that it had there. The client's `stat`, `ls` and reads fail if a link has taken its place."""
+
+    fid: int
+
+    def __new__(cls, path: str, fid: int = ROOT) -> PinnedPath:
+        pinned = super().__new__(cls, path)
+        pinned.fid = fid
+        return pinned
 
 
 def path_fault(path: str) -> str:

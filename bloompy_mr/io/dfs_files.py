@@ -8,11 +8,14 @@ from __future__ import annotations
 import atexit
 import errno
 import fnmatch
+from collections.abc import Callable
 from contextlib import suppress
+from functools import cache, partial
 from typing import Any, BinaryIO
 
 from bloompy.machine import REAL_MACHINE
 from bloompy_fs import Client, FsError
+from bloompy_fs.common.paths import PinnedPath
 from bloompy_fs.errors import FsExists, FsNotADirectory, FsNotFound
 from bloompy_fs.files import Status
 from bloompy_mr.credentials import AsUser, FsSecret
@@ -20,6 +23,8 @@ from bloompy_mr.errors import JobError
 from bloompy_mr.io import input_listing
 from bloompy_mr.io.file_systems import FS_SCHEME, BlockLocation, machine_for_path
 from bloompy_mr.io.input_listing import DIRECTORY, FILE, ListedFile, ListedPath
+
+_LINK = "a link; to read it, add it as an input"
 
 
 class _Clients(dict[tuple[str, FsSecret], Client]):
@@ -43,9 +48,10 @@ class FsFiles:
         """
         client, root, path = self._resolve(pattern)
         is_literal = client.exists(path)
-        matches = [_entry(client.stat(path))] if is_literal else _matching(client, path)
+        list_directory = partial(_entries, client, cache(client._has_links))
+        matches = [_entry(client.stat(path))] if is_literal else _matching(list_directory, path)
         matches_by_path = {entry.path: entry for entry in matches}
-        if files := input_listing.files_of(matches_by_path, lambda directory: _entries(client, directory), is_literal, as_table):
+        if files := input_listing.files_of(matches_by_path, list_directory, is_literal, as_table):
             return [ListedFile(root + file.path, root + file.listed_path) for file in files]
         raise JobError(f"there is no file at {pattern!r}", hint="name a file, a directory, or a glob such as fs://host:port/logs/*.txt")
 
@@ -108,6 +114,15 @@ class FsFiles:
         except (FsNotFound, FsNotADirectory):
             return []
 
+    def matching_names(self, directory: str, is_match: Callable[[str], object]) -> list[str]:
+        """Return the names in a directory that a wildcard matches. It matches no link."""
+        client, _, path = self._resolve(directory)
+        try:
+            matches = [status for status in client.ls(path) if is_match(status.name)]
+        except (FsNotFound, FsNotADirectory):
+            return []
+        return [status.name for status in client._without_links(matches)]
+
     def move(self, source: str, target: str) -> bool:
         """Rename unless the target exists or the source is missing, and return whether it worked. The NameNode renames atomically."""
         client, _, path = self._resolve(source)
@@ -150,7 +165,7 @@ def _client(address: str, secret: FsSecret) -> Client:
     return Client(address, secret or None)
 
 
-def _matching(client: Client, pattern: str) -> list[ListedPath]:
+def _matching(list_directory: Callable[[str], list[ListedPath]], pattern: str) -> list[ListedPath]:
     """Return the files and directories that match a glob, resolving it one path component at a time."""
     reached = [ListedPath("", "/", DIRECTORY)]
     for part in pattern.strip("/").split("/"):
@@ -158,20 +173,26 @@ def _matching(client: Client, pattern: str) -> list[ListedPath]:
         if part == "**":
             # The list grows during the loop, so the loop visits all subdirectories at any depth.
             for directory in directories:
-                directories += [entry for entry in _entries(client, directory.path) if entry.kind == DIRECTORY]
+                directories += [entry for entry in list_directory(directory.path) if entry.kind == DIRECTORY]
             reached = directories
         else:
-            children = [entry for directory in directories for entry in _entries(client, directory.path)]
+            children = [entry for directory in directories for entry in list_directory(directory.path)]
             reached = [entry for entry in children if fnmatch.fnmatchcase(entry.name, part)]
+    if "**" not in pattern:
+        # The user has spelled out the name of such a link.
+        return [ListedPath(entry.name, entry.path, FILE) if (entry.kind, entry.name) == (_LINK, part) else entry for entry in reached]
     return reached
 
 
-def _entries(client: Client, directory: str) -> list[ListedPath]:
-    return [_entry(status) for status in client.ls(directory)]
+def _entries(client: Client, has_links: Callable[[], bool], directory: str) -> list[ListedPath]:
+    return [
+        ListedPath(status.name, status.path, _LINK) if has_links() and client._is_link(status) else _entry(status)
+        for status in client.ls(directory)
+    ]
 
 
 def _entry(status: Status) -> ListedPath:
-    return ListedPath(status.name, status.path, DIRECTORY if status.is_dir else FILE)
+    return ListedPath(status.name, PinnedPath(status.path, status.fid), DIRECTORY if status.is_dir else FILE)
 
 
 @atexit.register

@@ -98,6 +98,11 @@ def _names(files: TaskFileSystem, directory: str, part: str) -> list[str]:
     """Return the names in a directory that match one part of a pattern. A part without wildcards need not exist."""
     if not is_pattern(part):
         return [part]
+    if directory.startswith(FS_SCHEME):
+        from bloompy_mr.io.dfs_files import FsFiles  # Imported late, because local jobs need no client.
+
+        if isinstance(files, FsFiles):
+            return files.matching_names(directory, name_matcher(part))
     return list(filter(name_matcher(part), files.names(directory or ".")))
 
 

@@ -20,6 +20,7 @@ from bloompy_fs.common.extension_checks import (
 from bloompy_fs.common.internal_proposals import TRANSACTIONS
 from bloompy_fs.common.paths import name_of, parent_of
 from bloompy_fs.common.permissions import denied_to_all_but_superuser
+from bloompy_fs.common.pinned_writes import split_pin
 from bloompy_fs.common.session_names import is_bound, user_of
 from bloompy_fs.common.upload_names import final_path
 from bloompy_fs.rules.sessions import REFUSED
@@ -159,7 +160,7 @@ class ExtensionPoints(Permissions, Mistakes):
             # A retry is rewritten again, perhaps differently. It keeps its number, so only one of its forms is applied.
             self.rewritten_request <= (row(r, op=op, args=args, code=code, words=words) for r in well_formed
                                        for given in [given_arguments(self._ops, r.op, r.args)]
-                                       for new in [self.rewritten(r.op, r.path, given)]
+                                       for new in [self.rewritten(r.op, split_pin(r.op, r.path)[0], given)]
                                        for op, args, code, words in [checked_rewriting(self._ops, r.op, r.path, new)])
             # If `rewritten` looks up a missing row, the statement above derives nothing. The client must not wait in vain then.
             for r in well_formed:

@@ -10,10 +10,12 @@ so each write has a tick of its own (`OperationCatalog.note_unwatched`).
 """
 
 from bloompy import agg, row, rule, scratch
+from bloompy_fs.common.log_entry_compatibility import WHOLE_TREES
 from bloompy_fs.common.openings import opening
-from bloompy_fs.common.path_walks import DOTS, MISSING, after_dots, entered, first_walks, lease_in, redirected, resolution
+from bloompy_fs.common.path_walks import DOTS, MISSING, after_dots, checked_pin, entered, first_walks, lease_in, redirected, resolution
 from bloompy_fs.common.paths import ROOT, join, name_of, parent_of
 from bloompy_fs.common.permissions import EXECUTE
+from bloompy_fs.common.pinned_writes import UNPINNED, split_pin
 from bloompy_fs.common.session_names import user_of
 from bloompy_fs.common.upload_names import upload_token
 from bloompy_fs.rules.wings.extensions import ExtensionPoints
@@ -41,6 +43,8 @@ class Redirects(LargeSubtrees, ExtensionPoints):
 
     # A request whose paths this tick resolves.
     unresolved_request = opening(scratch("session, reqid, index -> op, path, args"))
+    # The write of this tick must lead to the id `pin` (`pinned_writes.py`).
+    _write_pin = opening(scratch("session, reqid, index -> pin", default=UNPINNED))
     # The unfinished file `fid` has this random token in its temporary name.
     token_of_upload = opening(scratch("token, fid"))
     # A request comes from the writer of a file, which has the path `below` within the inode `fid`.
@@ -58,13 +62,20 @@ class Redirects(LargeSubtrees, ExtensionPoints):
     # A write in `GROWING` that an earlier tick has resolved to the file `fid`, or to `MISSING`. `path` is as its client has sent it.
     resolved_growth = opening(scratch("session, reqid -> acked, op, path, args, fid"))
 
+    def _all_redirect(self) -> bool:
+        """Return whether the replicas have adopted a class that fills `redirect`."""
+        return len([u for u in self.unadopted_feature if u.feature in self._ops.redirecting]) < len(self._ops.redirecting)
+
     @rule
     def choose_requests_to_resolve(self) -> None:
         if "redirect" in self._ops.filled:
             # A solo entry is due only as the first unblocked one.
-            self.unresolved_request <= (row(q, args=self._ops.as_logged(q.op, q.args)) for f in self.first_unblocked_entry
-                                        for q in self.queue(f.index) if q.op in self._ops.resolved_writes
-                                        and "entry" not in self.blamed_work)
+            for f in self.first_unblocked_entry:
+                for q in self.queue(f.index):
+                    if q.op in self._ops.resolved_writes and "entry" not in self.blamed_work:
+                        for path, pin in [split_pin(q.op, q.path, WHOLE_TREES not in self.unadopted_feature and self._all_redirect())]:
+                            self.unresolved_request <= row(q, path=path, args=self._ops.as_logged(q.op, q.args))
+                            self._write_pin <= row(q, pin=pin)
             self.unresolved_request <= (row(r, index=0) for r in self.due_read if "reads" not in self.blamed_work)
             self.unresolved_request <= (row(r, index=0) for r in self.suspect_read for b in self.blamed_work("read") if not b.error)
             self.unresolved_request <= (row(f, index=UNLOGGED) for f in self.fresh if f.op in GROWING and f not in self.resolved_growth)
@@ -78,7 +89,7 @@ class Redirects(LargeSubtrees, ExtensionPoints):
                                      for token in [upload_token(i.name)] if token)
             for r in self.unresolved_request:
                 # Until the adoption, this replica must do the same as those without the class.
-                if len([u for u in self.unadopted_feature if u.feature in self._ops.redirecting]) < len(self._ops.redirecting):
+                if self._all_redirect():
                     if r.op not in self._ops.making:
                         self.writers_ascent <= (row(r, fid=t.fid, below="") for t in self.token_of_upload(token=upload_token(r.path)))
                     if r.op in self._ops.under_lease:
@@ -114,7 +125,9 @@ class Redirects(LargeSubtrees, ExtensionPoints):
             self.path_step <= (row(s, parent=s.walk.fids[-1], name=s.walk.names[0]) for s in self.path_walk_stop)
             self.path_walk_state <= (row(s, walk=redirected(s.walk, r.target)) for s in self.path_walk_stop for r in self.redirect(s))
             self.path_walk_end <= (row(w, walk=agg.argmax(w.walk, w.walk.moves)) for w in self.path_walk_state)
-            ends = (row(session=e.session, reqid=e.reqid, index=e.index, walks=agg.collect((e.place, e.walk))) for e in self.path_walk_end)
+            ends = (row(session=e.session, reqid=e.reqid, index=e.index, walks=agg.collect((e.place, walk))) for e in self.path_walk_end
+                    for entry in [(e.walk.fids[-1], "/".join(e.walk.names))]
+                    for walk in [checked_pin(e.walk, self._write_pin[e].pin, self.inode[entry].fid if entry in self.inode else MISSING)])
             self.resolved_request <= (row(r, path=path, args=args, searched=searched, error=error)
                                       for e in ends for r in self.unresolved_request(e)
                                       for path, args, searched, error in [resolution(self._ops, r.op, r.path, r.args, e.walks)])

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from contextlib import closing
 from http.client import HTTPConnection
 from itertools import permutations
+from pathlib import Path
 from random import Random
 from typing import Any
 
@@ -261,6 +262,13 @@ def test_the_permissions_of_a_large_tree_behind_a_link_are_checked(sim: Simulati
     ann.chmod("/l/tree/f", 0o700)
     ann.rm("/l/tree", recursive=True)
     assert ann.ls("/d") == []
+
+
+def test_a_copy_preserves_the_attributes_of_a_name_that_ignores_case(sim: Simulation, tmp_path: Path) -> None:
+    fs = cluster_of(sim, Aliases, 1).start().client()
+    (tmp_path / "Upper").mkdir(0o700)
+    fs.put_tree(tmp_path, "/d", preserve=True)
+    assert fs.stat("/d/upper").permission == 0o700
 
 
 def test_a_running_group_takes_links_in_a_rolling_restart(sim: Simulation) -> None:
