@@ -298,12 +298,20 @@ class BloompyFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has
         """Rename a file or directory atomically. A file at `path2` is replaced, and if `path2` is a directory, the source moves into it."""
         # fsspec's own `mv` handles lists, a depth limit, and patterns. A path that does not exist may be a pattern.
         if isinstance(path1, list) or maxdepth is not None or not self.exists(path1):
+            self._refuse_to_lose_links(path1, recursive, maxdepth)
             super().mv(path1, path2, recursive=recursive, maxdepth=maxdepth, **options)
             return
         path = self._strip_protocol(path1)
         target = self._strip_protocol(path2)
         if path != target:
             self._with_parents(target, lambda: self.client.mv(path, target, replace=True))
+
+    def _refuse_to_lose_links(self, sources: Any, recursive: bool, maxdepth: int | None) -> None:
+        """Raise ELOOP if the sources of a move have a link. fsspec copies them and then removes them, and a copy leaves links out."""
+        if self.client._has_links():
+            removed = self.expand_path(sources, recursive, maxdepth, keeps_links=True)
+            if links := set(removed) - set(self.expand_path(sources, recursive, maxdepth)):
+                raise FsError(errno.ELOOP, "a move of several paths would lose this link; move each path by its name", min(links))
 
     def _with_parents(self, path: str, make: Callable[[], T]) -> T:
         """Call `make`, which creates `path`, and return its result. If the parent directory is missing, create it and try again."""

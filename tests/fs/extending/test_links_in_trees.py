@@ -94,6 +94,13 @@ def test_a_copy_leaves_out_links(site: Site, name: str) -> None:
     assert site.copied() == [b"own"]
 
 
+def test_a_move_by_a_pattern_loses_no_link(site: Site) -> None:
+    before = site.fs.ls("/t/d")
+    with pytest.raises(OSError, match="would lose this link"):
+        site.spec.mv("/t/d/*", "/out", recursive=True)
+    assert site.fs.ls("/t/d") == before
+
+
 @pytest.mark.parametrize("name", CHANGES)
 def test_a_change_stays_in_its_tree(site: Site, name: str) -> None:
     before = site.fs.stat("/t/d/f")
