@@ -123,8 +123,11 @@ class Model:
         if directory is None:
             return
         self._may(directory, WRITE)
-        there = self._there(path)
-        if there and directory.permission & 0o1000 and self.user not in (SUPERUSER, directory.owner, there.owner):
+        if there := self._there(path):
+            self._check_sticky_bit(directory, there)
+
+    def _check_sticky_bit(self, directory: File, entry: File) -> None:
+        if directory.permission & 0o1000 and self.user not in (SUPERUSER, directory.owner, entry.owner):
             raise Fault("EACCES")
 
     def _may_empty(self, file: File) -> None:
@@ -132,6 +135,7 @@ class Model:
         if file.entries:
             self._may(file, READ | WRITE | EXECUTE)
             for inner in file.entries.values():
+                self._check_sticky_bit(file, inner)
                 self._may_empty(inner)
 
     def _of_owner(self, path: str) -> File:

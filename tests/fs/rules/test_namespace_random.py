@@ -6,7 +6,7 @@ from itertools import product
 from typing import Any
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 from hypothesis.strategies import SearchStrategy, integers, sampled_from
 
@@ -125,6 +125,7 @@ def test_every_two_requests_in_one_tick_are_applied_in_order() -> None:
 @pytest.mark.slow
 @settings(max_examples=15)
 @given(BATCHES, st.booleans())
+@example([[("t:ann:staff,lab", ("rm", "/a", True))]], False)  # Others own the entries of this sticky directory.
 def test_batches_of_requests_are_applied_as_one_by_one_in_order(batches: Any, repeat: bool) -> None:
     check([BEGINNING, OPEN, *batches], repeat)
 
