@@ -14,7 +14,7 @@ from bloompy.tools.serving.options import ServerOptions, notify_systemd, serving
 from bloompy.tools.serving.program_option import own_defaults, program_option, typed_settings
 from bloompy.tools.serving.stop_signals import StopSignal
 from bloompy_fs.commands.command_group import fs
-from bloompy_fs.commands.servers import hdfs_option, namenode_program_option, no_authentication_option, retire_option
+from bloompy_fs.commands.servers import hdfs_option, namenode_program_option, namenode_settings, no_authentication_option, retire_option
 
 if TYPE_CHECKING:
     from bloompy.transports.credentials import Secret
@@ -61,6 +61,7 @@ def serve(
     It stores everything in DIRECTORY, and runs until Ctrl-C or SIGTERM. It prints its addresses, one per line: fs://HOST:PORT for
     `bloompy fs` and Python, http://HOST:PORT for WebHDFS and browsers, and hdfs://HOST:PORT with --hdfs.
     Files and addresses survive a restart. If one of the servers fails, the command restarts it. With --tls, https:// replaces http://.
+    A subclass of BoomNameNode as --program serves only fs://.
     """
     from bloompy_fs.commands.supervisor import ServedDirectory  # slow to import
     from bloompy_fs.servers.settings_validation import check_settings
@@ -83,7 +84,7 @@ def serve(
         datanode_program=datanode_program,
         datanode_parameters=typed_settings(datanode_program, datanode_settings) | {"retire": retire},
         retire=retire,
-        **typed_settings(program, settings),
+        **namenode_settings(program, settings),
     )
     served.prefix = serving.name
     try:

@@ -11,7 +11,7 @@ from click.core import ParameterSource
 
 from bloompy.errors import BloomError
 from bloompy.tools.credential_options import server_secret_option
-from bloompy.tools.options import RenamedOption, settings_option, typed
+from bloompy.tools.options import RenamedOption, setting_texts, settings_option, typed
 from bloompy.tools.serving.options import ServerOptions, address_option, data_address_option, data_listen_option, serving_options
 from bloompy.tools.serving.program_option import program_option, typed_settings
 from bloompy_fs import DEFAULT_RACK
@@ -37,9 +37,14 @@ no_authentication_option = click.option(
     help="Serve --web without any proof, and --hdfs to other machines: anyone who reaches it can read, change and delete all files.",
 )
 hdfs_option = click.option("--hdfs", metavar="HOST:PORT", help="Serve hdfs://HOST:PORT here, without authentication, for Hadoop and Spark.")
-namenode_program_option = program_option("NameNode", "bloompy_fs:NameNode")
+_IS_SMALL = "bloompy_fs.servers.small.programs:is_small"
+namenode_program_option = program_option("NameNode", "bloompy_fs:NameNode", also=_IS_SMALL)
 stored_program_option = program_option(
-    "NameNode", "bloompy_fs:NameNode", section="fs.namenode fs.serve", about="Your subclass of NameNode, if the NameNodes run one."
+    "NameNode",
+    "bloompy_fs:NameNode",
+    section="fs.namenode fs.serve",
+    about="Your subclass of NameNode, if the NameNodes run one.",
+    also=_IS_SMALL,
 )
 retire_option = click.option(
     "--retire", multiple=True, metavar="CLASS", help="Give up this class of an earlier --program; delete its rows."
@@ -97,18 +102,21 @@ def namenode_command(
 
     A DataNode with less than 64 MiB free gets no chunks (reserve_bytes); a lower value also applies to the NameNode's own disk.
     The NameNode lists a dead DataNode until it is back, or for remember_s seconds. Change all these with --set.
+
+    With a subclass of BoomNameNode as --program, this is a small NameNode, for study. It has only the params of its class.
     """
     from bloompy.runtime.foreground_server import run_until_signal
     from bloompy_fs.hdfs.rpc_port_settings import HdfsSettings
     from bloompy_fs.servers import NameNodeServer  # slow to import, because it loads the rules
     from bloompy_fs.servers.settings_validation import check_settings
+    from bloompy_fs.servers.small.programs import is_small
 
     check_settings(settings)  # check first: the settings become keyword arguments below, and must not clash with an option
     web = _http_settings(serving, no_authentication, hdfs is not None)
     hdfs_settings = HdfsSettings(hdfs, not no_authentication) if hdfs else None
-    if members and not join:
+    if members and not join and not is_small(program):
         _check_is_new(Path(store), address or listen, members, secret)
-    settings = typed_settings(program, settings) | {"program": program, "retire": retire, "join_partition": partition}
+    settings = namenode_settings(program, settings) | {"program": program, "retire": retire, "join_partition": partition}
     server = NameNodeServer(
         listen, store, secret, address=address, members=members or (), join=join, web=web, hdfs=hdfs_settings, **settings
     )
@@ -118,6 +126,19 @@ def namenode_command(
         serving.begin(f"NameNode listening on {started.address}{_web_suffix(started)}{_hdfs_suffix(started)}", started.address)
 
     run_until_signal(server, announce)
+
+
+def namenode_settings(program: type[Any] | None, settings: dict[str, Any]) -> dict[str, Any]:
+    """Return the values of --set, with the types of the params. Those of a small NameNode include a tuple, `mounts`."""
+    from bloompy.program.param_values import param_defaults
+    from bloompy.tools.setting_values import converted_setting
+    from bloompy_fs.servers.small.programs import is_small
+
+    if not is_small(program):
+        return typed_settings(program, settings)
+    defaults = param_defaults(program)
+    texts = {name: text for name, text in setting_texts().items() if name in defaults and name in settings}
+    return settings | {name: converted_setting(name, text, defaults[name]) for name, text in texts.items()}
 
 
 def _check_is_new(store: Path, address: str, members: str, secret: Secret) -> None:

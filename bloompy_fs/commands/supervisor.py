@@ -33,6 +33,7 @@ from bloompy_fs.servers.errors import StoreGone
 from bloompy_fs.servers.port_allocation import LOOPBACK as LOOPBACK
 from bloompy_fs.servers.port_allocation import check_is_free, fixed_addresses
 from bloompy_fs.servers.saved_addresses import SERVED, ServedAddresses, check_is_ours, read_layout, read_served_addresses, store_of
+from bloompy_fs.servers.small.programs import is_small, refuse_if_small, warn_of_study
 
 log = logging.getLogger("bloompy_fs.servers.supervisor")  # Operators filter their logs by this name.
 
@@ -56,6 +57,7 @@ _NAMENODE_FAILED = (
     "%s\nThe other NameNodes continue without it. If its store is damaged, stop the file system, remove the store, and start again: "
     "a new NameNode will replace it"
 )
+_SMALL_NAMENODE_FAILED = "%s\nThe other NameNodes continue without it"
 _MIN_FREE_BYTES = 1024 * 1024
 """The file system does not start with less free space than this."""
 RESERVE_BYTES = 64 * 1024 * 1024
@@ -114,6 +116,8 @@ class ServedDirectory(LocalCluster):
             datanode_program=datanode_program,
             datanode_parameters=datanode_parameters,
         )
+        if web is not None:
+            refuse_if_small(program, "port for HTTP")
         self._parameters = parameters
         self._options = options
         self._authentication = authentication
@@ -136,7 +140,7 @@ class ServedDirectory(LocalCluster):
         self._settle_namenodes(saved)
         self._check_stores()
         addresses = self._addresses()
-        self.web = self._settle_web(saved, len(addresses))
+        self.web = () if is_small(self._program) else self._settle_web(saved, len(addresses))
         self.hdfs = () if self._hdfs is None else self._settle_hdfs(self._hdfs.listen, saved, len(addresses))
         for option, option_addresses in (("--listen", addresses), ("--web", self.web), ("--hdfs", self.hdfs)):
             for address in option_addresses:
@@ -260,6 +264,8 @@ class ServedDirectory(LocalCluster):
     def _start(self) -> None:
         """Start all servers. Then save the names of the DataNodes, so that the next start notices if their data is gone."""
         super()._start()
+        if is_small(self._program):  # The NameNodes say this only in their log files.
+            warn_of_study(self._program)
         evolve(self._served, datanodes=tuple(self.datanodes)).save(self.directory)
 
     def _wait_until_listening(self) -> None:
@@ -273,7 +279,7 @@ class ServedDirectory(LocalCluster):
         if 2 * len(failures) >= len(self.namenodes) or len(self.namenodes) - len(failures) < self._quorums().needed:
             raise failures[0]
         for failure in failures:
-            log.warning(_NAMENODE_FAILED, failure)
+            log.warning(_SMALL_NAMENODE_FAILED if is_small(self._program) else _NAMENODE_FAILED, failure)
         for server in self.datanodes.values():
             server.wait_until_listening()
 

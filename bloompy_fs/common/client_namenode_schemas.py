@@ -28,3 +28,5 @@ partition holds. The directory may be "".
 """
 ALONE = "alone"
 """The role that an unreplicated NameNode reports in its `status` message."""
+SMALL_NAMENODE = "small-namenode"
+"""The feature by which a small NameNode, such as `BoomNameNode`, makes itself known in the greeting of each connection."""

@@ -26,6 +26,7 @@ from bloompy_fs.common.client_namenode_schemas import ALONE
 from bloompy_fs.errors import FsError
 from bloompy_fs.servers.errors import StoreGone
 from bloompy_fs.servers.saved_addresses import NameNodeLayout, store_of
+from bloompy_fs.servers.small.owner import LOST_STORE
 from bloompy_fs.servers.store_owner import is_owned
 from bloompy_paxos.errors import NoAnswer, WrongMember
 
@@ -35,9 +36,15 @@ log = logging.getLogger(__name__)
 def check_single_store_exists(directory: Path) -> None:
     """Raise StoreGone if a single NameNode's store is missing, although DataNodes have already joined its file system."""
     store = store_of(directory, "")
-    if not has_data(store) and _is_founded(directory):
+    if not has_data(store) and is_founded(directory):
         hint = "restore the file from a copy, or with `bloompy fs restore`; or use another directory, to start a new file system"
         raise StoreGone(f"{store} is missing, and with it all names of the file system", hint=hint)
+
+
+def check_small_store_exists(directory: Path, store: Path) -> None:
+    """Raise StoreGone if a small NameNode's store is missing, although DataNodes have joined its file system. Nothing can replace it."""
+    if not has_data(store) and is_founded(directory):
+        raise StoreGone(f"{store} is missing; {LOST_STORE}")
 
 
 def plan_replacements(directory: Path, plan: NameNodeLayout, may_change_members: bool = True) -> NameNodeLayout:
@@ -53,7 +60,7 @@ def plan_replacements(directory: Path, plan: NameNodeLayout, may_change_members:
     missing = [address for address, store in stores.items() if not has_data(store)]
     # A missing store is lost only if it once existed: either DataNodes have joined, or the owner file that lies beside each store is still
     # there. Otherwise the first start was interrupted before the store was created.
-    founded = bool(missing) and _is_founded(directory)
+    founded = bool(missing) and is_founded(directory)
     lost = [address for address in missing if founded or is_owned(stores[address])]
     if not lost:
         return plan
@@ -118,6 +125,6 @@ def members_by_leaders(client: Client) -> list[set[str]]:
     ]
 
 
-def _is_founded(directory: Path) -> bool:
+def is_founded(directory: Path) -> bool:
     """Return whether any DataNode has joined the file system. If so, all NameNodes once had stores."""
     return any((identity := identity_in(path.parent)) and identity.cluster for path in directory.glob("datanode*/identity.json"))

@@ -8,6 +8,7 @@ The record is an owner file next to the store. It prevents two mistakes whose ef
 
 from __future__ import annotations
 
+import json
 import os
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -26,6 +27,8 @@ if TYPE_CHECKING:
 
 SUFFIX = ".owner"
 """The name of an owner file is the name of its store plus this suffix."""
+SMALL_KIND = "store of a small NameNode"
+"""The kind of owner file that `small/owner.py` writes."""
 
 
 @frozen
@@ -153,7 +156,7 @@ def _store_gone_error(path: Path, owner: NameNodeStoreOwner) -> StoreGone:
     if owner.address:
         message = f"{path} is missing, and with it the votes of {owner}"
         return StoreGone(message, hint=REPLACING)
-    hint = f"restore the file from a copy, or with `bloompy fs restore`; or remove {_owner_file(path)}, to start a new, empty file system"
+    hint = f"restore the file from a copy, or with `bloompy fs restore`; or remove {owner_file_of(path)}, to start a new, empty file system"
     return StoreGone(f"{path} is missing, and with it all names of the file system", hint=hint)
 
 
@@ -163,13 +166,29 @@ _OWNER_FORMAT = MetadataFileFormat(
 
 
 def owner_of(path: Path) -> NameNodeStoreOwner | None:
-    """Return the owner of the store at `path`, or None if the store has no owner file."""
-    return _OWNER_FORMAT.read(_owner_file(path), _parse_owner)
+    """Return the owner of the store at `path`, or None if the store has no owner file. Raise WrongStore for a small NameNode's."""
+    if is_small_store(path):
+        raise small_store_error(path)
+    return _OWNER_FORMAT.read(owner_file_of(path), _parse_owner)
+
+
+def is_small_store(path: Path) -> bool:
+    """Return whether the store at `path` has the owner file of a small NameNode."""
+    try:
+        return bool(json.loads(owner_file_of(path).read_bytes())["kind"] == SMALL_KIND)
+    except (OSError, ValueError, TypeError, KeyError, RecursionError):  # `owner_of` reports a damaged file.
+        return False
+
+
+def small_store_error(path: Path) -> WrongStore:
+    """Return the error with which the full server refuses the store of a small NameNode."""
+    problem = f"{path} belongs to a small NameNode, so the full server, bloompy_fs.NameNode, cannot open, back up or move it"
+    return WrongStore(f"{problem}; start it with its own --program, and copy the files with `bloompy fs distcp`")
 
 
 def is_owned(path: Path) -> bool:
     """Return whether the store at `path` has an owner file. The store itself may be missing."""
-    return _owner_file(path).exists()
+    return owner_file_of(path).exists()
 
 
 def _parse_owner(fields: Any) -> NameNodeStoreOwner:
@@ -191,8 +210,9 @@ def save_owner(path: Path, owner: NameNodeStoreOwner) -> None:
         del fields["store_name"], fields["witnessed"]
     if not owner.witnessed_indexes:
         del fields["witnessed_indexes"]
-    _OWNER_FORMAT.write(_owner_file(path), fields)
+    _OWNER_FORMAT.write(owner_file_of(path), fields)
 
 
-def _owner_file(path: Path) -> Path:
+def owner_file_of(path: Path) -> Path:
+    """Return the path of the owner file of the store at `path`."""
     return path.with_name(path.name + SUFFIX)

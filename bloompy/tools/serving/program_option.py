@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 Base = TypeVar("Base")
 
 
-def program_option(server: str, base: str, *, section: str = "", about: str = "", name: str = "--program") -> Decorator:
+def program_option(server: str, base: str, *, section: str = "", about: str = "", name: str = "--program", also: str = "") -> Decorator:
     """Return the option --program. The command receives `program`: the loaded and checked class, or None.
 
     Args:
@@ -38,6 +38,7 @@ def program_option(server: str, base: str, *, section: str = "", about: str = ""
             The command takes the program from there, unless its own section names one. Spaces separate several sections.
         about: the help text, if the command does not run the program as a server.
         name: the name of the option, for the second program of a command that runs two kinds of servers.
+        also: a function that returns True for further classes that fit, by its name, as "module:function".
     """
 
     def load(context: click.Context, option: click.Parameter, target: str | None) -> type[Bloom] | None:
@@ -46,7 +47,8 @@ def program_option(server: str, base: str, *, section: str = "", about: str = ""
         from bloompy.tools.program_loader import load_class
 
         try:
-            return checked_program(load_class(target), resolve_name(base))
+            loaded = load_class(target)
+            return loaded if also and resolve_name(also)(loaded) else checked_program(loaded, resolve_name(base))
         except ParameterError as error:
             raise click.BadParameter(f"{error.message}; {error.hint}") from None
         except click.ClickException as error:
