@@ -7,7 +7,6 @@ import os
 from collections.abc import Callable, Iterator
 from functools import partial
 from getpass import getuser
-from pathlib import Path
 from typing import Any, TypeAlias
 
 import pyhdfs
@@ -19,11 +18,10 @@ from bloompy_fs.blocking import Client
 from bloompy_fs.cluster import LocalCluster
 from bloompy_fs.commands import fs as commands
 from bloompy_fs.filesystem import BloompyFileSystem
+from bloompy_fs.testing.contract import contract_steps, outcome_of
 from tests.fs.http import Served, served
 from tests.fs.rules.model import Model, shown
 from tests.fs.rules.ticks import Stepped
-
-CONTRACT = [line.partition("|") for line in Path(__file__).with_name("contract.txt").read_text().splitlines() if "|" in line and line[0] != "#"]
 
 Way: TypeAlias = Callable[..., Any]
 """Carries out a request, of an operation, a path and maybe more; returns what is found, or the name of an error, or None if it has no such."""
@@ -105,21 +103,7 @@ def by_calls(calls: dict[str, Callable[..., Any]], client: Way | None = None, ot
 
 
 def by_client(there: Served, fs: Client) -> Way:
-    return by_calls({
-        "mkdir": fs.mkdir,
-        "create": fs.create,
-        "rm": fs.rm,
-        "rmall": lambda path: fs.rm(path, recursive=True),
-        "ls": lambda path: " ".join(one.name for one in fs.ls(path)),
-        "is": lambda path: "directory" if fs.stat(path).is_dir else "file",
-        "move": lambda path, target: fs.mv(path, target) and "",
-        "rename": lambda path, target: fs.mv(path, target, into=False) and "",
-        "replace": lambda path, target: fs.mv(path, target, into=False, replace=True) and "",
-        "write": lambda path, *words: fs.put(" ".join(words).encode(), path, replace=True) and "",
-        "append": lambda path, *words: fs.append(" ".join(words).encode(), path) and "",
-        "read": lambda path: fs.read(path).decode(),
-        "truncate": lambda path, length: fs.truncate(path, int(length)),
-    })  # fmt: skip
+    return partial(outcome_of, fs)
 
 
 def by_fsspec(there: Served, fs: Client) -> Way:
@@ -206,8 +190,8 @@ def test_partitions_keep_the_contract(there: Served, plain_sim: Simulation) -> N
 
 def check_contract(way: Way) -> None:
     wrong = []
-    for request, _, outcome in CONTRACT:
-        found = way(*request.split())
-        if found is not None and (outcome.strip() not in found if isinstance(found, tuple) else outcome.strip() != found):
-            wrong.append(f"{request} | {found}, and not{outcome}")
+    for step in contract_steps():
+        found = way(step.operation, *step.words)
+        if found is not None and (step.outcome not in found if isinstance(found, tuple) else step.outcome != found):
+            wrong.append((step, found))
     assert wrong == []
