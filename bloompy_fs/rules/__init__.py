@@ -1,7 +1,7 @@
 """The NameNode and the DataNode of the file system, written as rules.
 
 The NameNode knows all file names, the chunks of each file, and the DataNodes that store each chunk.
-The modules in this folder are the core of the NameNode.
+The modules in this folder are the base of the full NameNode.
 Read them in this order:
 
 - `sessions.py`: how a request goes through the log and gets its response. Every other module builds on this one.
@@ -13,8 +13,8 @@ Read them in this order:
 - `chunks.py`: how a writer adds chunks to a file, and how a reader finds them.
 - `replica_counts.py`, `copying.py`, `replication.py`: how the NameNode copies under-replicated chunks, and deletes surplus replicas.
 
-`core.py` combines these modules into a small NameNode. Each module in `wings/` adds one optional feature, and `namenode.py` combines all of
-them into the NameNode that servers run. `several/` joins several NameNodes into one file system.
+Each module in `wings/` adds one feature, and `namenode.py` combines all of them into `NameNode`.
+`several/` joins several NameNodes into one file system.
 `zones.py` is a base class for users who steer where chunks go, and `sharing/` has one for users who keep old contents of files.
 
 Rules use only messages and the pure functions of `bloompy_fs.common`. They know nothing of the client library, sockets or disks.

@@ -1,4 +1,4 @@
-"""Optional features of the NameNode. Each *wing* is one class in one file, and the core works without it.
+"""The features of the full NameNode. Each *wing* is one class in one file, and the server runs them all.
 
 - Metadata: `listings.py` (`ls`, `stat`), `times.py`, `permissions.py`, `directory_totals.py`, `summaries.py`, `quotas.py`.
 - Writes that depend on a whole subtree: `tree_permissions.py`, `large_subtrees.py`, `tallies.py`.
@@ -15,5 +15,5 @@
 - Access to DataNodes with TLS: `tickets.py`, `datanode_key.py`.
 
 Read `../sessions.py` first: all wings use its collections, such as `attempt`, `fault`, `allowed` and `result`.
-A wing inherits from the classes whose collections it uses. To drop a wing, delete its file, its name in `namenode.py`, and its operations.
+A wing inherits from the classes whose collections it uses. So most wings need several others.
 """

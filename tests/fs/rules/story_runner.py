@@ -22,7 +22,6 @@ from typing import Any
 from bloompy_fs.common.two_phase_messages import DECIDE, PREPARE, STEPS
 from bloompy_fs.partitioned import PartitionedNameNode
 from bloompy_fs.placement import partition_of
-from bloompy_fs.rules.core import CoreNameNode
 from bloompy_fs.rules.datanode import DataNode
 from tests import stories as texts
 from tests.fs.rules.namenode_checks import Replica
@@ -300,12 +299,6 @@ class ToldRecovery(ToldWriters):
     def _restarts(self) -> Any:
         self.recovery_requests.clear()
         super()._restarts()
-
-
-class ToldCore(Told):
-    """Without any wing."""
-
-    kind = CoreNameNode  # type: ignore[assignment]
 
 
 class ToldReplica(Told):

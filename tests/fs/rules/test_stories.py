@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
-from tests.fs.rules.story_runner import Told, ToldCore, ToldDataNode, ToldPartition, ToldRecovery, ToldReplica, ToldWriters, live, stories
+from tests.fs.rules.story_runner import Told, ToldDataNode, ToldPartition, ToldRecovery, ToldReplica, ToldWriters, live, stories
 
 TOLD = {
-    "chunks": Told, "core": ToldCore, "datanode": ToldDataNode, "partitions": ToldPartition, "permissions": Told, "reads": ToldReplica,
+    "chunks": Told, "datanode": ToldDataNode, "partitions": ToldPartition, "permissions": Told, "reads": ToldReplica,
     "recovery": ToldRecovery, "replication": Told, "sessions": Told, "writers": ToldWriters,
 }  # fmt: skip
 """Who lives through the stories of a file."""
