@@ -51,6 +51,10 @@ class Log(Bloom):
     restored = interface.output("table: str, rows: tuple")
 
 
+# A subclass may replace a module that is a log by any other log.
+Log.__interface__ = Log  # type: ignore[attr-defined]
+
+
 class LocalLog(Log):
     """The log of a single node. It decides each command in the tick in which you propose it."""
 
