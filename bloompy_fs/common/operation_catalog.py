@@ -5,7 +5,7 @@ Generic rules read it as `self._ops`, to treat many operations alike: `if a.op i
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Set
 from functools import lru_cache
 from typing import Any
 
@@ -48,12 +48,15 @@ def _with_whole_moves(ops: frozenset[str]) -> frozenset[str]:
 class OperationCatalog:
     """The operations and per-file tables of one class, and sets of operations that have something in common.
 
+    No operation of a user's class may have one of the `taken_names`.
+
     Raises:
         DeclarationError: an operation has a name that it cannot have.
         InheritanceConflict: two unrelated classes declare one operation differently.
     """
 
-    def __init__(self, cls: type) -> None:
+    def __init__(self, cls: type, taken_names: Set[str] = _TAKEN_NAMES) -> None:
+        self._taken_names = taken_names
         self.operations: dict[str, Operation] = {}
         """All operations by name."""
         self.per_file: dict[str, PerFileTable] = {}
@@ -118,7 +121,7 @@ class OperationCatalog:
             hint = f"name it {PREFIX}{op}, and call write(…) or read(…) once for each operation"
             raise DeclarationError(f"{place} cannot be the name of this operation", declaration.span, hint=hint)
         earlier = owners.get(op)
-        is_ours = op in _TAKEN_NAMES or (earlier is not None and not feature_of_class(earlier))
+        is_ours = op in self._taken_names or (earlier is not None and not feature_of_class(earlier))
         if is_ours and feature_of_class(owner):
             hint = f"choose another name, such as {name}_file"
             raise DeclarationError(f"{place}: the NameNode already has an operation {op}", declaration.span, hint=hint)
