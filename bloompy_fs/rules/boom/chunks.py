@@ -19,7 +19,7 @@ NEVER_TRUNCATED = 0
 
 
 class Chunks(Names):
-    """The operations `addchunk`, `commit`, `abandon` and `chunks`."""
+    """The operations `addchunk`, `commit`, `abandon`, `tend` and `chunks`."""
 
     # A writer on the machine `host` asks for a new chunk. It has failed to write to the DataNodes in `excluded`.
     to_addchunk = write(FILE, needs=ANYONE, host=Name, excluded=NodeNames, lease=int, returns=FIELDS)
@@ -27,12 +27,14 @@ class Chunks(Names):
     to_commit = write(FILE, needs=ANYONE, chunk=int, length=ChunkLength, stored=Holders, lease=int, ends=NeverEnds, returns=None)
     # A writer gives up a chunk that it could not store.
     to_abandon = write(FILE, needs=ANYONE, chunk=int, lease=int, returns=None)
+    # An idle writer asks whether its file is still there. The check of the path is the whole answer.
+    to_tend = read(FILE, needs=ANYONE, lease=int, returns=None)
     # A request for one page of a file's chunks: at most `limit` of them, from the id `first` on.
     to_chunks = read(FILE, needs=ANYONE, first=int, limit=PageSize, returns=FIELDS)
 
     # This live DataNode has a good replica of the chunk.
     hold = scratch("chunk, node -> data, host")
-    # This chunk is on the page that a reader asks for. `holders` has the name, data address and machine of each DataNode that holds it.
+    # This chunk is on the page that a reader asks for, and these DataNodes hold it.
     listed_chunk = scratch("chunk -> length, holders")
 
     def rank(self, chunk: int, node: str) -> int:
@@ -46,6 +48,7 @@ class Chunks(Names):
 
     @rule
     def protect_finished_files(self) -> None:
+        # A request finds an unfinished file only with the right lease. So in an allowed request, `lease` is the id of the file.
         for r in self.checked_request:
             if r.op in ("addchunk", "commit", "abandon") and self.found[r.path].fid not in self.unfinished:
                 self.refuse(r, "EBADF", "this file is finished; only the full NameNode can append to it")
@@ -59,13 +62,12 @@ class Chunks(Names):
                 if not sites:
                     self.refuse(r, "EAGAIN", "no live DataNode can store it")
                 if r in self.allowed:
-                    file = self.file[self.found[r.path].fid]
-                    self.fchunk <+ row(chunk=r.index, fid=file.fid, length=0)
-                    self.result <= row(r, value=(r.index, sites[:file.replication]))
+                    self.fchunk <+ row(chunk=r.index, fid=r.lease, length=0)
+                    self.result <= row(r, value=(r.index, sites[:self.file[r.lease].replication]))
 
     @rule
     def commit_chunk(self) -> None:
-        # The lease is the id of the file, or `look_up_paths` would not find it. Each flush is a commit, so a chunk may grow again.
+        # A writer commits after each flush, so a chunk may grow several times.
         for r in self.to_commit:
             if not any(c.length <= r.length for c in self.fchunk(chunk=r.chunk, fid=r.lease)):
                 self.refuse(r, "EINVAL", "the file has no such chunk, or the chunk would shrink")
@@ -88,14 +90,20 @@ class Chunks(Names):
                 if replica.length >= c.length:
                     self.hold <= (row(d, chunk=c.chunk) for d in self.datanode(node=replica.node, registration=replica.registration))
 
+    def page_of_chunks(self, fid: int, first: int, limit: int) -> list[int]:
+        """Return the ids of at most `limit` committed chunks of a file, from `first` on."""
+        return sorted(c.chunk for c in self.fchunk(fid=fid) if c.chunk >= first and c.length > 0)[:limit]
+
+    def holders_of(self, chunk: int) -> tuple[tuple[str, str, str], ...]:
+        """Return the name, the data address and the machine of each DataNode with a good replica."""
+        return tuple(sorted((h.node, h.data, h.host) for h in self.hold(chunk=chunk)))
+
     @rule
     def locate_chunks(self) -> None:
         for r in self.to_chunks:
             for file in self.found(r.path):
-                chunks = sorted(c.chunk for c in self.fchunk(fid=file.fid) if c.chunk >= r.first and c.length > 0)
-                for chunk in chunks[:r.limit]:
-                    holders = sorted((h.node, h.data, h.host) for h in self.hold(chunk=chunk))
-                    self.listed_chunk <= row(self.fchunk[chunk], holders=tuple(holders))
+                for chunk in self.page_of_chunks(file.fid, r.first, r.limit):
+                    self.listed_chunk <= row(self.fchunk[chunk], holders=self.holders_of(chunk))
 
     @rule
     def list_chunks(self) -> None:
@@ -104,7 +112,6 @@ class Chunks(Names):
             if self.listed_chunk(holders=()):
                 self.refuse(r, "EAGAIN", "no live DataNode has a good replica of one of its chunks")
             if r in self.allowed:
-                fid = self.found[r.path].fid
                 # The client wants a position and an id for each chunk. Ids grow along the file, so they serve as both.
-                page = sorted((c.chunk, c.chunk, c.length, c.holders) for c in self.listed_chunk)
-                self.result <= row(r, value=(fid, NEVER_TRUNCATED, self.fsize[fid].size, tuple(page)))
+                page = tuple(sorted((c.chunk, c.chunk, c.length, c.holders) for c in self.listed_chunk))
+                self.result <= (row(r, value=(file.fid, NEVER_TRUNCATED, self.fsize[file.fid].size, page)) for file in self.found(r.path))

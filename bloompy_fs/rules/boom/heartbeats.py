@@ -4,6 +4,8 @@ No table here is durable, because the DataNodes can tell it all again. A DataNod
 When it gets a new registration, it reports all its chunks. The paper has no registrations.
 """
 
+from typing import Any
+
 from bloompy import param, periodic, row, rule, table
 from bloompy_fs.protocol import Reporting
 
@@ -33,30 +35,35 @@ class Heartbeats(Reporting):
     # In its report number `no`, this DataNode said that its replica of the chunk is "ok", "corrupt" or "gone".
     hb_chunk = table("node, chunk -> registration, no, length, state")
 
+    def registration_for(self, heartbeat: Any) -> str:
+        """Return the registration of the DataNode that has sent a heartbeat. "" turns it away."""
+        if heartbeat.cluster not in ("", self.cluster_id):
+            # It belongs to another file system, and we would take its chunks for ours.
+            return ""
+        known = self.datanode.get(heartbeat.node)
+        if known is None or known.incarnation < heartbeat.incarnation:
+            # The time makes the registration new even if only the NameNode has restarted.
+            return f"{heartbeat.incarnation} at {self.now}"
+        return str(known.registration)
+
     @rule
     def answer_heartbeats(self) -> None:
         for h in self.heartbeat:
-            known = self.datanode.get(h.node)
-            if h.cluster not in ("", self.cluster_id):
-                # An empty registration turns away a DataNode of another file system, whose chunks we would take for ours.
-                registration = ""
-            elif known is None or known.incarnation < h.incarnation:
-                # The time makes the registration new even if only the NameNode has restarted.
-                registration = f"{h.incarnation} at {self.now}"
-            else:
-                registration = known.registration
+            registration = self.registration_for(h)
             self.heartbeat_ack <~ row(h, registration=registration, cluster=self.cluster_id, ballot=NO_BALLOT)
             # A delayed heartbeat of an earlier incarnation must not bring back its old addresses.
-            if registration and (known is None or known.incarnation <= h.incarnation):
+            if registration and all(known.incarnation <= h.incarnation for known in self.datanode(h.node)):
                 self.datanode <+- row(h, registration=registration)
                 self.last_heartbeat <+- row(h, time=self.now)
+
+    def is_overtaken(self, report: Any) -> bool:
+        """Return whether a later report about the same replica has arrived first. To notice that, we keep even the rows that say "gone"."""
+        return any(recorded.no > report.no for recorded in self.hb_chunk(node=report.node, chunk=report.chunk))
 
     @rule
     def record_reports(self) -> None:
         for r in self.report:
-            # Reports can overtake each other. So the row of a replica that is gone stays, or a late "ok" would revive it.
-            is_latest = all(recorded.no <= r.no for recorded in self.hb_chunk(node=r.node, chunk=r.chunk))
-            if is_latest and self.datanode(node=r.node, registration=r.registration):
+            if self.datanode(node=r.node, registration=r.registration) and not self.is_overtaken(r):
                 self.hb_chunk <+- row(r)
                 self.report_ack <~ row(r)
 

@@ -47,15 +47,17 @@ class Names(Requests):
     # What `stat` and `ls` tell about this file or directory.
     description = scratch("fid -> fields")
 
+    def can_see(self, request: Any, fid: int) -> bool:
+        """Return whether a request sees a file. Only its writer sees an unfinished file."""
+        # The writer shows its lease, or it ends the upload under the temporary name that only it knows.
+        is_writer = request.arguments.get("lease") == fid or request.op in ("rename", "rm")
+        return is_writer or fid not in self.unfinished
+
     @rule
     def look_up_paths(self) -> None:
         for r in self.checked_request:
             for path in lineage(r.path) + lineage(r.target):
-                for f in self.fqpath(path):
-                    # Only its writer sees an unfinished file. It shows its lease, or ends the upload under the name that only it knows.
-                    is_writer = r.arguments.get("lease") == f.fid or r.op in ("rename", "rm")
-                    if is_writer or f.fid not in self.unfinished:
-                        self.found <= f
+                self.found <= (f for f in self.fqpath(path) if self.can_see(r, f.fid))
 
     @rule
     def check_existing_path(self) -> None:
@@ -138,12 +140,12 @@ class Names(Requests):
                 self.refuse(m, "EXDEV", "the target is in another partition; copy the file, or use the full NameNode")
             elif not self.found(parent_of(m.target), is_dir=True):
                 self.refuse(m, self.why_missing(m.target))
-            elif m.target in self.found:
-                occupant = self.found[m.target]
-                if not m.replace or occupant.is_dir != m.is_dir:
-                    self.refuse(m, "EEXIST")
-                elif self.file(parent=occupant.fid):
-                    self.refuse(m, "ENOTEMPTY")
+            else:
+                for occupant in self.found(m.target):
+                    if not m.replace or occupant.is_dir != m.is_dir:
+                        self.refuse(m, "EEXIST")
+                    elif self.file(parent=occupant.fid):
+                        self.refuse(m, "ENOTEMPTY")
 
     @rule
     def rename(self) -> None:
@@ -170,11 +172,13 @@ class Names(Requests):
         self.result <= (row(r, value=(r.path in self.found,)) for r in self.to_exists if r in self.allowed)
         self.result <= (row(r, value=self.description[f.fid].fields) for r in self.to_stat if r in self.allowed for f in self.found(r.path))
 
+    def page_of_entries(self, directory: int, after: str, limit: int) -> tuple[Any, ...]:
+        """Return the name and the description of the first `limit` entries whose names sort after `after`."""
+        entries = sorted((e.name, *self.description[e.fid].fields) for e in self.entry(parent=directory) if e.name > after)
+        return tuple(entries[:limit])
+
     @rule
     def list_directory(self) -> None:
-        for r in self.to_ls:
-            if r in self.allowed:
-                directory = self.found[r.path].fid
-                entries = sorted((e.name, *self.description[e.fid].fields) for e in self.entry(parent=directory) if e.name > r.after)
-                # By the id, the client notices if the directory is replaced between two pages.
-                self.result <= row(r, value=(directory, tuple(entries[:r.limit])))
+        # By the id, the client notices if the directory is replaced between two pages.
+        self.result <= (row(r, value=(directory.fid, self.page_of_entries(directory.fid, r.after, r.limit)))
+                        for r in self.to_ls if r in self.allowed for directory in self.found(r.path))

@@ -1,4 +1,4 @@
-"""The NameNode's orders to DataNodes: copy a chunk that has too few replicas, and delete one that has no file (BOOM Analytics, section 3.2).
+"""Orders to DataNodes: copy a chunk that has too few replicas, and delete one that has no file (BOOM Analytics, section 3.2).
 
 The NameNode remembers no order. Each sweep derives the orders anew, until the reports show that they are carried out.
 As in BOOM-FS, a surplus replica stays. Unlike there, the chunks of removed files are deleted, and corrupt replicas are replaced.
@@ -25,8 +25,8 @@ class Repair(Chunks):
 
     # This chunk of a finished file has `good` replicas, and should have `wanted`.
     replica_count = scratch("chunk -> good, wanted")
-    # This chunk has too few good replicas.
-    under_replicated = scratch("chunk")
+    # This chunk needs `missing` more good replicas.
+    under_replicated = scratch("chunk -> missing")
     # This DataNode must "copy", "delete" or "verify" its replica. A copy goes to the data address `target`.
     datanode_order = scratch("node, kind, chunk, target")
 
@@ -35,27 +35,34 @@ class Repair(Chunks):
         for c in self.fchunk:
             if c.length > 0 and c.fid not in self.unfinished:
                 self.replica_count <= row(c, good=len(self.hold(chunk=c.chunk)), wanted=self.file[c.fid].replication)
-        self.under_replicated <= (c.chunk for c in self.replica_count if c.good < c.wanted)
+        self.under_replicated <= (row(c, missing=c.wanted - c.good) for c in self.replica_count if c.good < c.wanted)
+
+    def sites_for_copies(self, chunk: int, count: int) -> tuple[tuple[str, str], ...]:
+        """Return the best `count` sites that lack a good replica of a chunk. If a site has a corrupt replica, a copy replaces that."""
+        holders = tuple(h.node for h in self.hold(chunk=chunk))
+        return self.choose_sites(chunk, self.sites_with_room(), excluded=holders)[:count]
 
     @rule
-    def copy_rare_chunks(self) -> None:
-        # The best site without a good replica gets a copy. If it has a corrupt replica, the copy replaces that.
+    def copy_under_replicated_chunks(self) -> None:
+        # Each sweep chooses the same source and targets, and a DataNode ignores an order that it is still carrying out.
         if self.sweep:
             for c in self.under_replicated:
-                holders = tuple(h.node for h in self.hold(chunk=c.chunk))
-                sites = self.choose_sites(c.chunk, self.sites_with_room(), holders)
-                if holders and sites:
-                    _, target = next(iter(sites))
-                    self.datanode_order <= row(c, node=min(holders), kind="copy", target=target)
+                source = min(h.node for h in self.hold(chunk=c.chunk))
+                for _, target in self.sites_for_copies(c.chunk, c.missing):
+                    self.datanode_order <= row(c, node=source, kind="copy", target=target)
+
+    def is_garbage(self, chunk: int) -> bool:
+        """Return whether no file will ever need a chunk. That is right even if this NameNode lags behind other replicas."""
+        # A chunk enters `fchunk` in the write that gives out its id, and never returns once it has left.
+        # A higher id may belong to a write that this NameNode has not seen yet.
+        is_given_out = self.first_id() <= chunk < self.next_write.index
+        return is_given_out and chunk not in self.fchunk
 
     @rule
     def delete_garbage(self) -> None:
-        # A chunk enters `fchunk` in the write that gives it its id, and never returns once it has left. So if we have given out an id
-        # and no file has it, it is garbage for ever. A higher id may belong to a write that this NameNode has not seen yet.
         if self.sweep:
             for replica in self.hb_chunk:
-                is_given_out = self.first_id() <= replica.chunk < self.next_write.index
-                if replica.state != "gone" and replica.chunk not in self.fchunk and is_given_out:
+                if replica.state != "gone" and self.is_garbage(replica.chunk):
                     self.datanode_order <= row(replica, kind="delete", target="")
 
     @rule
