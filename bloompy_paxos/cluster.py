@@ -23,6 +23,8 @@ from bloompy.transports.credentials import GivenTLS, credentials_of
 from bloompy_paxos.client import Client
 from bloompy_paxos.command_classes import classes_of
 from bloompy_paxos.errors import WrongMember
+from bloompy_paxos.log_names import CHANGE_MEMBERS, require_multipaxos
+from bloompy_paxos.program_checks import log_of
 from bloompy_paxos.quorum_handshake import quorums_of
 from bloompy_paxos.replica_address_file import GroupAddresses, load, replica_directory
 from bloompy_paxos.replica_relocation import move_group
@@ -255,6 +257,7 @@ class LocalCluster(RestartableCluster):
     def add(self) -> str:
         """Start another replica, add it to the members, and return its address."""
         self._check_running()
+        require_multipaxos(log_of(replica_class_of(self._newest_setup.program)), CHANGE_MEMBERS)
         (address,) = self._free_addresses(1)
         ReplicaIdentity(address, ()).save(self._directory_of(address))
         self.start(address)
@@ -296,6 +299,8 @@ class LocalCluster(RestartableCluster):
         program, parameters = self._newest_setup
         quorums = quorums_of(replica_class_of(program)(**parameters), len(self.addresses))
         loss = f"{self.directory} has lost the stores of {', '.join(lost)}"
+        if name := log_of(replica_class_of(program)):
+            raise LostStore(f"{loss}, and a group on the log {name} cannot replace members", hint="only a group on MultiPaxos can")
         hint = "make a new group with `bloompy paxos restore`, from a backup or a replica that is left"
         if not quorums.are_majorities:
             raise LostStore(f"{loss}, and a group with its own write quorum cannot replace members", hint=hint)

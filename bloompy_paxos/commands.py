@@ -181,7 +181,7 @@ def _status_rows(statuses: Sequence[Status]) -> list[list[str]]:
             rows.append([replica.address, "silent", *["-"] * 7, last_heard.get(replica.address, "-")])
         else:
             ballot = f"{replica.ballot[0]} of {replica.ballot[1]}" if len(replica.ballot) == 2 and replica.ballot[1] else "-"
-            numbers = [str(replica.decided), str(replica.applied), str(newest - replica.applied), str(replica.first)]
+            numbers = [str(replica.decided), str(replica.applied), str(newest - replica.applied), str(replica.first or "-")]
             rows.append(
                 [
                     replica.address,

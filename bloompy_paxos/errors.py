@@ -125,6 +125,7 @@ _REASONS: dict[str, tuple[str, str | None]] = {
         "the disk of the leader is full, and no replica with room can take over",
         "free some space on the disks of the replicas, or delete data; a write that the client had to resend may still take effect",
     ),
+    "ENOSYS": ("the log of this group cannot add or remove members; only MultiPaxos can", None),
     "ENOTSUP": (
         "it needs a feature that the group does not use yet, because a member has an earlier version, lacks a class, or is down",
         "upgrade and start all members; `bloompy group status --json` shows the features of each",

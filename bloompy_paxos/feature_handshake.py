@@ -14,6 +14,7 @@ from bloompy.errors import IncompatibleVersion
 from bloompy.transports.greeting import FIRST_VERSION, Greeting, version_key
 from bloompy.transports.tcp import TcpTransport
 from bloompy_paxos.class_features import CLASS, VERDICTS
+from bloompy_paxos.log_names import log_in
 from bloompy_paxos.restore_fencing import is_from_replica
 from bloompy_paxos.rules.multipaxos import MultiPaxos
 from bloompy_paxos.rules.wings.adoption import MIXED_STATE, Adoption
@@ -82,6 +83,9 @@ class FeatureHandshake:
         # Our own classes understand these features without announcing them.
         understood = {*greeting.features, VERDICTS, TOMBSTONES} if version_key(greeting.version) >= (0, 4) else {*greeting.features}
         if lacking := sorted({row.feature for row in self._adoption.adopted} - understood - {MIXED_STATE}):
+            if log := log_in(lacking):
+                message = f"the replica at {address} lacks the log {log}, which its group uses"
+                raise IncompatibleVersion(message, hint=f"start {address} with the same --program or program= as the other members")
             if classes := [feature.removeprefix(CLASS) for feature in lacking if feature.startswith(CLASS)]:
                 message = f"the replica at {address} lacks the class {', '.join(classes)}, which its group uses"
                 raise IncompatibleVersion(message, hint=f"start {address} with the same --program or program= as the other members")

@@ -18,6 +18,8 @@ from typing import Any
 
 from bloompy.engine.rows.tick_types import DurableChanges, PlainRow
 from bloompy.stores.members.address_change import AddressChange, WrongMove
+from bloompy_paxos.log_names import log_in, require_multipaxos
+from bloompy_paxos.program_checks import adopted_in
 from bloompy_paxos.quorums import LOWEST, leaped_round
 
 
@@ -36,7 +38,9 @@ def moved_log(tables: Mapping[str, Sequence[PlainRow]], move: AddressChange, log
 
     Raises:
         WrongMove: if a member has no new address.
+        UsageError: if the log is not `MultiPaxos`.
     """
+    require_multipaxos(log_in(adopted_in(tables)), "move to other addresses")
     if any(time == founded_by(move) for (time,) in tables[f"{log}founded"]):
         return DurableChanges()
     members = {member for before, coming, _ in tables[f"{log}config"] for member in (*before, *coming)}

@@ -13,6 +13,7 @@ from typing import TypeAlias
 from bloompy.transports.addresses import split_address
 from bloompy.transports.greeting import version_key
 from bloompy_paxos.errors import NoAnswer, WrongMember
+from bloompy_paxos.log_names import CHANGE_MEMBERS, log_in, require_multipaxos
 from bloompy_paxos.status import Status
 
 _LOG = logging.getLogger("bloompy.client")
@@ -95,6 +96,7 @@ class MemberChange:
         deadline = asyncio.get_running_loop().time() + min(ELECTED_S, self._timeout_s)
         while True:
             statuses = await self._look("")
+            require_multipaxos(log_in(feature for status in statuses for feature in status.features), CHANGE_MEMBERS)
             members = {member for status in statuses if status.role == "leader" for member in status.members}
             if members or asyncio.get_running_loop().time() > deadline:
                 _warn_of_earlier_releases([status for status in statuses if status.address in members])

@@ -104,6 +104,8 @@ class MemberSettings:
 
     def _note_lease(self, address: str, lease_s: float) -> None:
         """Tell the rules if a replica's answers must not count for a lease. They learn it before they get any of these answers."""
+        if not self._own.lease_s:
+            return
         table = our_member(self._program.log, "short_lease_peer")
         with suppress(NodeStopped):
             if lease_s < self._own.lease_s:

@@ -32,9 +32,10 @@ from bloompy_paxos.errors import LostStore as LostStore
 from bloompy_paxos.errors import replacing as replacing
 from bloompy_paxos.extensions import deployed
 from bloompy_paxos.kvs import ReplicatedKeyValueStore
+from bloompy_paxos.multipaxos import MultiPaxos
 from bloompy_paxos.node import replica_node
 from bloompy_paxos.parameter_checks import check_parameters
-from bloompy_paxos.program_checks import WrongProgram, added_params, adopted_in, check_has_classes
+from bloompy_paxos.program_checks import WrongProgram, added_params, adopted_in, check_has_classes, check_same_members, log_of
 from bloompy_paxos.state import ReplicatedState
 from bloompy_paxos.timeouts_and_size_limits import RHYTHM
 
@@ -98,6 +99,8 @@ def replica_server(
     path = Path(directory)
     identity = identify(path, address or listen, members)
     identity.check_kind(replica_class, path)
+    if log_of(replica_class) and members is not None:
+        check_same_members(identity.members, members, str(path))
     if len(identity.members) == 2 and not identity.started:
         both = " and ".join(identity.members)
         _LOG.warning("the store needs both replicas, %s: if one fails, it stops; with three replicas, one can fail", both)
@@ -143,6 +146,9 @@ def _completed(program: type[ReplicatedState], parameters: dict[str, Any]) -> di
     """Check the params of the log. Add the timeouts of real servers, unless the caller or the class has chosen others."""
     usual = param_defaults(ReplicatedState)
     chosen = chosen_defaults(program) | parameters
+    if log_of(program):  # Such a log has its own timeouts, and its params may mean something else.
+        check_parameters({name: value for name, value in chosen.items() if name in usual and name not in param_defaults(MultiPaxos)})
+        return parameters
     timeouts = {} if "election_s" in chosen else {name: seconds for name, seconds in RHYTHM.items() if name not in chosen}
     check_parameters({name: value for name, value in (timeouts | chosen).items() if name in usual})
     return timeouts | parameters

@@ -23,7 +23,7 @@ from bloompy_paxos.value_boxes import Boxes
 _REPLY_TIMEOUT_S = 0.5
 _STALE_PATIENCE_S = 2.0
 """A stale read prefers the leader, which has the newest state. It waits at most this long for an election."""
-_HEARTBEATS = ("log.heartbeat", "log.alive", "log.following", "log.peer", "log.unrest", "log.candidacy")
+_HEARTBEATS = ("log.heartbeat", "log.alive", "log.following", "log.peer", "log.unrest", "log.candidacy", "log._progress")
 """The channels of heartbeats, and the tables that time them."""
 
 

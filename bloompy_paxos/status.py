@@ -9,6 +9,7 @@ from attrs import evolve, field, frozen
 
 from bloompy.base.human_readable_text import printable
 from bloompy.transports.greeting import Greeting
+from bloompy_paxos.log_names import log_in
 from bloompy_paxos.quorums import Quorums
 
 SPLIT_REMEDY = (
@@ -46,7 +47,7 @@ class Status:
         ballot: the highest ballot that it knows: (round, node).
         decided: the last slot that it knows to be decided.
         applied: the last slot that it has applied to its state.
-        first: the first slot that is still in its log. Earlier ones are only in snapshots.
+        first: the first slot that is still in its log. Earlier ones are only in snapshots. It is 0 if the log is not `MultiPaxos`.
         members: the members of the group, according to the log entries that it has applied.
         peers: what the leader knows about the other replicas. Only the leader reports peers.
         version: its version of bloompy; "" if it is not known.
@@ -132,7 +133,8 @@ def class_lines(statuses: Iterable[Status]) -> list[str]:
     for status in statuses:
         if status.role != "silent":
             names = sorted(feature.removeprefix(CLASS) for feature in status.features if feature.startswith(CLASS))
-            replicas_by_classes.setdefault(printable(", ".join(names)), []).append(status.address)
+            log = f" (on the log {name})" if (name := log_in(status.features)) else ""
+            replicas_by_classes.setdefault(printable(", ".join(names) + log), []).append(status.address)
     if len(replicas_by_classes) == 1:
         return [f"classes: {classes}" for classes in replicas_by_classes if classes]
     return [f"classes at {', '.join(addresses)}: {classes or 'none'}" for classes, addresses in replicas_by_classes.items()]

@@ -17,6 +17,7 @@ from bloompy_fs.common.operations import MEMBERS
 from bloompy_fs.common.partition_labels import JOIN_PARTITION, PartitionLabel, label_in
 from bloompy_fs.errors import FsError, error_of
 from bloompy_paxos.errors import NoAnswer, WrongMember
+from bloompy_paxos.log_names import CHANGE_MEMBERS, log_in, require_multipaxos
 from bloompy_paxos.member_changes import CANDIDATE_S, STATUS_S, MemberChange
 from bloompy_paxos.status import Status
 
@@ -73,6 +74,7 @@ class NameNodeChange:
         running = [status for statuses in partitions for status in statuses]
         if all(statuses and statuses[0].role == ALONE for statuses in partitions):
             raise error_of("ENOTSUP", "/")
+        require_multipaxos(log_in(feature for status in running for feature in status.features), CHANGE_MEMBERS)
         _check_releases(running)
         return partitions
 

@@ -53,7 +53,7 @@ from bloompy_paxos.backups.restored_group import STORE_ENDINGS, RestoredGroup, w
 from bloompy_paxos.backups.snapshot_data_types import Backup, BackupOrigin, Tables, last_change_s, state_in, unknown_tables
 from bloompy_paxos.boxed_rows import RowBoxes
 from bloompy_paxos.class_features import CLASS, class_feature, users_classes
-from bloompy_paxos.program_checks import added_params, adopted_in, check_has_classes
+from bloompy_paxos.program_checks import added_params, adopted_in, check_fits_backup
 from bloompy_paxos.status import Status
 
 log = logging.getLogger(__name__)
@@ -114,7 +114,7 @@ def _image_backup(image: Image, rules: type[NameNode], complete_s: float) -> Bac
     boxed = state_in(image.tables)
     if source.role == ALONE:
         boxed[_ADOPTED] = [(feature,) for feature in image.last_piece.classes]
-    check_has_classes(adopted_in(boxed), rules, source.address)
+    check_fits_backup(adopted_in(boxed), rules, source.address)
     schemas = _backup_schemas(rules)
     if unknown := unknown_tables(boxed, schemas):
         hint = "use the version of bloompy that the servers have, and of their --program"
@@ -223,15 +223,15 @@ def _store_backup(source: Path, program: type[NameNode] | None, parameters: Mapp
     # If the store is not in use, we cannot tell how old it is, and use 0 for "unknown".
     began_s = time.time() if is_in_use(str(source.resolve())) else 0.0
     with private_copy(source) as (copy, contents):
-        # The names of the tables show which program wrote the store: only partitions have transactions, and only replicas vote.
+        # The names of the tables show which program wrote the store: only partitions have transactions, and only replicas a log.
         if not partitioned and all(table in contents.rows for table in _PARTITION_TABLES):
             raise BackupFailed(f"{source} is the store of one of several partitions", hint=_ONE_STORE_EACH)
-        is_replica = "log.vote" in contents.rows
+        is_replica = "log.config" in contents.rows
         rules = served_class(program, replicated=is_replica, partitioned=partitioned)
         tables = load_tables(EmbeddedStore(copy), tables_of(rules)) if "inode" in contents.rows else {}
     if contents.extensions:  # A backup lists the classes of a single NameNode in the same way as those of a group.
         tables[_ADOPTED] = [(CLASS + name,) for name in contents.extensions]
-    check_has_classes(adopted_in(tables), rules, str(source))
+    check_fits_backup(adopted_in(tables), rules, str(source))
     if "inode" not in contents.rows or unknown_tables(contents.rows, tables_of(rules)):
         hint = f"{contents.program or 'another program'} of bloompy {contents.version} has used it last"
         if "inode" in contents.rows:

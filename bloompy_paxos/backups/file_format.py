@@ -38,7 +38,7 @@ from bloompy_paxos.backups.errors import BadBackup
 from bloompy_paxos.backups.snapshot_data_types import Backup, BackupOrigin, unknown_tables
 from bloompy_paxos.boxed_rows import RowBoxes
 from bloompy_paxos.class_features import CLASS
-from bloompy_paxos.program_checks import adopted_in, check_has_classes
+from bloompy_paxos.program_checks import adopted_in, check_fits_backup
 
 FORMAT = 1
 PARTITIONED = "partitioned file system"
@@ -134,7 +134,7 @@ def read_backup(
         features = set(adopted_in(stored))
         given_up = features & {CLASS + name for name in retired}
         if program is not None:
-            check_has_classes(features - given_up, program, str(path))
+            check_fits_backup(features - given_up, program, str(path))
         return Backup(origin, _as_declared(path, header, stored, schemas, drops_unknown=bool(given_up)))
 
     checked_body = _checked_body(path)

@@ -34,7 +34,7 @@ from bloompy_paxos.client import AsyncClient
 from bloompy_paxos.client_channel_schemas import EMPTY_READ
 from bloompy_paxos.errors import RequestRefused
 from bloompy_paxos.kvs import ReplicatedKeyValueStore
-from bloompy_paxos.program_checks import adopted_in, check_has_classes
+from bloompy_paxos.program_checks import adopted_in, check_fits_backup
 from bloompy_paxos.server import IDENTITY, STORE, ReplicaIdentity, identity_of, replica_class_of, state_machine_name
 from bloompy_paxos.state import ReplicatedState
 from bloompy_paxos.tombstones import TOMBSTONES
@@ -94,7 +94,7 @@ def backup_at(source: Path, program: type[ReplicatedState] | None = None, parame
         identity.check_kind(replica_class, source)
     with private_copy(source / STORE) as (copy, contents):
         tables = load_tables(EmbeddedStore(copy, adopt=True), schemas)
-    check_has_classes(adopted_in(tables), replica_class, str(source))
+    check_fits_backup(adopted_in(tables), replica_class, str(source))
     if unknown := unknown_tables(contents.rows, schemas):
         message = f"{source} has tables that {program.__name__ if program else 'the key-value store'} does not know: {unknown}"
         raise BackupFailed(message, hint=f"{contents.program or 'another program'} of bloompy {contents.version} has used it last")

@@ -26,7 +26,8 @@ from bloompy_paxos.backups.errors import BackupFailed
 from bloompy_paxos.backups.log_replay import Entry, replayed
 from bloompy_paxos.backups.snapshot_data_types import Backup, BackupOrigin, last_change_s, unknown_tables
 from bloompy_paxos.boxed_rows import RowBoxes
-from bloompy_paxos.program_checks import added_params, adopted_in, check_has_classes
+from bloompy_paxos.log_names import BACK_UP, log_in, require_multipaxos
+from bloompy_paxos.program_checks import added_params, adopted_in, check_fits_backup, log_of
 from bloompy_paxos.restore_fencing import ANY_GROUP
 from bloompy_paxos.snapshot_download import SnapshotDownload
 from bloompy_paxos.status import Status
@@ -82,6 +83,7 @@ async def fetch_backup(group: RunningGroup, secret: Secret, timeout_s: float) ->
     Raises:
         BackupFailed: if no leader has a majority, or no member sends the state.
     """
+    require_multipaxos(log_of(group.program), BACK_UP)
     began_s = time.time()
     # Begin with a read. If the members cannot be reached, the read fails with a more useful error message than the later steps would.
     await _read(group)
@@ -89,6 +91,7 @@ async def fetch_backup(group: RunningGroup, secret: Secret, timeout_s: float) ->
     pause_s = 2 * PATIENCE_S + 1
     while True:
         leader = await _confirmed_leader(group, timeout_s)
+        require_multipaxos(log_in(leader.features), BACK_UP)
         source = await _source(group, leader)
         # Connect as a client, so that the certificate does not have to name this machine.
         transport = ClientTransport([source], secret=secret, is_operator=True)
@@ -259,7 +262,7 @@ class _StateDownload:
 
     def backup(self, group: RunningGroup, origin: BackupOrigin) -> Backup:
         """Return the downloaded state as a backup. Raise BackupFailed if the state has unknown tables from a newer version."""
-        check_has_classes(adopted_in(self._snapshot.tables), group.program, self._source)
+        check_fits_backup(adopted_in(self._snapshot.tables), group.program, self._source)
         schemas = tables_of(group.program)
         if unknown := unknown_tables(self._snapshot.tables, schemas):
             message = f"{self._source} has tables that are not in a {group.system} of bloompy {version()}: {unknown}"

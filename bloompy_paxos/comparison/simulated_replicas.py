@@ -38,7 +38,7 @@ class _Version(NamedTuple):
     """A checkpoint, with the data that a report needs.
 
     Attributes:
-        entry: the log's value for the checkpoint's slot, or None if the replica does not have it.
+        entry: the log's value for the checkpoint's slot, or None if the replica does not have it. A `LogAdapter` gives the command.
         replaced: the rows of this version that the next version has replaced, by table and key. None stands for a key without a row.
     """
 
@@ -87,7 +87,10 @@ class _Replica:
         return not self._rows.keys().isdisjoint(batch.changes) or any(not name.startswith(f"{self._program.LOG}.") for name in inputs)
 
     def _note_checkpoint(self, checkpoint: Checkpoint) -> None:
-        _, entry = self.digests.log_row("decided", checkpoint.slot) or (None, None)
+        if self.digests.has_adapter:
+            (entry,) = self.digests.log_row("_last_command") or (None,)
+        else:
+            _, entry = self.digests.log_row("decided", checkpoint.slot) or (None, None)
         self._replaced = {}
         self.unreleased.append(_Version(checkpoint, entry, self._replaced))
 
@@ -141,7 +144,12 @@ class SimulatedReplicas:
                 others_version = other.versions.get(slot)
                 if others_version is None or others_version.checkpoint == version.checkpoint:
                     continue
-                if _follow_the_same_entry(version, others_version) and (tables := self._unexplained_differences(replica, other, slot)):
+                if replica.digests.has_adapter or other.digests.has_adapter:
+                    # Such a group keeps its members. If its log is wrong, even the entries may differ.
+                    is_same_log = {replica.address, other.address} <= {*version.checkpoint.members} & {*others_version.checkpoint.members}
+                else:
+                    is_same_log = _follow_the_same_entry(version, others_version)
+                if is_same_log and (tables := self._unexplained_differences(replica, other, slot)):
                     return _error(*sorted((replica, other), key=lambda compared: compared.address), slot=slot, tables=tables)
         return None
 
@@ -188,11 +196,16 @@ def _error(first: _Replica, second: _Replica, *, slot: int, tables: list[str]) -
         values = ", ".join(f"{column}={value!r:.200}" for column, value in zip(table.schema.names, row, strict=True))
         return f"{table.name}({values})"
 
-    commands = ", ".join(repr(command) for _, _, command in commands_of(first.versions[slot].entry))
+    entry = first.versions[slot].entry
+    others_entry = second.versions[slot].entry
+    commands = repr(entry) if first.digests.has_adapter else ", ".join(repr(command) for _, _, command in commands_of(entry))
     lines = [
         f"the replicas {first.address} and {second.address} have different rows in {', '.join(tables)} after log entry {slot}",
         f"  {first.address} has {shown(first_rows.get(key))}",
         f"  {second.address} has {shown(second_rows.get(key))}",
         f"  the entry is {commands:.300}",
     ]
+    if entry != others_entry:
+        lines.append(f"  but at {second.address} it is {others_entry!r:.300}")
+        return ReplicasDiffer("\n".join(lines), hint="the log has decided different commands; test it with bloompy_paxos.testing.check_log")
     return ReplicasDiffer("\n".join(lines), hint=_HINT)

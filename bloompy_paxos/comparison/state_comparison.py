@@ -34,13 +34,16 @@ class StateComparison:
         self._node = node
         digests = StateDigests(node.program, lambda checkpoint: self._verdicts.add_checkpoint(checkpoint))
         self._verdicts: PeerVerdicts = PeerVerdicts(node.program.me, digests.columns)
+        self._has_adapter = digests.has_adapter
         self._logged_peers: list[str] = []
         self._logged_remark = ""
         node.peer_reports.add(self)
         node.about.checks.append(self._verdicts.health)
 
     def announce(self, greeting: Greeting) -> Greeting:
-        """Ask the other members for their reports."""
+        """Ask the other members for their reports. Without a `LogComparison`, also tell the status commands of failed entries."""
+        if self._has_adapter:
+            greeting = evolve(greeting, failed_commands=self._node.program.log.verdict_count[()].total)
         return greeting if FEATURE in greeting.features else evolve(greeting, features=(*greeting.features, FEATURE))
 
     def take(self, report: Report) -> None:

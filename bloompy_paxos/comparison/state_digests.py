@@ -21,6 +21,7 @@ from bloompy.program.class_cache import cached_per_class
 from bloompy.program.private_names import our_name
 from bloompy.schema import Key
 from bloompy.stores.canonical_key_bytes import row_bytes
+from bloompy_paxos.program_checks import log_of
 from bloompy_paxos.state_tables import StateTables, state_tables
 
 ChangedRows: TypeAlias = dict[str, dict[Key, PlainRow | None]]
@@ -69,8 +70,8 @@ class Checkpoint(NamedTuple):
 
 
 def has_replicated_log(program: object) -> bool:
-    """Return whether a program has state tables, and MultiPaxos as its log."""
-    return isinstance(program, StateTables) and f"{program.LOG}.founded" in program.program_ir.by_name
+    """Return whether a program has state tables, and MultiPaxos or a `LogAdapter` as its log."""
+    return isinstance(program, StateTables) and (f"{program.LOG}.founded" in program.program_ir.by_name or bool(log_of(type(program))))
 
 
 def comparable_tables(own_columns: Mapping[str, str], other_columns: Mapping[str, str]) -> list[str]:
@@ -104,6 +105,7 @@ class StateDigests:
         on_change: gets the input and the changed state of each tick that changes the state. For the first tick, it gets all rows.
 
     Attributes:
+        has_adapter: whether the log is a `LogAdapter`, which keeps neither its founding time nor its entries.
         tables: the state tables, by name.
         columns: the names of the columns of each state table, as one text.
     """
@@ -120,6 +122,7 @@ class StateDigests:
         self._log_prefix = f"{program.LOG}."
         self._applied = f"{program.LOG}.applied"
         self._layout = _cached_layout(type(program))
+        self.has_adapter = bool(log_of(type(program)))
         self.tables = self._layout.tables
         self.columns = self._layout.columns
         self._digests: dict[str, int] = {}
@@ -233,5 +236,5 @@ class StateDigests:
             return
         slot, _ = applied
         _, members, _ = config
-        (founded,) = self.log_row("founded") or (0.0,)
+        (founded,) = (None if self.has_adapter else self.log_row("founded")) or (0.0,)
         self._on_checkpoint(Checkpoint(slot, founded, tuple(sorted(members)), dict(self._digests)))

@@ -17,6 +17,7 @@ from bloompy import Bloom, interface, invariant, param, row, rule, scratch, tabl
 from bloompy.base.version import version
 from bloompy.errors import IncompatibleVersion
 from bloompy_paxos.class_features import CLASS, VERDICTS
+from bloompy_paxos.log_names import LOG, SAME_LOG_HINT, log_in, other_log_text
 from bloompy_paxos.tombstones import TOMBSTONES
 
 ADOPTION = "adopt:"
@@ -90,6 +91,8 @@ class Adoption(Bloom):
         if feature.startswith(CLASS) and feature not in self.features:
             message = f"the group uses the class {feature.removeprefix(CLASS):.80}, which this replica lacks"
             raise IncompatibleVersion(message, hint="start it with the same --program or program= as the other members")
+        if feature.startswith(LOG) and feature not in self.features:
+            raise IncompatibleVersion(other_log_text("the store", log_in([feature]), log_in(self.features)), hint=SAME_LOG_HINT)
         # A group may return to one of our own classes, whose entries never fail.
         return feature in (*self.features, VERDICTS, TOMBSTONES, MIXED_STATE) or stop_at(f"the adoption of the feature {feature!r:.80}")
 
