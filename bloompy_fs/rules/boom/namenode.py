@@ -1,5 +1,6 @@
 """The whole NameNode of BOOM-FS (BOOM Analytics, section 3). Each of the other modules says where it differs from the paper."""
 
+from bloompy.groups.protocol_names import NAMENODE
 from bloompy_fs.rules.boom.repair import Repair
 
 
@@ -30,6 +31,7 @@ class BoomNameNode(Repair):
         sweep_s: how often the NameNode looks for dead DataNodes, and for chunks to copy or delete.
     """
 
+    __server_protocol__ = NAMENODE  # for `bloompy group`
     # These tell `bloompy ui` and pictures what the collections mean.
     __kind__ = "NameNode"
     __known__ = {"DataNode": "datanode"}
