@@ -3,8 +3,8 @@
 A log takes commands, and returns them in the same order at every node that has a copy of the log. A decided command is final.
 A proposed command may get lost, and a command that was proposed twice may be decided twice. `ReplicatedState` filters such duplicates.
 
-All commands of one slot arrive in the same tick. The program may apply them in any order: they were in flight at the same time, so no
-client can depend on their order.
+In our own logs, each tick brings all commands of one slot. The program may apply those in any order: they were in flight at the same time,
+so no client can depend on their order.
 """
 
 from bloompy import Bloom, agg, interface, row, rule, scratch, table
@@ -13,15 +13,40 @@ from bloompy import Bloom, agg, interface, row, rule, scratch, table
 class Log(Bloom):
     """The interface between a log and the program at its node.
 
+    A log for several nodes declares the param `members`: a tuple of all their addresses, which is the same at each.
+    The program fills `propose` and `read` only while `leading` has a row. The log may lose any of these requests, so the program retries.
+
+    Every log keeps the following clauses, and `bloompy_paxos.testing.check_log` tests them. The first five always hold: messages may be
+    lost, late or duplicated, clocks may show different times, and any number of members may pause or lose their power.
+
+    - **agreement**: all decrees with the same index are equal in every column, at all members and for all time.
+    - **order**: each member receives the indexes 1, 2, 3 and so on, without a gap or a repetition. A tick may bring several.
+      After a restart or a snapshot, they continue from the program's state. So keep your position in a durable table.
+    - **validity**: each decree has the session, number and command of a proposal. Its time is what some member's clock showed between
+      that proposal and the decision. A proposal may be decided more than once.
+    - **fresh reads**: by the end of the tick in which a read is readable, its member has received every index that any member had
+      received before the read began.
+    - **no errors**: no tick fails, and neither ticks nor messages multiply without end.
+
+    The other three hold in the end, among any majority of the members that keep running and can reach each other.
+
+    - **leader**: exactly one of them has a row in `leading`, and `leader` names it at all of them, in every tick.
+    - **progress**: if the program keeps trying, its command is decided, and its read becomes readable.
+      That also holds for a command whose session and number were decided before.
+    - **catch-up**: once the leader has decided a command, all of them receive the log up to there, even if no other command follows.
+
+    Snapshots are optional. A log that keeps all entries ignores `image`, `wanted`, `restoring` and `restored`.
+
     Inputs:
         propose: a command to decide. `session` and `number` identify it: while the log is deciding it, it may drop others with both.
         read: a read that must see everything decided so far (linearizable). Answer it when its id is in `readable`.
         image: the rows of each table of the state. Fill it in any tick in which `wanted` has a row.
+            It does not contain the commands of that tick.
 
     Outputs:
-        decree: the decided commands, in order. Each tick brings the commands of one slot. `index` numbers all commands of the log.
+        decree: the decided commands, in order. `index` numbers all commands of the log. `slot` is the log's own number for their entry.
             `time` is the time on the leader's clock when it proposed them.
-        leading: has a row while this node is the leader, and so may propose.
+        leading: has a row while this node believes that it leads, and so may propose. `ballot` is any tuple that names this leadership.
         leader: the node that this node believes to be the leader.
         readable: the reads that you can answer now.
         wanted: has a row when the log needs a snapshot of the state.
