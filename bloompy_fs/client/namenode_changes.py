@@ -9,7 +9,7 @@ from functools import partial
 from bloompy.errors import IncompatibleVersion
 from bloompy.transports.addresses import split_address
 from bloompy.transports.credentials import Secret
-from bloompy_fs.client.namenode_status import current_partitions, namenode_statuses, responding
+from bloompy_fs.client.namenode_status import current_partitions, namenode_statuses, require_full_server, responding
 from bloompy_fs.client.partition_router import PartitionRouter
 from bloompy_fs.common.client_namenode_schemas import ALONE
 from bloompy_fs.common.namenode_addresses import Groups
@@ -72,6 +72,7 @@ class NameNodeChange:
         """Return the statuses of the running NameNodes, by partition. Raise an error if no partition can change its members."""
         partitions = await self._running_in(self._router.groups)
         running = [status for statuses in partitions for status in statuses]
+        require_full_server(partitions, "changes of members")
         if all(statuses and statuses[0].role == ALONE for statuses in partitions):
             raise error_of("ENOTSUP", "/")
         require_multipaxos(log_in(feature for status in running for feature in status.features), CHANGE_MEMBERS)
@@ -114,6 +115,7 @@ class NameNodeChange:
         """Return the statuses of partition `number` if `address` is "". Otherwise check the candidate there, and return its group's."""
         if not address:
             [statuses] = await namenode_statuses(self._router.groups, self._secret, STATUS_S, only=number)
+            require_full_server([statuses], "changes of members")
             if statuses[0].role == ALONE:
                 raise error_of("ENOTSUP", "/")
             self._members = responding(statuses)

@@ -8,11 +8,13 @@ from contextlib import suppress
 
 from attrs import evolve
 
+from bloompy.errors import UsageError
 from bloompy.machine import machine_for
 from bloompy.runtime.clients.peer import ProtocolPeer
 from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Secret
-from bloompy_fs.common.client_namenode_schemas import ALL_PARTITIONS, ALONE, MESSAGES
+from bloompy.transports.greeting import Greeting
+from bloompy_fs.common.client_namenode_schemas import ALL_PARTITIONS, ALONE, MESSAGES, SMALL_NAMENODE
 from bloompy_fs.common.namenode_addresses import Groups
 from bloompy_paxos.quorums import Quorums
 from bloompy_paxos.status import Status, status_of
@@ -92,6 +94,17 @@ def responding(statuses: Iterable[Status]) -> list[Status]:
     return [status for status in statuses if status.role not in ("silent", REMOVED)]
 
 
+def are_small(partitions: Iterable[Iterable[Status | Greeting]]) -> bool:
+    """Return whether these are the statuses or greetings of small NameNodes, such as `BoomNameNode`."""
+    return any(SMALL_NAMENODE in status.features for statuses in partitions for status in statuses)
+
+
+def require_full_server(partitions: Iterable[Iterable[Status | Greeting]], feature: str) -> None:
+    """Raise UsageError if these are the statuses or greetings of small NameNodes. `feature` is what they lack, such as "backups"."""
+    if are_small(partitions):
+        raise UsageError(f"a small NameNode has no {feature}; for that, use the full server, bloompy_fs.NameNode")
+
+
 def _members(statuses: Iterable[Status]) -> Iterator[str]:
     return (member for status in statuses for member in status.members)
 
@@ -131,6 +144,8 @@ def status_table_rows(partitions: Sequence[Sequence[Status]]) -> Iterator[tuple[
         for status in statuses:
             if status.role in ("silent", REMOVED):
                 progress = ("-", "-", "-")
+            elif SMALL_NAMENODE in status.features:  # It does not report the progress of its log.
+                progress = (status.leader or "-", "-", "-")
             else:
                 progress = (status.leader or "-", str(status.applied), str(newest - status.applied))
             yield (*([str(number)] if numbered else []), status.address, status.role, *progress, status.version or "-")

@@ -51,9 +51,13 @@ def orphans(client: Client, delete: bool) -> None:
     To get the files back, restore a newer store, or the store of another NameNode. Delete the chunks only if you went back to an older
     store on purpose, and accept the loss of everything written since. Deleting requires that all NameNodes are up and run the same version.
     """
+    from bloompy_fs.client.namenode_status import require_full_server
+
     if delete and client.orphans():
         _check_namenodes_agree(client)
     count = client.orphans(delete)
+    if not count:
+        require_full_server(client.namenodes(), "count of orphans")
     message = f"{number_of(count, 'chunk')} {'is' if count == 1 else 'are'} newer than the NameNode's store"
     click.echo(message + ("; the NameNode is deleting them" if delete and count else ""))
 

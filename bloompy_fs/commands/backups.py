@@ -58,6 +58,14 @@ def backup(
 
 def save_running_backup(file: Path, namenodes: str, secret: Secret, timeout_s: float, program: type[NameNode] | None) -> None:
     """Save the names of running NameNodes in a new file, and print what it holds."""
+    from bloompy.runtime.event_loop_factory import run
+    from bloompy.transports.greeting_probe import greetings_at
+    from bloompy_fs.client.namenode_status import require_full_server
+    from bloompy_fs.common.namenode_addresses import groups
+
+    # This comes first, because the import below loads the rules of the full server.
+    greetings = run(greetings_at((address for group in groups(namenodes) for address in group), secret))
+    require_full_server([greetings.values()], "backups")
     from bloompy_fs.servers import backups
 
     _save(file, lambda: backups.running_backup(namenodes, secret, timeout_s, program), program)

@@ -67,8 +67,10 @@ def health(client: Client, as_json: bool, every: bool) -> None:
     """Check all servers, and list files with missing or under-replicated chunks.
 
     This also shows which NameNode leads, how far the others lag, which DataNodes are live or dead, and all versions. The exit status is 1
-    if a NameNode does not respond, a partition has no leader, or a chunk is missing.
+    if a NameNode does not respond, a partition has no leader, or a chunk is missing. A small NameNode only counts the chunks.
     """
+    from bloompy_fs.client.namenode_status import are_small
+
     partitions = client.namenodes()
     if not as_json:
         _show_namenodes(partitions)
@@ -80,9 +82,10 @@ def health(client: Client, as_json: bool, every: bool) -> None:
     state = client.health()
     dead = [node for node in all_nodes if node.state == "dead"]
     live = [node for node in all_nodes if node not in dead]
+    can_list = not are_small(partitions)
     # Fetch one file more than is shown, to find out whether there are more.
-    files = _short_files(client, None if every or as_json else SHORT_SHOWN + 1) if state.short else []
-    awaited = client.awaited_files() if state.short or any(member.state == "leaving" for member in live) else []
+    files = _short_files(client, None if every or as_json else SHORT_SHOWN + 1) if can_list and state.short else []
+    awaited = client.awaited_files() if can_list and (state.short or any(member.state == "leaving" for member in live)) else []
     if as_json:
         write_json(
             {
@@ -90,7 +93,7 @@ def health(client: Client, as_json: bool, every: bool) -> None:
                 "datanodes": [_member_data(node) for node in live],
                 "dead_datanodes": [_member_data(node) for node in dead],
                 **data_of(state),
-                "short_files": [data_of(file) for file in files],
+                "short_files": [data_of(file) for file in files] if can_list else None,
                 "awaited_files": awaited,
             }
         )

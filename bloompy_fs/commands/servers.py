@@ -136,7 +136,9 @@ def namenode_settings(program: type[Any] | None, settings: dict[str, Any]) -> di
 
     if not is_small(program):
         return typed_settings(program, settings)
-    defaults = param_defaults(program)
+    from bloompy_fs.boom import BoomPartitions  # The server may add this mixin by itself.
+
+    defaults = param_defaults(BoomPartitions) | param_defaults(program)
     texts = {name: text for name, text in setting_texts().items() if name in defaults and name in settings}
     return settings | {name: converted_setting(name, text, defaults[name]) for name, text in texts.items()}
 

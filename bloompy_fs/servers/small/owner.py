@@ -26,13 +26,13 @@ class Place:
     Attributes:
         address: its address. It is "" for a single NameNode without a log, which may listen elsewhere at each start.
         groups: the sorted members of each partition, or () for such a NameNode.
-        has_log: whether it has `BoomReplicas`.
+        log: the name of its log's class, or "" without `BoomReplicas`.
         mounts: its `mounts`, or None without `BoomPartitions`.
     """
 
     address: str
     groups: Groups
-    has_log: bool
+    log: str
     mounts: tuple[str, ...] | None
 
     @property
@@ -43,7 +43,7 @@ class Place:
     def phrases(self) -> tuple[str, ...]:
         """Describe each field for an error message."""
         return (
-            "with BoomReplicas" if self.has_log else "without BoomReplicas",
+            "with BoomReplicas" if self.log else "without BoomReplicas",
             "without BoomPartitions" if self.mounts is None else f"with the mounts {self.mounts}",
             f"with the members {members_text(self.groups)}" if self.groups else "without members",
             f"at {self.address}",
@@ -87,11 +87,14 @@ def read_owner(store: Path) -> Owner | None:
 
 
 def check_place(store: Path, recorded: Place, place: Place) -> None:
-    """Raise WrongStore unless a NameNode has the place that its store has recorded."""
+    """Raise WrongStore or WrongProgram unless a NameNode has the place that its store has recorded."""
+    from bloompy_paxos.program_checks import check_same_log  # Imported late, because it loads the language.
+
     for before, now in zip(recorded.phrases(), place.phrases(), strict=True):
         if before != now:
             remedy = f"start it as before; to move or reshape a file system, {USE_FULL_SERVER}"
             raise WrongStore(f"{store} belongs to a small NameNode {before}, not {now}; {remedy}")
+    check_same_log(recorded.log, place.log, str(store))
 
 
 def _parse(fields: Any) -> Owner:
@@ -99,4 +102,4 @@ def _parse(fields: Any) -> Owner:
     groups = tuple(tuple(map(str, group)) for group in place["groups"])
     mounts = None if place["mounts"] is None else tuple(map(str, place["mounts"]))
     store_names = {int(position): str(name) for position, name in fields["store_names"].items()}
-    return Owner(Place(str(place["address"]), groups, bool(place["has_log"]), mounts), str(fields["cluster_id"]), store_names)
+    return Owner(Place(str(place["address"]), groups, str(place["log"]), mounts), str(fields["cluster_id"]), store_names)

@@ -58,6 +58,8 @@ class Peers:
         self._others = {address: position for position, address in enumerate(place.members) if address != place.address}
         self._owner = evolve(owner, store_names={self._position: current_machine().token_hex(4), **owner.store_names})
         self._layout = f"layout:{crc32(repr((place.groups, place.mounts)).encode()):08x}"
+        self._replicas = next(group for group in place.groups if place.address in group)
+        self._log = f"log-class:{crc32(place.log.encode()):08x}"
         self._driver: Driver | None = None
         self._meeting: asyncio.Task[None] | None = None
         node.before_open.append(self._before_start)
@@ -68,7 +70,7 @@ class Peers:
         """Write the owner file, and only then tell others what it says. So nobody remembers a store that a crash could undo."""
         self._owner.save(self._store)
         greeting = self._transport.greeting
-        features = tuple(dict.fromkeys((*greeting.features, self._layout, _CLUSTER + self._owner.cluster_id)))
+        features = tuple(dict.fromkeys((*greeting.features, self._layout, self._log, _CLUSTER + self._owner.cluster_id)))
         self._transport.greeting = evolve(greeting, features=features, stores=testimony_of(self._owner.store_names))
 
     @property
@@ -137,6 +139,8 @@ class Peers:
             raise WrongStore(f"the server at {address} is not a small NameNode; give all members the same --program")
         if self._layout not in greeting.features:
             raise WrongStore(f"the NameNode at {address} has other members or mounts than this one; give all NameNodes the same")
+        if address in self._replicas and self._log not in greeting.features:
+            raise WrongStore(f"the NameNode at {address} has another log than {self._owner.place.log}; give all members the same --program")
         if _cluster_id_in(greeting) != self._owner.cluster_id:
             raise StoreGone(f"{self._store} belongs to another file system than the NameNode at {address}; {LOST_STORE}")
 

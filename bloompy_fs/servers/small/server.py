@@ -24,6 +24,7 @@ from bloompy.transports.tcp import TcpTransport
 from bloompy_fs.boom import BoomPartitions
 from bloompy_fs.common.client_namenode_schemas import SMALL_NAMENODE
 from bloompy_fs.common.namenode_addresses import Groups
+from bloompy_fs.common.partition_labels import label_of
 from bloompy_fs.servers.member_addresses import partition_number
 from bloompy_fs.servers.port_allocation import fixed_addresses
 from bloompy_fs.servers.programs import store_extensions
@@ -66,8 +67,8 @@ def small_node(
         check_place(store, owner.place, place)
         owned_store = _owned_store(store, owner, program, retire)
     node: Node[Any] = current_machine().node(Node, namenode, listen=listen, store=owned_store, secret=credentials, limits=limits)
-    _greet_as_small(node)
-    node.on_new_transport.append(partial(_greet_as_small, node))
+    _greet_as_small(node, place)
+    node.on_new_transport.append(partial(_greet_as_small, node, place))
     report_oversized_replies(node, "response")
     if isinstance(node, Node):  # A simulation has its own kind of node, which has no real data, and opens no sockets.
         node.on_new_driver.append(lambda driver: warn_of_study(program))
@@ -104,8 +105,9 @@ def _instance(program: type[Any], own_address: str, groups: Groups, parameters: 
     if issubclass(shaped, BoomPartitions):
         parameters |= {"partition": number, "partitions": len(groups) or 1}
     namenode = shaped(me or "local", **parameters)
+    log = shaped.log.program.__name__ if has_log(shaped) else ""
     mounts = tuple(namenode.mounts) if isinstance(namenode, BoomPartitions) else None
-    return namenode, Place(own_address if groups else "", sorted_groups, has_log(shaped), mounts)
+    return namenode, Place(own_address if groups else "", sorted_groups, log, mounts)
 
 
 def _check_names(program: type[Any], parameters: dict[str, Any]) -> None:
@@ -123,15 +125,17 @@ def _owned_store(path: Path, owner: Owner, program: type[Any], retire: str | Seq
     """Return a store that refuses a program without one of its earlier classes."""
     store = OwnedStore(path, LOST_STORE, claim=partial(owner.save, path))
     extensions = store_extensions(program, retire)
-    if extensions.retired and owner.place.has_log:
+    if extensions.retired and owner.place.log:
         raise UsageError(f"small replicas cannot retire a class, because they would differ; for that, {USE_FULL_SERVER}")
     # With this note, the full server refuses the store even if its owner file is lost.
     store.extensions = evolve(extensions, tables={"BoomNameNode": [], **extensions.tables})
     return store
 
 
-def _greet_as_small(node: Node[Any]) -> None:
+def _greet_as_small(node: Node[Any], place: Place) -> None:
     """Tell all peers that this NameNode is small, so that a command does not wait for a message that only the full server sends."""
     assert isinstance(node.transport, TcpTransport)
-    greeting = node.transport.greeting
-    node.transport.greeting = evolve(greeting, features=(*greeting.features, SMALL_NAMENODE))
+    features = [*node.transport.greeting.features, SMALL_NAMENODE]
+    if len(place.groups) > 1:
+        features.append(label_of(place.groups, partition_number(place.address, place.groups)).feature)
+    node.transport.greeting = evolve(node.transport.greeting, features=tuple(features))
