@@ -258,7 +258,7 @@ class LogAdapter(Terms):
                                  "members: tuple, peers: tuple")
     # The program asks for a membership change.
     reconfigure = interface.input("session: str, number: int, change: tuple, command")
-    # The answer to each such request.
+    # The answer to each such request, in the next tick.
     declined = interface.output("session: str, number: int -> command, code: str")
     # The disk of this node is nearly full.
     room_warning = interface.input("-> since: float")
@@ -315,7 +315,7 @@ class LogAdapter(Terms):
             self._owner <+ (self._log_name,)
             self._mark <= (LOG + self._log_name,)
         self.member <= ((node,) for node in self.members)
-        self.declined <= (row(r, command=agg.choose(r.command), code="ENOSYS") for r in self.reconfigure)
+        self.declined <+ (row(r, command=agg.choose(r.command), code="ENOSYS") for r in self.reconfigure)
         self.no_room_elsewhere <= (b for b in self.leading if self.room_warning)
 
     @invariant
