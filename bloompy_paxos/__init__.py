@@ -10,6 +10,7 @@ To use replicas on other machines, create a `Client(["h1:4001", "h2:4001", "h3:4
 To read the code, begin here:
 
 - `rules/`: `MultiPaxos` is the log, and `ReplicatedState` uses the log to replicate a program of commands and queries.
+- `boom.py`: `BoomPaxos`, a small log for study. `testing/`: `check_log`, which tests a log of your own.
 - `replication/`: `replicated`, which replicates any program without a change to its rules.
 - `quorums.py`, `batches.py`, `timeouts_and_size_limits.py`: functions and constants that the rules use.
 - `client.py`, `client_session.py`: the client of the key-value store.
