@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from bloompy import Bloom, Node, Row, agg, exec_source, param, rule, scratch, table
+from bloompy import Bloom, Node, Row, agg, exec_source, param, row, rule, scratch, table
 from bloompy.engine.incremental.evaluator import IncrementalEvaluator
 from bloompy.errors import UsageError
 from bloompy.program import machine_of
@@ -328,3 +328,24 @@ class P(Bloom):
         # A rank also depends on the rows before it.
         expected = [name for name, cents in prices.items() if cents == label.cents or "rank" in second_column and cents < label.cents]
         assert [name for name in prices if f"price(name='{name}'" in reason] == expected
+
+
+@pytest.mark.parametrize("schema", ["-> a, b, c", "a -> b, c", "a, b -> c"])
+def test_why_follows_a_row_past_a_deletion_by_a_key_of_any_length(schema: str) -> None:
+    class Kept(Bloom):
+        kept = table(schema)
+        drop = scratch("a, b, c")
+
+        @rule
+        def dropping(self):
+            self.kept <- (row(d) for d in self.drop)
+
+    program = Kept(provenance=True)
+    program.kept.insert((1, 2, 3))
+    program.tick()
+    program.tick()
+    assert "tick 1" in str(program.why("kept", (1, 2, 3)))
+    program.drop.insert((1, 2, 3))
+    program.tick()
+    program.tick()
+    assert "dropping" in str(program.why_not("kept", (1, 2, 3)))
