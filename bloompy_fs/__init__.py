@@ -9,7 +9,8 @@ To use a file system that is already running, connect a client: `Client("h1:8001
 
 Where to begin:
 
-- `rules`: the NameNode and the DataNode, including replicated and partitioned NameNodes. Read these to learn how the file system works.
+- `boom`: a NameNode of the paper's size. Read its rules in `rules/boom` to learn how the file system works.
+- `rules`: the full NameNode and the DataNode, including replicated and partitioned NameNodes.
 - `common`: what the rules share with clients and servers, such as the table of operations.
 - `client`, `blocking`: the asynchronous and the blocking client.
 - `chunks`, `dataport`: how a DataNode stores chunks, and how their bytes travel.

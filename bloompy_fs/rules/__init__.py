@@ -1,6 +1,7 @@
 """The NameNode and the DataNode of the file system, written as rules.
 
 The NameNode knows all file names, the chunks of each file, and the DataNodes that store each chunk.
+Begin with `boom/`, which has a whole NameNode of the paper's size.
 The modules in this folder are the base of the full NameNode.
 Read them in this order:
 
