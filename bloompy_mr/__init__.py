@@ -31,6 +31,7 @@ Other parts build on these:
 - `streaming` runs other programs as tasks, and `mrjob` uses it to run classes written for mrjob.
 - `cluster` starts a cluster on this machine. `hosted` starts TaskTrackers on Ray and Dask.
 - `extending` has the base class for your own features of the JobTracker, and `supervision` limits the harm of their mistakes.
+- `boom` has a small JobTracker for study, and `boom_options` refuses what it lacks.
 - `simulation` tries scheduling policies on simulated clusters.
 - `credentials` holds the secrets and the TLS settings of a process, and `node` runs a JobTracker with them.
 """

@@ -244,8 +244,8 @@ class LocalCluster(InProcessCluster, RestartableCluster):
             Its nodes are "jobtracker", which has a store there, "tasktracker1", "tasktracker2" and so on. In a task, `time.sleep` takes
             virtual time. `tls`, `memory_mb`, executors, shell commands and mrjob cannot be simulated, and raise UsageError.
         parameters: params of the JobTracker, and how it schedules: `policy`, `shares`, `queues`, `locality_wait_s` and `speculation`
-            (see `bloompy_mr.policies.make_jobtracker`). `program` is your own subclass of `ExtensibleJobTracker` or `JobTracker`.
-            `max_connections` says how many peers may be connected to the JobTracker, by default 1,000.
+            (see `bloompy_mr.policies.make_jobtracker`). `program` is your own subclass of `ExtensibleJobTracker`, `JobTracker` or
+            `BoomJobTracker`. `max_connections` says how many peers may be connected to the JobTracker, by default 1,000.
 
     Attributes:
         client: a connected `Client`. `client(**options)` returns a new one, as in the other clusters. It takes the options of `Client`.

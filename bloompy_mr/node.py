@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import logging
 from typing import Any, TypeVar
 
 from attrs import evolve
 
 from bloompy.analysis.rule_authors import is_users_rule
-from bloompy.errors import IncompatibleVersion
+from bloompy.errors import IncompatibleVersion, ParameterError
 from bloompy.groups.addresses import layout_of
 from bloompy.groups.shape import single_node_class
 from bloompy.machine import current_machine
@@ -17,11 +18,14 @@ from bloompy.transports.credentials import GivenTLS, Secret
 from bloompy.transports.frame_codec import FrameCodec
 from bloompy.transports.greeting import Greeting, version_fault
 from bloompy.transports.tcp import TcpTransport
+from bloompy_mr.boom_options import is_small
 from bloompy_mr.jobs.authorization import user_may_send
+from bloompy_mr.jobs.boom_limits import lacks
 from bloompy_mr.jobs.client_protocol import LATE_INPUTS, OLDEST_SERVER, REQUESTS
-from bloompy_mr.jobtracker import FcfsJobTracker
+from bloompy_mr.rules.tables import Tables
 
-P = TypeVar("P", bound=FcfsJobTracker)
+P = TypeVar("P", bound=Tables)
+_log = logging.getLogger("bloompy.jobtracker")
 
 
 def jobtracker_node(program: P, listen: str, *, secret: Secret = None, tls: GivenTLS = None, **options: Any) -> Node[P]:
@@ -37,6 +41,7 @@ def jobtracker_node(program: P, listen: str, *, secret: Secret = None, tls: Give
 
     Raises:
         CertificateError: the TLS directory is damaged, or has the certificate of a user instead of a server.
+        ParameterError: a `BoomJobTracker` has got TLS.
 
     Example:
         with jobtracker_node(JobTracker(submitters=("ann",)), "h1:9001", tls="tls/h1", store="jobs.db") as node: …
@@ -51,6 +56,10 @@ def jobtracker_node(program: P, listen: str, *, secret: Secret = None, tls: Give
         limits = connection_limits(max_connections)
         options["limits"] = evolve(options.get("limits") or limits, connections=limits.connections)
     transport = _JobTrackerTransport(program, listen, own_address, secret, tls, options.get("limits"))
+    if is_small(written := single_node_class(type(program))):
+        if transport.tls is not None:
+            raise ParameterError(lacks("TLS, because it checks no users"))
+        _log.warning("%s is a small JobTracker, for study; for real work, use the full server, bloompy_mr.JobTracker", written.__name__)
     if _takes_late_inputs(program):
         transport.greeting = evolve(transport.greeting, features=(LATE_INPUTS,))
     if transport.tls is not None:
@@ -58,7 +67,7 @@ def jobtracker_node(program: P, listen: str, *, secret: Secret = None, tls: Give
     return current_machine().node(Node, program, transport=transport, users=user_may_send, **options)
 
 
-def _takes_late_inputs(program: FcfsJobTracker) -> bool:
+def _takes_late_inputs(program: Tables) -> bool:
     """Return whether this is an `ExtensibleJobTracker` in which a user's rule can make a job wait."""
     written = single_node_class(type(program)).program_ir
     return "ask_pending_outputs" in written.schemas and any(rule.head == "postponed" and is_users_rule(rule) for rule in written.rules)
@@ -71,7 +80,7 @@ class _JobTrackerTransport(TcpTransport):
     It rejects an old peer as soon as that peer sends anything other than a client's request.
     """
 
-    def __init__(self, program: FcfsJobTracker, listen: str, address: str | None, secret: Secret, tls: GivenTLS, limits: Any) -> None:
+    def __init__(self, program: Tables, listen: str, address: str | None, secret: Secret, tls: GivenTLS, limits: Any) -> None:
         super().__init__(listen, secret=secret, tls=tls, limits=limits, address=address)
         self.greeting_listeners.append(self._note_version)
         self._program = program.program_ir

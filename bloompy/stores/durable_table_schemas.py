@@ -31,6 +31,7 @@ class ProgramTables(dict[str, Schema]):
         migrations: the checksums of the rules of each migration, by its full name.
         generic: the tables that the member of any group may have. They do not tell one program from another.
         misses_subclasses: whether the program is a server that warns if it starts without a class that has written its store.
+        refused_stores: the names of bloompy's classes whose stores the program cannot continue, each with the end of the error's text.
     """
 
     def __init__(self, program: type[Bloom]) -> None:
@@ -43,6 +44,7 @@ class ProgramTables(dict[str, Schema]):
         self.migrations = migration_checksums(single_node_class(program).program_ir)
         self.generic: frozenset[str] = frozenset()
         self.misses_subclasses: bool = getattr(program, "__misses_subclasses__", False)
+        self.refused_stores: Mapping[str, str] = getattr(program, "__refused_stores__", {})
         texts = {name: (str(schema), plain_text(schema)) for name, schema in self.items()}
         # The pairs are lists, so that they still compare equal after the store has saved them as JSON.
         self.plain = {name: [written, resolved] for name, (written, resolved) in texts.items() if written != resolved}

@@ -62,10 +62,14 @@ def jobtracker_command(
     from bloompy.tools.serving.private_directories import with_privacy_warning
     from bloompy.transports.addresses import is_unspecified, split_address
     from bloompy.transports.side_ports import told_host
+    from bloompy_mr.boom_options import is_small
+    from bloompy_mr.jobs.boom_limits import lacks
     from bloompy_mr.node import jobtracker_node
     from bloompy_mr.policies import make_jobtracker
     from bloompy_mr.ui.metrics import jobtracker_health, jobtracker_metrics
 
+    if submitters and is_small(scheduling.get("program")):
+        raise click.UsageError(lacks("users with permissions, so it takes no --submitter"))
     if submitters and tls_in(require_secret(secret)) is None:
         raise click.UsageError("--submitter needs --tls: without certificates, everybody who has the secret may submit jobs")
     parameters = {**scheduling, "secret": require_secret(secret)}

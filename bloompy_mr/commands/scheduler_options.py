@@ -7,6 +7,7 @@ from collections.abc import Callable
 from typing import Any
 
 import click
+from click.core import ParameterSource
 
 from bloompy.errors import ParameterError
 from bloompy.tools.options import FlagOrChoice, ProgramTargetParam, settings_option
@@ -73,7 +74,8 @@ _OPTIONS = [
     ),
     program_option(
         "JobTracker", "bloompy:Bloom",
-        about="Run your subclass of ExtensibleJobTracker or JobTracker, with the chosen policy and speculation. MODULE:CLASS works, too.",
+        about="Run your subclass of ExtensibleJobTracker or JobTracker, with the chosen policy and speculation. MODULE:CLASS works, too. "
+        "A subclass of BoomJobTracker has its own scheduling.",
     ),
     settings_option("Set a param of your own program or policy, or profile=1 to time rules. Can be repeated."),
 ]  # fmt: skip
@@ -90,7 +92,7 @@ def scheduling_options(command: Callable[..., Any]) -> Callable[..., Any]:
         tuning |= {name: value for name, value in pools.items() if value}
         chosen = {"policy": _policy(policy), "locality_wait_s": locality_wait_s, "speculation": speculation, **tuning}
         if program := options.pop("program"):
-            chosen["program"] = program
+            chosen |= {"program": program, **_default_choices(chosen)}
             settings = typed_settings(program, settings)
         return command(*arguments, scheduling=_checked(chosen, settings), **options)
 
@@ -98,6 +100,14 @@ def scheduling_options(command: Callable[..., Any]) -> Callable[..., Any]:
     for option in reversed(_OPTIONS):
         decorated = option(decorated)
     return decorated
+
+
+def _default_choices(chosen: dict[str, Any]) -> dict[str, str]:
+    """Return those of the policy and the speculation that the user has not given, marked as such."""
+    from bloompy_mr.boom_options import DefaultChoice
+
+    source_of = click.get_current_context().get_parameter_source
+    return {name: DefaultChoice(chosen[name]) for name in ("policy", "speculation") if source_of(name) is ParameterSource.DEFAULT}
 
 
 def _policy(name: str) -> Any:

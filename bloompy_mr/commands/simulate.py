@@ -155,6 +155,10 @@ def _name(choice: Mapping[str, Any]) -> str:
 
     The name includes the speculation and the locality wait, unless they have their default values.
     """
+    from bloompy_mr.boom_options import is_small
+
+    if is_small(choice.get("program")):
+        return str(choice["program"].__name__)
     speculation = {"late": "", "none": "no speculation"}.get(choice["speculation"], f"{choice['speculation']} speculation")
     wait = f"wait {choice['locality_wait_s']:g} s" if choice["locality_wait_s"] else ""
     program = choice["program"].__name__ if "program" in choice else ""

@@ -1,12 +1,12 @@
 """The rules of MapReduce: the JobTracker, which schedules tasks, and the TaskTracker, which reports on the tasks that it runs.
 
-Read the files in this order:
+Begin with the small JobTracker in `boom`. For the full one, read the files in this order:
 
-1. `messages`, `relations`: the messages between the nodes, and the JobTracker's tables.
+1. `messages`, `tables`, `relations`: the messages between the nodes, and the JobTracker's tables.
 2. `jobs`, `trackers`: the lifecycle of a job, and how the JobTracker knows which TaskTrackers are alive.
 3. `windows`, `attempts`: how many tasks a slot gets at once, and the lifecycle of an attempt (one run of a task).
 4. `matching`, `queues`, `fcfs`: which waiting task goes to which TaskTracker.
-5. `idle`, `late`, `large_clusters`, `short_jobs`: speculative attempts of slow tasks.
+5. `scheduling`, `idle`, `late`, `large_clusters`, `short_jobs`: speculative attempts of slow tasks.
 6. `jobtracker`: the classes that combine all of these.
 7. `slots`, `catching_up`, `cleaning_slots`, `reused_numbers`, `listing_slots`: the TaskTracker.
 
@@ -16,6 +16,6 @@ Read the files in this order:
 `receipts` recognizes the resent submissions of retired jobs. `cleanup` removes the hidden directories of ended jobs.
 `extensible` has the collections that a user's subclass reads and fills.
 
-Of the rest of `bloompy_mr`, the rules import only `client_protocol`, `job_signing`, `cleanup_orders`, `listing_orders`, `authorization`
-and `user_values` in `jobs`.
+Of the rest of `bloompy_mr`, the rules import only `client_protocol`, `job_signing`, `cleanup_orders`, `listing_orders`, `authorization`,
+`boom_limits` and `user_values` in `jobs`.
 """

@@ -4,7 +4,7 @@ A task may have several attempts at once, but the output and counters of exactly
 work gets the JobTracker's permission to commit. When that attempt has committed, the JobTracker kills the others.
 See Dean and Ghemawat, "MapReduce" (OSDI 2004), section 3.3.
 
-`relations.py` declares the tables. `live` has the attempts that have not ended. `done` has the tasks that have succeeded, and `active` has
+`tables.py` declares the tables. `live` has the attempts that have not ended. `done` has the tasks that have succeeded, and `active` has
 the jobs that have not ended. `fcfs.py` starts the attempts.
 """
 

@@ -20,10 +20,11 @@ from typing import Any
 from bloompy import agg, param, row, rule, scratch
 from bloompy_mr.rules.matching import PAGE, greedy_matching
 from bloompy_mr.rules.queues import Queues
+from bloompy_mr.rules.scheduling import Scheduling
 from bloompy_mr.rules.windows import Windows
 
 
-class Fcfs(Queues, Windows):
+class Fcfs(Queues, Windows, Scheduling):
     """The scheduling policy "fcfs": first come, first served. It is also the base class of all other policies.
 
     Jobs are ordered by priority, and then by age. The first job gets all slots that it can use. Map tasks go to trackers near their input
@@ -55,14 +56,10 @@ class Fcfs(Queues, Windows):
     # The maximum number of trackers that are offered a general page. A general page holds tasks that may run on any host.
     offer_to = param(PAGE)
 
-    # How many slots a tracker has for tasks of this kind.
-    capacity = scratch("tracker, kind -> slots")
     # How many attempts of this kind a tracker has, whether they run or wait for a slot.
     load = scratch("tracker, kind -> attempts", default=0)
     # A tracker's slots, and its `excess`: attempts minus slots. The excess is negative while slots are free.
     usage = scratch("tracker, kind -> slots, excess")
-    # A tracker that has free slots of this kind, and their number.
-    free = scratch("tracker, kind -> slots")
     # A tracker that has more attempts than slots, so that some attempts wait there.
     overfull = scratch("tracker, kind")
 
@@ -83,9 +80,6 @@ class Fcfs(Queues, Windows):
     elsewhere = scratch("jobid, taskid")
     # For a task in `elsewhere`, the trackers on which it has failed.
     shunned = scratch("jobid, taskid -> trackers", default=())
-    # These running `tasks` may get a second attempt on this tracker. A speculation policy fills this collection.
-    # `free` is the tracker's number of free slots. `room` is how many second attempts it may get in this tick.
-    candidate = scratch("tracker, kind, rank, tasks -> jobid, free, room")
     # Some tasks of one job, and the trackers that can take them, each as (excess, tracker, maximum excess).
     offer = scratch("kind, rank, jobid, tasks, held, trackers")
     # The result of `greedy_matching`: (jobid, taskid, tracker) triples. The tracker is "" where a job has declined a slot.

@@ -10,6 +10,7 @@ from zlib import crc32
 
 from bloompy import agg, row, rule, scratch
 from bloompy_mr.rules.fcfs import Fcfs
+from bloompy_mr.rules.scheduling import Speculation
 
 TASKS_PER_SEARCH = 16
 """A search considers this many slow tasks of each job. The next search finds the others."""
@@ -39,13 +40,11 @@ def most_recent(heartbeats: tuple[tuple[float, str], ...]) -> tuple[str, ...]:
     return tuple(tracker for _, tracker in reversed(heartbeats[3 * len(heartbeats) // 4 :]))
 
 
-class Idle(Fcfs):
+class Idle(Fcfs, Speculation):
     """The base class of the speculation policies. It tells them which trackers are idle."""
 
     # This tracker has sent a heartbeat in this tick, and has a free slot of this kind that no waiting task needs.
     idle = scratch("tracker, kind")
-    # A row of `idle` that starts a search for slow tasks.
-    search_starter = scratch("tracker, kind")
     # There is a search in this tick, but not for every heartbeat. So it also serves these trackers, which have a free slot, too.
     recently_idle = scratch("kind -> trackers")
 

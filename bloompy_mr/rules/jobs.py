@@ -1,4 +1,4 @@
-"""The lifecycle of a job at the JobTracker: submission, end, status reports, and deletion. `relations.py` declares the tables.
+"""The lifecycle of a job at the JobTracker: submission, end, status reports, and deletion. `tables.py` declares the tables.
 
 A job has one map task for each split of its input, and any number of reduce tasks. A job that writes output also has a final "commit" task,
 which publishes the output (see `bloompy_mr.io.output_commit`). Such a job succeeds only when its commit task does.

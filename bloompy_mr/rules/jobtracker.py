@@ -31,6 +31,8 @@ class FcfsJobTracker(Users, Signatures, Receipts, Cleanup, Attempts, Trackers, F
     __replicated_by_server__ = True
     # Its store logs a warning if a user's subclass has written it, and the JobTracker starts without that class.
     __misses_subclasses__ = True
+    # The small JobTracker has most of the same tables, but keeps job numbers and permissions to commit in another way.
+    __refused_stores__ = {"BoomJobTracker": "BoomJobTracker: run that, or give the full server, bloompy_mr.JobTracker, a new store"}
     # A tick takes only a few requests, because one may bring a whole job. Heartbeats and reports pass the others.
     __admission__ = Admission(channels=tuple(REQUESTS), session="client", number="reqid", open_in=(), limit=32)
     # For the cluster page: the channels that carry client requests, the table of live TaskTrackers, and the table of lost ones.

@@ -14,7 +14,7 @@ from bloompy.base.markup import html_markup
 from bloompy.base.markup.value_format import cut, display_width
 from bloompy.errors import UsageError
 from bloompy_mr.jobs.user_values import plain_job_values
-from bloompy_mr.rules.relations import Relations
+from bloompy_mr.rules.tables import Tables
 from bloompy_mr.simulation.cdf_plot import Picture, cdfs
 from bloompy_mr.simulation.results import JobResult
 from bloompy_mr.simulation.simulation_inputs import SimulatedCluster, SimulatedJob
@@ -117,7 +117,7 @@ class Comparison:
 
 
 def compare(
-    policies: Mapping[str, Callable[..., Relations]],
+    policies: Mapping[str, Callable[..., Tables]],
     jobs: Iterable[SimulatedJob],
     cluster: SimulatedCluster | None = None,
     *,

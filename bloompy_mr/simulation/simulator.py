@@ -19,7 +19,7 @@ from bloompy.program.private_names import our_member
 from bloompy_mr.errors import JobError
 from bloompy_mr.jobs.job_signing import sign
 from bloompy_mr.jobs.user_values import plain_job_values, values_in
-from bloompy_mr.rules.relations import Relations
+from bloompy_mr.rules.tables import Tables
 from bloompy_mr.simulation.event_queue import SimulatedEventQueue
 from bloompy_mr.simulation.job_tasks import SimulatedAttempt, SimulatedTasks
 from bloompy_mr.simulation.results import AttemptResult, JobResult
@@ -33,7 +33,7 @@ _MAX_TICKS = 100_000
 
 
 def simulate(
-    jobtracker: Callable[..., Relations],
+    jobtracker: Callable[..., Tables],
     jobs: Iterable[SimulatedJob],
     cluster: SimulatedCluster | None = None,
     *,
@@ -74,7 +74,7 @@ class Simulator:
 
     def __init__(
         self,
-        jobtracker: Callable[..., Relations],
+        jobtracker: Callable[..., Tables],
         jobs: Iterable[SimulatedJob],
         cluster: SimulatedCluster | None = None,
         *,

@@ -80,6 +80,11 @@ def jobs(read: Read, given: Mapping[str, str]) -> dict[str, Any]:
     return view
 
 
+def small_jobs(read: Read, given: Mapping[str, str]) -> dict[str, Any]:
+    """Return the data of `jobs` for a `BoomJobTracker`. The tables that it lacks count as empty."""
+    return jobs(lambda name: {} if name in ("flow", "answered", "slowness", "waited", "silent") else read(name), given)
+
+
 def _job_details(read: Read, job: Mapping[str, Any]) -> dict[str, Any]:
     """Return the entries of the view that describe the selected job."""
     jobid = job["id"]

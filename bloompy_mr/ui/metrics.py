@@ -27,9 +27,7 @@ def jobtracker_metrics(program: FcfsJobTracker) -> Iterator[Metric]:
     assigned = Counter(map=0, reduce=0)
     for tracker in program.tracker:
         slots.update(map=tracker.map_slots, reduce=tracker.reduce_slots)
-    for load in program.load:
-        if load.kind in assigned:
-            assigned[load.kind] += load.attempts
+    assigned.update(attempt.kind for attempt in program.live if attempt.kind != "commit")
     yield gauge("bloompy_mr_slots", "Slots of all TaskTrackers.", slots, "kind")
     about = "Attempts that TaskTrackers run or have queued. With short tasks, these are more than there are slots."
     yield gauge("bloompy_mr_attempts_given", about, assigned, "kind")

@@ -79,7 +79,7 @@ def test_inherited_points_do_not_fail_the_check_but_rule_out_confluence() -> Non
 
 
 def test_a_point_that_the_subclass_causes_in_an_inherited_rule_appears() -> None:
-    assert "Relations.standing]" in check("Ending").stdout
+    assert "Tables.standing]" in check("Ending").stdout
 
 
 def test_json_and_our_own_classes_stay_whole() -> None:

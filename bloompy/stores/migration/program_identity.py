@@ -14,8 +14,9 @@ A class may always open a store that was written by itself, by one of its base c
 
 from __future__ import annotations
 
-from collections.abc import Sequence, Set
+from collections.abc import Mapping, Sequence, Set
 
+from bloompy.base.our_packages import OUR_PACKAGES
 from bloompy.errors import StoreError
 
 
@@ -40,6 +41,13 @@ def check_program(place: str, program: Sequence[str], writer: Sequence[str], dec
     owner_text = f"the store of {writer[0]}" if writer and writer[0] != program[0] else "the store of another program"
     evidence = f"it has rows in {_short_list(stored)}, and {program[0]} declares {_short_list(declared)}"
     raise StoreError(f"{place} is {owner_text}: {evidence}", hint=_OTHER_PROGRAM_HINT)
+
+
+def check_server(place: str, refused_stores: Mapping[str, str], writer: Sequence[str]) -> None:
+    """Raise StoreError if `writer`, the class that used the store last and its bases, has a server of ours from `refused_stores`."""
+    for name in writer:
+        if name.partition(".")[0] in OUR_PACKAGES and _class_name(name) in refused_stores:
+            raise StoreError(f"{place} is a store of {refused_stores[_class_name(name)]}")
 
 
 def _are_related(program: Sequence[str], writer: Sequence[str]) -> bool:

@@ -23,7 +23,7 @@ from bloompy.ir.migration_rules import is_migrations_table
 from bloompy.schema import Schema
 from bloompy.stores.durable_table_schemas import ProgramTables
 from bloompy.stores.migration.orphan_tables import warn_of_missing_classes, warn_of_orphans
-from bloompy.stores.migration.program_identity import check_program
+from bloompy.stores.migration.program_identity import check_program, check_server
 from bloompy.stores.migration.schema_changes import SchemaMigration, plan_migration
 
 _TOMBSTONE_PREFIX = "renamed to "
@@ -128,6 +128,8 @@ def plan(place: str, tables: Mapping[str, Schema], stored: Mapping[str, StoredTa
         StoreError: if the store belongs to another program, or its rows cannot be assigned or converted automatically.
     """
     program = tables.program if isinstance(tables, ProgramTables) else ()
+    if isinstance(tables, ProgramTables):
+        check_server(place, tables.refused_stores, notes.get("program", ()))
     pasts: Mapping[str, TableHistory] = tables.histories if isinstance(tables, ProgramTables) else {}
     sought: dict[str, list[str]] = notes.get("sought", {})
     former = {name: [old_name for old_name in past.names if old_name not in sought.get(name, ())] for name, past in pasts.items()}
