@@ -44,6 +44,7 @@ from bloompy_fs.servers.shared_chunks import check_can_share
 from bloompy_fs.servers.store_owner import NameNodeStoreOwner, owned_store, owner_of, program_of
 from bloompy_fs.servers.user_message_filter import user_may_send
 from bloompy_paxos.parameter_checks import check_parameters
+from bloompy_paxos.program_checks import adopted_in, check_has_classes, log_of
 
 log = logging.getLogger("bloompy_fs.servers.namenode")  # Operators filter their logs by this name.
 _SHARED_ID = (
@@ -90,7 +91,8 @@ def full_node(
             raise UsageError(
                 f"the replica at {own_address} has no store", hint="give it one, so that it remembers its votes after a restart"
             )
-        check_parameters(parameters, LOG_DEFAULTS)
+        if not (program and log_of(program)):  # The params of another log may mean something else.
+            check_parameters(parameters, LOG_DEFAULTS)
     if join:
         _check_reachable(own_address)
         if partitions:
@@ -140,8 +142,6 @@ def _require_classes(
 
     def check_rows(rows: dict[str, list[Any]]) -> None:
         if owner.is_replica:
-            from bloompy_paxos.program_checks import adopted_in, check_has_classes
-
             # A replica refuses even with `retire`: if it gave up a class alone, it would differ from the others.
             check_has_classes(adopted_in(rows), program_of(owner, program), store.path, _RETIRE_IN_GROUP)
         if (FIXED_CLUSTER_ID,) in rows.get("cluster", ()):

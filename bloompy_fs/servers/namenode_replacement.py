@@ -47,7 +47,7 @@ def check_small_store_exists(directory: Path, store: Path) -> None:
         raise StoreGone(f"{store} is missing; {LOST_STORE}")
 
 
-def plan_replacements(directory: Path, plan: NameNodeLayout, may_change_members: bool = True) -> NameNodeLayout:
+def plan_replacements(directory: Path, plan: NameNodeLayout, may_change_members: bool = True, log_name: str = "") -> NameNodeLayout:
     """Return the layout to start with, and save it if it changed.
 
     In this layout, new addresses replace the NameNodes that lost their stores.
@@ -55,6 +55,7 @@ def plan_replacements(directory: Path, plan: NameNodeLayout, may_change_members:
     Raises:
         StoreGone: if half or more of the stores of a partition are lost.
             Also if any store is lost, and the group may not change its members, because its quorums are not majorities.
+            The same holds for a group with a `log_name`, whose log is not `MultiPaxos`.
     """
     stores = {address: plan.store(directory, address) for group in plan.members for address in group}
     missing = [address for address, store in stores.items() if not has_data(store)]
@@ -64,6 +65,9 @@ def plan_replacements(directory: Path, plan: NameNodeLayout, may_change_members:
     lost = [address for address in missing if founded or is_owned(stores[address])]
     if not lost:
         return plan
+    if log_name:
+        message = f"{stores[lost[0]]} is missing, and a group on the log {log_name} cannot replace a member"
+        raise StoreGone(message, hint="only a group on MultiPaxos can")
     for number, group in enumerate(plan.members):
         lost_paths = [str(stores[address]) for address in group if address in lost]
         if 2 * len(lost_paths) >= len(group):

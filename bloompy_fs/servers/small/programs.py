@@ -53,12 +53,17 @@ def warn_of_study(program: type[Any]) -> None:
 def shaped_class(program: type[Any], *, replicated: bool, partitioned: bool) -> type[Any]:
     """Return the class with the mixins that this shape needs. Raise ParameterError if they do not fit it."""
     from bloompy_fs.boom import BoomNameNode, BoomPartitions, BoomReplicas
+
+    lacks_replicas = replicated and not issubclass(program, BoomReplicas)
+    lacks_partitions = partitioned and not issubclass(program, BoomPartitions)
+    if not (lacks_replicas or lacks_partitions):
+        return program
+    if not issubclass(program, BoomNameNode):
+        raise ParameterError(f"{program.__name__} can only run as a single NameNode; inherit from BoomNameNode, or {USE_FULL_SERVER}")
+    from bloompy_fs.servers.small.shapes import PartitionedBoomNameNode, ReplicatedBoomNameNode, ReplicatedBoomPartition
     from bloompy_paxos.extensions import combined
 
-    if (replicated or partitioned) and not issubclass(program, BoomNameNode):
-        raise ParameterError(f"{program.__name__} can only run as a single NameNode; inherit from BoomNameNode, or {USE_FULL_SERVER}")
-    for mixin, is_needed in ((BoomReplicas, replicated), (BoomPartitions, partitioned)):
-        if is_needed and not issubclass(program, mixin):
-            # The user's class comes first, so that its methods replace those of the mixin, too.
-            program = combined(program, combined(mixin, BoomNameNode))
-    return program
+    # The user's class comes first, so its methods replace those of the mixins, too.
+    if not lacks_partitions:
+        return combined(program, ReplicatedBoomNameNode)
+    return combined(program, ReplicatedBoomPartition if lacks_replicas else PartitionedBoomNameNode)
