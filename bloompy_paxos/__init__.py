@@ -15,6 +15,7 @@ To read the code, begin here:
 - `quorums.py`, `batches.py`, `timeouts_and_size_limits.py`: functions and constants that the rules use.
 - `client.py`, `client_session.py`: the client of the key-value store.
 - `server.py`, `node.py`: run a replica as a server.
+- `adapted_logs.py`, `adapted_health_check.py`, `log_names.py`: run the store or a NameNode on any other `Log`.
 - `command_classes.py`, `value_boxes.py`, `boxed_rows.py`: carry instances of the user's classes through the log, snapshots and backups.
 - `snapshot_download.py`: fetches a snapshot from a replica, for `backups/` and for `bloompy group`.
 - `commands.py`: the command line `bloompy paxos`. `operating/`: the command line `bloompy group`.

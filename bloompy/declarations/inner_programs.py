@@ -41,6 +41,7 @@ def module(program: type[T], *, was: Was = (), **parameters: Any) -> T:
     After `kvs = module(Store)`, rules refer to the inner program's inputs and outputs with names such as `self.kvs.put`.
 
     A subclass can declare `kvs` again, with a subclass of `Store`. The module keeps its stored rows, and the params that you leave out.
+    If `Store` names one of its bases as `__interface__`, any subclass of that base will do. Every `Log` does so.
 
     Args:
         program: a Bloom class. Each module has its own copy of that program's collections.

@@ -7,6 +7,7 @@ Read the files in this order:
 3. `acceptor`, `proposer`, `learner`, `election`: the core of MultiPaxos. Each class inherits from the class before it.
 4. `wings/`: additions that the core does not depend on, such as snapshots and membership changes. `multipaxos` combines them with the core.
 5. `state`: the state machine that serves clients through the log. `kvs` builds a key-value store on it.
+   `log_adapter` lets both, and the NameNode, run on any other log.
 6. `sequencer`: the log of a `replicated` program, whose rules run beside the log instead of inside a state machine.
    `admission` and `sliced_snapshots` are parts of it.
 
