@@ -3,16 +3,18 @@
 import re
 
 import pytest
+from click.testing import CliRunner
 
+from bloompy.tools.commands import main
 from tests.docs.pages import ROOT
 
 FILES_OF = {
-    "the core of MultiPaxos": [
-        f"bloompy_paxos/rules/{name}.py" for name in ("log", "messages", "acceptor", "proposer", "learner", "election")
+    "the rules of the small modules": [
+        "bloompy_*/rules/boom/*.py",
+        *(f"bloompy_paxos/rules/{name}.py" for name in ("log", "boom")),
+        *(f"bloompy_mr/rules/{name}.py" for name in ("messages", "tables", "scheduling", "late")),
     ],
-    "the core of the NameNode, and the DataNode": ["bloompy_fs/rules/*.py"],
-    "the JobTracker with its policies, and the TaskTracker": ["bloompy_mr/rules/*.py"],
-    "their further rules": ["bloompy_*/rules/**/*.py"],
+    "the rules of the full servers": ["bloompy_*/rules/**/*.py"],
     "the Python around them": ["bloompy_*/**/*.py"],
     "bloompy itself": ["bloompy/**/*.py"],
 }
@@ -30,3 +32,25 @@ def test_the_readme_has_the_sizes_of_the_source():
         actual[part] = sum(file.read_bytes().count(b"\n") for file in files)
         stated[part] = int(re.search(rf"\| {part}[^|]*\| ([\d,]+) \|", readme)[1].replace(",", ""))
     assert stated == pytest.approx(actual, rel=0.1)
+
+
+def statements_of(program):
+    total = CliRunner().invoke(main, ["count", program]).stdout.splitlines()[-1]
+    _, _, statements, *_ = total.split()
+    return int(statements.replace(",", ""))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("system", "small", "full"),
+    [
+        ("NameNode", "bloompy_fs.boom:BoomNameNode", "bloompy_fs:NameNode"),
+        ("MultiPaxos", "bloompy_paxos.boom:BoomPaxos", "bloompy_paxos:MultiPaxos"),
+        ("JobTracker", "bloompy_mr.boom:BoomJobTracker", "bloompy_mr.jobtracker:FcfsJobTracker"),
+    ],
+)
+def test_the_readme_has_the_statements_of_both_stacks(system, small, full):
+    readme = (ROOT / "README.md").read_text(encoding="utf-8")
+    stated = re.search(rf"^\| {system}.* (?P<small>\d+) \| (?P<full>[\d,]+) \|$", readme, re.MULTILINE)
+    assert int(stated["small"]) == statements_of(small)
+    assert int(stated["full"].replace(",", "")) == pytest.approx(statements_of(full), rel=0.05)

@@ -57,8 +57,10 @@ def test_the_tour_finds_the_bug_and_commands_take_its_file() -> None:
     assert "Order" in run(f'python -m bloompy count "{Path("bloompy-tour/order.py").absolute()}:Order"')
 
 
-def test_the_three_samples_of_the_readme() -> None:
-    subclass, test, cell, *_ = samples("README.md")
+def test_the_samples_of_the_readme() -> None:
+    composition, subclass, test, cell, *_ = samples("README.md")
+    save("composition.py", composition)
+    assert "still here" in run("python composition.py")
     save("tags.py", subclass)
     save("test_tags.py", test)
     save("cell.py", re.sub(r"sim\.why\(.*\)", r"print(ascii(str(\g<0>)))", cell))
