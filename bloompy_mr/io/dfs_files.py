@@ -83,7 +83,13 @@ class FsFiles:
 
     def make_private(self, path: str) -> None:
         client, _, path = self._resolve(path)
-        client.mkdir(path, parents=True, permission=0o700)
+        try:
+            client.mkdir(path, parents=True, permission=0o700)
+        except FsError as error:
+            if error.errno != errno.ENOTSUP:
+                raise
+            # A `BoomNameNode` refuses permissions. It has no users either, so there is nobody to keep out.
+            client.mkdir(path, parents=True)
 
     def create(self, path: str) -> BinaryIO:
         """Open a new file for writing. The file appears when it is closed."""
