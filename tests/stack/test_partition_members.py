@@ -14,7 +14,7 @@ from bloompy.sim import Simulation
 from bloompy_fs import Client, FsError, LocalCluster
 from bloompy_fs.common.partition_labels import label_of
 from bloompy_fs.placement import partition_of
-from bloompy_fs.servers import namenode
+from bloompy_fs.servers import full_namenode
 from bloompy_paxos.errors import WrongMember
 
 pytestmark = pytest.mark.slow
@@ -135,13 +135,13 @@ def test_wrong_changes_are_rejected(monkeypatch: pytest.MonkeyPatch) -> None:
             cluster.add_namenode(2)
         assert add_without_checks(members(cluster, 1)[0]) == errno.EADDRINUSE
 
-        monkeypatch.setattr(namenode, "label_of", lambda groups, number: label_of(groups[::-1], number))
+        monkeypatch.setattr(full_namenode, "label_of", lambda groups, number: label_of(groups[::-1], number))
         with pytest.raises(WrongMember, match="of other --members"):
             cluster.add_namenode(0)
         assert add_without_checks(list(cluster.namenodes)[-1]) == errno.EAGAIN
 
         # Neither a plain `--join` nor an earlier release has a label.
-        monkeypatch.setattr(namenode, "announce_partition", lambda *arguments: None)
+        monkeypatch.setattr(full_namenode, "announce_partition", lambda *arguments: None)
         with pytest.raises(WrongMember, match="was not started for a partition"):
             cluster.add_namenode(0)
         earlier = members(cluster, 1)[0]
