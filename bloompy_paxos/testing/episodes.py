@@ -16,16 +16,16 @@ EPISODES_IN_A_RUN = 5
 
 def play(group: Group) -> None:
     """Run some episodes, and then require that the group recovers."""
-    group.links.duplicate = group.random.choice((0.0, 0.0, 0.5))
-    if group.links.duplicate:
-        group.tell("the network duplicates messages")
     if group.chance(0.3):
         group.history.skew_s = 3 * group.times.election_s
         group.tell(f"the clocks differ by up to {group.history.skew_s:.3f} s")
         for node in group.sim:
             node.skew(group.random.uniform(0, group.history.skew_s))
     for episode in group.random.choices(list(_WEIGHTS), list(_WEIGHTS.values()), k=EPISODES_IN_A_RUN):
+        # Among three members, a vote that counts twice seldom matters: with the leader's own, it is a majority anyway.
+        group.duplicate(group.chance(0.5 if len(group.members) > 3 else 0.15))
         episode(group)
+    group.duplicate(False)
     if group.chance(0.5):
         require_recovery(group, _majority_without_leader(group))
     require_recovery(group, group.members)
@@ -40,8 +40,9 @@ def _majority_without_leader(group: Group) -> list[str]:
 
 
 def _elect(group: Group, side: Sequence[str]) -> str | None:
-    """Connect only these members, and run to the moment at which one of them leads. It may not know yet what is decided, so read."""
-    group.connect(side, late=group.random.choice((0.0, 0.0, 0.5, 1.0)))
+    """Cut these members off from the rest, and run until one of them leads. It may not know yet what is decided, so read."""
+    minority = group.others(*side) if group.chance(0.5) else []
+    group.connect(side, minority, late=group.random.choice((0.0, 0.0, 0.5, 1.0)))
     leader = group.wait_for_leader(side)
     if leader and group.chance(0.5):
         group.read(leader)

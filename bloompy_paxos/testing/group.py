@@ -118,6 +118,12 @@ class Group:
         self.links.connect(sides)
         self.links.release(late)
 
+    def duplicate(self, is_on: bool) -> None:
+        """Begin or stop delivering frames twice."""
+        if is_on != self.links.duplicates:
+            self.tell(f"the network {'begins' if is_on else 'ceases'} to duplicate messages")
+        self.links.duplicates = is_on
+
     def echo(self, member: str) -> None:
         """Deliver copies of old frames to a member."""
         self.tell(f"{member} gets late copies of old messages")

@@ -10,10 +10,10 @@ from bloompy.errors import SimulationError
 from bloompy.sim import Simulation
 from bloompy.sim.network import Link, SimFrame
 
-_MOST_COPIES = 300
-"""If each answer causes a new request, copies multiply. So a run stops duplicating after this many."""
+_BUSY_FRAMES = 20
+"""If each answer causes a new request, copies multiply. So no frame is duplicated while so many are in flight."""
 _FLOOD_FRAMES = 5_000
-"""So many frames within one latency mean that the log's own messages multiply. The run would never end."""
+"""So many frames in flight mean that the log's own messages multiply. The run would never end."""
 
 
 class Links:
@@ -21,7 +21,7 @@ class Links:
 
     Attributes:
         sent: all frames so far.
-        duplicate: the share of the frames that arrive three times.
+        duplicates: whether frames arrive twice.
         delay_s: how late some frames arrive.
     """
 
@@ -30,9 +30,8 @@ class Links:
         self._random = random
         self._links = [sim.link(source, destination) for source, destination in permutations(members, 2)]
         self._latency_s = sim.network.default_latency_s
-        self._copies = 0
         self.sent: list[SimFrame] = []
-        self.duplicate = 0.0
+        self.duplicates = False
         self.delay_s = 0.0
         sim.network.on_send = self._on_send
 
@@ -71,15 +70,16 @@ class Links:
 
     def _on_send(self, frame: SimFrame, link: Link) -> None:
         self.sent.append(frame)
-        if len(self.sent) > _FLOOD_FRAMES and self.sent[-_FLOOD_FRAMES].sent_s > frame.sent_s - self._latency_s:
+        if self._has_just_sent(_FLOOD_FRAMES):
             self._sim.fail(SimulationError(f"the messages of {', '.join(sorted(frame.channels))} multiply without end"), None)
         is_late = self.delay_s and self._random.random() < 0.3
         link.latency_s = self._latency_s + (self._random.uniform(0, self.delay_s) if is_late else 0.0)
-        if not link.holds and self._copies < _MOST_COPIES and self._random.random() < self.duplicate:
-            self._copy(frame, link.latency_s)
+        if self.duplicates and not link.holds and not self._has_just_sent(_BUSY_FRAMES):
             self._copy(frame, link.latency_s)
 
+    def _has_just_sent(self, frames: int) -> bool:
+        return len(self.sent) >= frames and self.sent[-frames].sent_s > self._sim.now - 2 * self._latency_s
+
     def _copy(self, frame: SimFrame, after_s: float) -> None:
-        self._copies += 1
         self._sim.network.record("duplicate", frame, "")
         self._sim.network.arrive_at(self._sim.now + after_s + self._random.uniform(0, self._latency_s), frame)
