@@ -164,6 +164,29 @@ def _close_election(group: Group) -> None:
         _decide_in_secret(group)
 
 
+def _late_copies(group: Group) -> None:
+    """Followers get old requests just after a decision. Then their former leader stands again, and gets the answers of its last term."""
+    side = _majority_without_leader(group)
+    require_recovery(group, side)
+    old = group.wait_for_leader(side)
+    if old is None:
+        return
+    _decide_in_secret(group)
+    for member in group.others(old):
+        group.echo(member)
+    group.wait(2 * group.times.latency_s)
+    group.reboot([old])
+    new = _replace_leader(group)
+    _decide_in_secret(group)
+    known = len(group.links.sent)
+    group.wait(2 * group.times.election_s, lambda: any(frame.source == old for frame in group.links.sent[known:]))
+    group.echo(old)
+    group.wait(2 * group.times.latency_s)
+    if new and old in group.leaders():
+        group.connect([old, *group.others(old, new)])
+        _decide_in_secret(group)
+
+
 def _split(group: Group) -> None:
     """The network splits into halves, and both try to work. Old messages may make the smaller half look larger."""
     members = group.others()
@@ -245,6 +268,7 @@ _WEIGHTS: dict[Callable[[Group], None], int] = {
     _rival_entries: 3,
     _old_leader_returns: 3,
     _close_election: 2,
+    _late_copies: 2,
     _split: 1,
     _power_cut: 2,
     _storm: 2,

@@ -37,8 +37,7 @@ def check_log(
 ) -> None:
     """Check that a class keeps the clauses of `Log`, in simulated runs with faults.
 
-        def test_my_log():
-            check_log(MyLog)
+    In pytest, `check_log(MyLog)` is a whole test.
 
     The runs lose, delay and duplicate messages, split the network, pause members and cut their power. Clocks may differ, but run at the
     same speed. The check first measures how long the log takes to elect and to decide, so the log may have any timers.

@@ -72,7 +72,7 @@ def test_a_report_says_how_to_repeat_its_run(tmp_path: Path) -> None:
     assert "leads in ballot" in steps
     assert again.value.__notes__ == [steps, advice]
     sim = first.value.sim
-    assert "heartbeat" in str(sim.picture(since_s=sim.now - 0.3))
+    assert "3 nodes" in repr(sim.picture(since_s=sim.now - 0.3))
 
 
 @pytest.mark.parametrize(("log", "options", "text"), [
