@@ -50,9 +50,8 @@ def check_has_classes(features: Iterable[str], program: type[Bloom], source: str
 
 def name_of_log(log: type) -> str:
     """Return the name by which stores know a log. It is "" for `MultiPaxos` and its subclasses, which can take each other's stores."""
-    from bloompy_paxos.rules.multipaxos import MultiPaxos  # imported late, because a single NameNode does not need these rules
-
-    return "" if issubclass(log, MultiPaxos) else log.__name__
+    # `issubclass` would load the rules of MultiPaxos, which a small server does not need.
+    return "" if any(is_ours(base) and base.__name__ == "MultiPaxos" for base in log.__mro__) else log.__name__
 
 
 def log_of(program: type[Bloom]) -> str:

@@ -76,7 +76,7 @@ FACES_WITH_CODE = {
 CIRCLES = {
     ("bloompy.analysis", "bloompy.lang"): "The compiler asks what a rule reads, and the reports of the analyses quote the rule's source.",
     ("bloompy_fs.common", "bloompy_fs.errors"): "Errors describe wrong paths, and the checks of arguments raise these errors.",
-    ("bloompy_paxos.fallible_programs", "bloompy_paxos.rules", "bloompy_paxos.snapshots"): (
+    ("bloompy_paxos.adapted_logs", "bloompy_paxos.fallible_programs", "bloompy_paxos.rules", "bloompy_paxos.snapshots"): (
         "A base of our rules loads more rules, but only for a user's class."
     ),
 }
