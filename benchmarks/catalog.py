@@ -37,6 +37,7 @@ GUARDS = [
     "campaign_speed",
     "simulated_stack",
     "readme_test",
+    "small_stack",
     "search_speed",
     "lineage",
     "policies",

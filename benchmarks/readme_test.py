@@ -24,33 +24,34 @@ RELEASE = "50eee616"
 _CONDITION = "for r in self.to_tag if r in self.allowed"
 
 
-def _sample(name: str) -> str:
+def readme_sample(name: str) -> str:
     """Return the README's sample that begins with this file name."""
     [text] = re.findall(rf"^# {re.escape(name)}\n(.*?)^```", (ROOT / "README.md").read_text(encoding="utf-8"), re.MULTILINE | re.DOTALL)
     return str(text)
 
 
-def _children_cpu_s() -> float:
+def children_cpu_s() -> float:
+    """Return the CPU seconds of all child processes that have ended."""
     usage = resource.getrusage(resource.RUSAGE_CHILDREN)
     return usage.ru_utime + usage.ru_stime
 
 
 def edit_and_test(sources: Path, folder: Path, runs: int) -> dict[str, float]:
     """Give the rule a new condition, and run the test with the packages in `sources`. Return the CPU seconds and the elapsed ones."""
-    before, after = _sample("tags.py").split(_CONDITION)
+    before, after = readme_sample("tags.py").split(_CONDITION)
     folder.mkdir(exist_ok=True)
     (folder / "tags.py").write_text(f"{before}{_CONDITION} and r.word != '{time.time_ns()}'{after}", encoding="utf-8")
-    (folder / "test_tags.py").write_text(_sample("test_tags.py"), encoding="utf-8")
+    (folder / "test_tags.py").write_text(readme_sample("test_tags.py"), encoding="utf-8")
     # As for a user who has only installed bloompy and pytest, the caches are on, and no other plugin loads.
     environment = os.environ | {"PYTHONPATH": str(sources), "PYTHONDONTWRITEBYTECODE": "", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     plugins = ["-p", "bloompy.testing.entry", "-p", "bloompy_fs.testing.entry"]
     arguments = [sys.executable, "-m", "pytest", "-q", *plugins, f"--bloompy-runs={runs}", "--bloompy-processes=2", "test_tags.py"]
-    began_cpu_s = _children_cpu_s()
+    began_cpu_s = children_cpu_s()
     began_s = time.monotonic()
     done = subprocess.run(arguments, cwd=folder, env=environment, capture_output=True, text=True, check=False)
     if done.returncode != 0:
         raise WrongResult(f"the README's test fails with the sources in {sources}:\n{done.stdout[-2000:]}{done.stderr[-2000:]}")
-    return {"CPU": _children_cpu_s() - began_cpu_s, "elapsed": time.monotonic() - began_s}
+    return {"CPU": children_cpu_s() - began_cpu_s, "elapsed": time.monotonic() - began_s}
 
 
 def _compared(what: str, times: list[dict[str, list[float]]], clock: str, limit: float) -> list[Figure]:

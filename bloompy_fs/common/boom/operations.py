@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Annotated, Any, ClassVar, get_args
 
 from bloompy import Bloom, frozendict
-from bloompy.base.source_span import Span
+from bloompy.base.source_span import UNKNOWN
 from bloompy.errors import DeclarationError
 from bloompy.ir.nodes import Program
 from bloompy.stages import stated
@@ -142,6 +142,6 @@ def _check_declarations(cls: type[DeclaredOperations]) -> None:
             message = f"{cls.__name__}.{PREFIX}{op} has {option}, which only the full NameNode serves"
             raise DeclarationError(message, declaration.span, hint="declare it without that, or inherit from NameNode")
     for name, remedy in _UNCALLED_METHODS.items():
-        if code := getattr(getattr(cls, name, None), "__code__", None):
+        if callable(getattr(cls, name, None)):
             message = f"{cls.__name__} has the method {name}, which only the full NameNode calls"
-            raise DeclarationError(message, Span(code.co_filename, code.co_firstlineno), hint=f"{remedy}, or inherit from NameNode")
+            raise DeclarationError(message, UNKNOWN, hint=f"{remedy}, or inherit from NameNode")
