@@ -57,7 +57,7 @@ class Group:
         for member in self.members:
             sim.add(user, member, members=self.members, setup=self._watch)
         self.history = History()
-        self.links = Links(sim, self.members, self.random)
+        self.links = Links(sim, self.members, self.random, beat_s=times.election_s / 25)
 
     def tell(self, step: str) -> None:
         """Add a line to the story."""

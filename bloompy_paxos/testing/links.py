@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 from itertools import permutations
+from math import ceil
 from random import Random
 
 from bloompy.errors import SimulationError
@@ -12,6 +13,8 @@ from bloompy.sim.network import Link, SimFrame
 
 _BUSY_FRAMES = 20
 """If each answer causes a new request, copies multiply. So no frame is duplicated while so many are in flight."""
+_QUICK_FRAMES = 400
+"""Stuck members may answer each other forever. So after this many frames without a new fault, frames arrive only once in a beat."""
 _FLOOD_FRAMES = 5_000
 """So many frames in flight mean that the log's own messages multiply. The run would never end."""
 
@@ -25,11 +28,13 @@ class Links:
         delay_s: how late some frames arrive.
     """
 
-    def __init__(self, sim: Simulation, members: Sequence[str], random: Random) -> None:
+    def __init__(self, sim: Simulation, members: Sequence[str], random: Random, beat_s: float) -> None:
         self._sim = sim
         self._random = random
         self._links = [sim.link(source, destination) for source, destination in permutations(members, 2)]
         self._latency_s = sim.network.default_latency_s
+        self._beat_s = beat_s
+        self._last_quick_frame = _QUICK_FRAMES
         self.sent: list[SimFrame] = []
         self.duplicates = False
         self.delay_s = 0.0
@@ -38,6 +43,7 @@ class Links:
     def connect(self, sides: Sequence[Collection[str]]) -> None:
         """Cut all links but those within each side. That also stops the frames in flight."""
         network = self._sim.network
+        self._last_quick_frame = len(self.sent) + _QUICK_FRAMES
         for link in self._links:
             link.holds = not any(link.source in side and link.destination in side for side in sides)
         for frame in network.undelivered_frames():
@@ -74,7 +80,9 @@ class Links:
             self._sim.fail(SimulationError(f"the messages of {', '.join(sorted(frame.channels))} multiply without end"), None)
         is_late = self.delay_s and self._random.random() < 0.3
         link.latency_s = self._latency_s + (self._random.uniform(0, self.delay_s) if is_late else 0.0)
-        if self.duplicates and not link.holds and not self._has_just_sent(_BUSY_FRAMES):
+        if len(self.sent) > self._last_quick_frame:
+            link.latency_s = ceil((frame.sent_s + link.latency_s) / self._beat_s) * self._beat_s - frame.sent_s
+        elif self.duplicates and not link.holds and not self._has_just_sent(_BUSY_FRAMES):
             self._copy(frame, link.latency_s)
 
     def _has_just_sent(self, frames: int) -> bool:
