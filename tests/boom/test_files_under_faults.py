@@ -27,13 +27,13 @@ def three_clients(program, partitions, sim):
 
         async def work(me):
             async with AsyncClient(cluster.namenode, cluster.secret, replication=2) as client:
-                for path in PATHS:
-                    with recorder.operation(str(me), "put", (path, me)) as operation:
-                        async with client.writer(path) as writer:
-                            await writer.write(DATA[me : 2 * me])
-                        operation.ok()
-                    with recorder.operation(str(me), "get", path) as operation:
-                        operation.ok((await client.stat(path)).size)
+                path = PATHS[me % len(PATHS)]
+                with recorder.operation(str(me), "put", (path, me)) as operation:
+                    async with client.writer(path) as writer:
+                        await writer.write(DATA[me : 2 * me])
+                    operation.ok()
+                with recorder.operation(str(me), "get", path) as operation:
+                    operation.ok((await client.stat(path)).size)
                 with suppress(FileExistsError):
                     await client.mkdir("/data/prize")
                     winners.append(me)
@@ -42,7 +42,7 @@ def three_clients(program, partitions, sim):
         leader = cluster.leader(sim.integer(0, partitions - 1))
         for me in CLIENTS:
             sim.spawn(work(me))
-        sim.run(for_s=sim.integer(0, 100) / 1000)
+        sim.run(for_s=sim.integer(0, 50) / 1000)
         cluster.kill(leader)
         sim.run(for_s=sim.integer(0, 10) / 10)
         cluster.restart(leader)

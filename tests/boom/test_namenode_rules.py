@@ -215,7 +215,7 @@ def test_acknowledged_writes_survive_a_power_cut_of_all_servers(program):
 
 @pytest.mark.slow
 def test_a_request_with_a_wrong_sender_or_number_stops_no_replica():
-    sim = simulation(allow="unknown nodes")
+    sim = simulation(allow="undeliverable")
     with files_on(sim, OnBoomPaxos) as (cluster, fs):
         leader = cluster.leader()
         for client, session, reqid, acked in [("", "a", 1, 0), ("x" * 999, "b", 1, 0), (leader, "", -1, -1), (leader, "c", 1, 2)]:
