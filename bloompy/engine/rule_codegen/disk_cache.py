@@ -204,7 +204,8 @@ def rules_cache_entry(cls: type) -> DiskCacheEntry:
     in_distribution = cls.__module__.partition(".")[0] in OUR_PACKAGES and file.startswith(f"{_ROOT}{os.sep}")
     # A class that is defined inside a function has "<locals>" in its name, and may differ from call to call.
     # So may a class from `replicated` or `partitioned`: it has the caller's module, but its base may be any class.
-    is_fixed = "<" not in cls.__qualname__ and "__group__" not in vars(cls)
+    # And a generated class has the name of the class that it passes for, but other rules.
+    is_fixed = "<" not in cls.__qualname__ and vars(cls).keys().isdisjoint({"__group__", "__generated__"})
     path = _cache_path(file, f"{cls.__qualname__}.rules") if in_distribution and is_fixed else None
     key = _hash(_sources_hash() + cls.__qualname__.encode()) if path and _sources_hash() else b""
     # Rules can refer to inlined helpers. Pickle could not find these by name, because the module does not have the new class yet.

@@ -54,12 +54,18 @@ def shaped_class(program: type[Any], *, replicated: bool, partitioned: bool) -> 
     """Return the class with the mixins that this shape needs. Raise ParameterError if they do not fit it."""
     from bloompy_fs.boom import BoomNameNode, BoomPartitions, BoomReplicas
 
+    if issubclass(program, BoomReplicas | BoomPartitions) and not issubclass(program, BoomNameNode):
+        raise ParameterError(f"{program.__name__} has a mixin, but no NameNode; add BoomNameNode to its base classes")
     lacks_replicas = replicated and not issubclass(program, BoomReplicas)
     lacks_partitions = partitioned and not issubclass(program, BoomPartitions)
     if not (lacks_replicas or lacks_partitions):
         return program
     if not issubclass(program, BoomNameNode):
         raise ParameterError(f"{program.__name__} can only run as a single NameNode; inherit from BoomNameNode, or {USE_FULL_SERVER}")
+    for is_lacking, mixin, name in ((lacks_replicas, BoomReplicas, "log"), (lacks_partitions, BoomPartitions, "mounts")):
+        if is_lacking and hasattr(program, name):
+            remedy = f"to replace that, add {mixin.__name__} to its base classes; otherwise rename yours"
+            raise ParameterError(f"{program.__name__} declares {name}, which {mixin.__name__} has, too; {remedy}")
     from bloompy_fs.servers.small.shapes import PartitionedBoomNameNode, ReplicatedBoomNameNode, ReplicatedBoomPartition
     from bloompy_paxos.extensions import combined
 
