@@ -7,6 +7,8 @@ from collections.abc import Callable, Collection
 from bloompy_paxos.testing.group import Group
 from bloompy_paxos.testing.history import BrokenClause, Request
 
+_FUTILE_FRAMES = 15_000
+
 
 def require_recovery(group: Group, side: Collection[str]) -> None:
     """End all faults among a majority of the members, and check that they work as a group again."""
@@ -72,11 +74,17 @@ def _retry(group: Group, side: Collection[str], ask: Callable[[str], object], is
     end_s = group.sim.now + _patience_s(group)
     pause_s = group.times.decision_s + group.times.election_s / 4
     elections = 0
+    # Stuck members may send ever more messages, so that the full wait would take many real minutes.
+    earliest_end_s = group.sim.now + 15 * group.times.election_s
+    most_frames = len(group.links.sent) + _FUTILE_FRAMES
+
+    def is_futile() -> bool:
+        return group.sim.now > earliest_end_s and len(group.links.sent) > most_frames
 
     def has_news() -> bool:
-        return bool(is_done()) or len(group.elected) > elections
+        return bool(is_done()) or len(group.elected) > elections or is_futile()
 
-    while not is_done() and group.sim.now < end_s:
+    while not is_done() and group.sim.now < end_s and not is_futile():
         elections = len(group.elected)
         for leader in _leaders(group, side):
             ask(leader)
