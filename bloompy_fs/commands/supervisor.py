@@ -33,7 +33,7 @@ from bloompy_fs.servers.errors import StoreGone
 from bloompy_fs.servers.port_allocation import LOOPBACK as LOOPBACK
 from bloompy_fs.servers.port_allocation import check_is_free, fixed_addresses
 from bloompy_fs.servers.saved_addresses import SERVED, ServedAddresses, check_is_ours, read_layout, read_served_addresses, store_of
-from bloompy_fs.servers.small.programs import is_small, refuse_if_small, warn_of_study
+from bloompy_fs.servers.small.programs import is_small, refuse_if_small, warn_of_one_partition, warn_of_study
 
 log = logging.getLogger("bloompy_fs.servers.supervisor")  # Operators filter their logs by this name.
 
@@ -266,6 +266,7 @@ class ServedDirectory(LocalCluster):
         super()._start()
         if is_small(self._program):  # The NameNodes say this only in their log files.
             warn_of_study(self._program)
+            warn_of_one_partition(self._program)
         evolve(self._served, datanodes=tuple(self.datanodes)).save(self.directory)
 
     def _wait_until_listening(self) -> None:

@@ -11,6 +11,7 @@ from typing import Any, TypeVar
 from attrs import evolve, field, frozen
 
 from bloompy import Bloom
+from bloompy.base.progress_line import ProgressLine
 from bloompy.declarations import Param
 from bloompy.errors import UsageError
 from bloompy.ir.nodes import Parameter
@@ -58,10 +59,13 @@ def check_log(
     params = params or {}
     _check_arguments(log, runs, sizes, params)
     runner = _Runner(user_of(log, params))
+    number = seed
     try:
-        times = runner.run(_measure, sizes[0], _guess_times(runner.user, sizes[0]), seed=0)
-        for number in range(seed, seed + runs):
-            runner.run(play, sizes[number % len(sizes)], times, number)
+        with ProgressLine("checking", lambda: f"{number - seed} of {runs} runs have passed, and the next has seed={number}") as progress:
+            times = runner.run(_measure, sizes[0], _guess_times(runner.user, sizes[0]), seed=0)
+            for number in range(seed, seed + runs):
+                progress.update()
+                runner.run(play, sizes[number % len(sizes)], times, number)
     except BrokenClause as broken:
         # The frames of the check say nothing about the log.
         raise broken.with_traceback(None) from broken.__cause__

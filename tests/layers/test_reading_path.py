@@ -11,7 +11,7 @@ import pytest
 ROOT = Path(__file__).parents[2]
 
 PATHS = {
-    "NameNode": "bloompy_fs/rules: sessions namespace paths heartbeats chunks writers racks decommissioning safemode replication core "
+    "NameNode": "bloompy_fs/rules: sessions namespace paths heartbeats chunks writers racks decommissioning safemode replication "
                 "pieces purging replica_counts copying",
     "DataNode": "bloompy_fs: rules/datanode protocol common/client_namenode_schemas",
     "JobTracker and TaskTracker": "bloompy_mr/rules: messages relations jobs trackers windows attempts matching queues fcfs idle late slots "

@@ -50,6 +50,14 @@ def warn_of_study(program: type[Any]) -> None:
     log.warning("%s is a small NameNode, for study, and checks no permissions; for real data, %s", program.__name__, USE_FULL_SERVER)
 
 
+def warn_of_one_partition(program: type[Any]) -> None:
+    """Say that `bloompy fs serve` gives a class with `BoomPartitions` only one partition."""
+    from bloompy_fs.boom import BoomPartitions
+
+    if issubclass(program, BoomPartitions):
+        log.warning("this command runs %s as one partition; for several, see --members of `bloompy fs namenode`", program.__name__)
+
+
 def shaped_class(program: type[Any], *, replicated: bool, partitioned: bool) -> type[Any]:
     """Return the class with the mixins that this shape needs. Raise ParameterError if they do not fit it."""
     from bloompy_fs.boom import BoomNameNode, BoomPartitions, BoomReplicas
