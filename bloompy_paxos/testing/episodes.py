@@ -247,6 +247,16 @@ def _short_outage(group: Group) -> None:
     require_recovery(group, group.members)
 
 
+def _gap(group: Group) -> None:
+    """A leader's command is lost, but its next one arrives. Its successor must close the gap."""
+    require_recovery(group, group.members)
+    for side in ((), group.members):
+        group.connect(side)
+        group.write()
+        group.wait(1.5 * group.times.latency_s)
+    require_recovery(group, _majority_without_leader(group))
+
+
 def _straggler(group: Group) -> None:
     """A minority misses some commands. It returns to an idle group, or to one that has lost its leader."""
     require_recovery(group, group.members)
@@ -273,5 +283,6 @@ _WEIGHTS: dict[Callable[[Group], None], int] = {
     _power_cut: 2,
     _storm: 2,
     _short_outage: 1,
+    _gap: 1,
     _straggler: 1,
 }
