@@ -110,11 +110,11 @@ def _new_directory(client: Client, under: str) -> str:
 
 def _check_step(client: Client, step: Step, directory: str) -> None:
     words = [_placed(word, step.operation, directory) for word in step.words]
-    found = outcome_of(client, step.operation, *words)
-    if found != step.outcome:
+    outcome = outcome_of(client, step.operation, *words)
+    if outcome != step.outcome:
         request = " ".join((step.operation, *words))
-        message = f'the clause "{step.clause}" is broken: `{request}` gave {_shown(found)}, but must give {_shown(step.outcome)}'
-        if step.operation in _OPTIONAL and found in ("ENOSYS", errno.errorcode[errno.ENOTSUP]):
+        message = f'the clause "{step.clause}" is broken: `{request}` gave {_shown(outcome)}, but must give {_shown(step.outcome)}'
+        if step.operation in _OPTIONAL and outcome in ("ENOSYS", errno.errorcode[errno.ENOTSUP]):
             message += f"; if the NameNode lacks this operation, add {step.operation!r} to without="
         raise AssertionError(message)
 
