@@ -248,14 +248,13 @@ class OperationCatalog:
             return "EINVAL"
         operation = self.operations[op]
         # A client must not set `by`, or it could act as another user.
-        if len(args) > len(operation.parameters) and args[-1]:
+        if operation.is_share and len(args) > len(operation.parameters) and args[-1]:
             return "EINVAL"
         return operation.arguments_fault(path, args)
 
     def as_asked(self, op: str, args: tuple[Any, ...]) -> tuple[Any, ...]:
         """Return the arguments of a well-formed request, with defaults for those that the client has left out."""
-        operation = self.operations[op]
-        return args + operation.defaults[len(args) - len(operation.arguments) :]
+        return args + self.operations[op].defaults_after[len(args)]
 
     def as_logged(self, op: str, args: tuple[Any, ...]) -> tuple[Any, ...]:
         """Return the arguments of a log entry, with defaults for the optional arguments that were declared after it was written.

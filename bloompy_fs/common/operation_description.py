@@ -128,6 +128,11 @@ class Operation:
         return tuple(self.names.index(argument.name) for argument in self.parameters if argument.is_path)
 
     @cached_property
+    def defaults_after(self) -> tuple[tuple[Any, ...], ...]:
+        """The defaults that complete a request, by the number of its arguments."""
+        return tuple(self.defaults[count - len(self.arguments) :] for count in range(len(self.sent) + 1))
+
+    @cached_property
     def _counts(self) -> range:
         """The numbers of arguments that a request can have."""
         return range(len(self.arguments), len(self.sent) + 1)
@@ -137,7 +142,7 @@ class Operation:
         if len(args) not in self._counts:
             return "EINVAL"
         # Only the root is certain to be a directory, and so to reach all partitions.
-        if self.at == EVERYWHERE and self.is_share and path != "/":
+        if self.is_share and self.at == EVERYWHERE and path != "/":
             return "EINVAL"
         fault = path_fault(path)
         for place, value in enumerate(args):
