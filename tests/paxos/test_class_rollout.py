@@ -38,7 +38,7 @@ class Journal(ReplicatedKeyValueStore, state="written"):
 class Shouting(ReplicatedKeyValueStore):
     """Replaces the rules that apply a put."""
 
-    @rule
+    @rule(override=True)
     def through_the_log(self):
         self.kvs.put <= ((c.request, c.command[1], c.command[2].upper()) for c in self.command)
         self.kvs.get <= ((q.request, q.command[1]) for q in self.query if q.command[0] == "get")

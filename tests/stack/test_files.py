@@ -10,11 +10,12 @@ import pytest
 
 from bloompy.errors import ClientClosed, StoreError
 from bloompy_fs import AsyncClient, Client, LocalCluster
+from bloompy_fs.testing.contract import contract_steps
 from tests.fs.extending.examples import Note, Notes
 from tests.fs.patience import PATIENT
 from tests.fs.subclasses.extensions import Graveyard, LabelledDataNode, Tiers
 from tests.fs.subclasses.helpers import bury, epitaph_of
-from tests.fs.test_contract import CONTRACT, by_client
+from tests.fs.test_contract import by_client
 
 DATA = Random(0).randbytes(700_000)
 
@@ -33,8 +34,8 @@ def node_of(cluster, name):
 def test_the_blocking_client_keeps_the_contract(maybe_sim, partitions):
     with LocalCluster(1, partitions=partitions, sim=maybe_sim, **PATIENT) as cluster, cluster.client(replication=1) as fs:
         carry_out = by_client(None, fs)
-        for request, _, outcome in CONTRACT:
-            assert carry_out(*request.split()) == outcome.strip(), request
+        for step in contract_steps():
+            assert carry_out(step.operation, *step.words) == step.outcome, step
 
 
 def test_a_cluster_and_a_client_work_without_with(maybe_sim, tmp_path):

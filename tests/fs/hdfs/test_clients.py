@@ -24,10 +24,10 @@ import pytest
 from benchmarks import hdfs
 from bloompy.tools.serving.launchers import wait_for
 from bloompy_fs.hdfs.rpc_port_settings import HdfsSettings
+from bloompy_fs.testing.contract import contract_steps
 from tests.fs.hdfs import hadoop
 from tests.fs.hdfs.rpc_client import ByHand
 from tests.fs.http import HERE, served
-from tests.fs.test_contract import CONTRACT
 from tests.fs.transcripts import differing, stories
 
 hdfs_native = pytest.importorskip("hdfs_native")
@@ -123,7 +123,7 @@ EXCEPTIONS = {
 """What HDFS calls the errors of the contract."""
 OTHERWISE = {
     "mkdir /a": "", "mkdir /": "", "ls /a/f": "f", "is /a/f/g": NOT_FOUND, "rm /none": "false", "rm /": NOT_EMPTY, "write /a/b x": EXISTS,
-    "move /a /a/b": "false", "move /a/h /a/f": "false", "truncate /a/f 6": "IllegalArgumentException",
+    "move /a /a/b": "false", "move /a/h /a/f": "false", "truncate /a/f 4": "IllegalArgumentException",
     "replace /a/f /a/b": "IOException", "replace /a/b /a/f": "IOException", "replace /a/b /d": "IOException",
 }  # fmt: skip
 """Requests of the contract to which HDFS has another answer."""
@@ -166,6 +166,8 @@ def by_native(address: str, native: Any) -> Calls:
         "rmall": lambda path: native.delete(path, True),
         "ls": lambda path: " ".join(one.path.rpartition("/")[2] for one in native.list_status(path)),
         "is": lambda path: "directory" if native.get_file_info(path).isdir else "file",
+        "exists": lambda path: "no" if outcome(native.get_file_info, path) == NOT_FOUND else "yes",
+        "size": lambda path: str(native.get_file_info(path).length),
         "rename": native.rename,
         "replace": lambda path, target: native.rename(path, target, True),
         "write": lambda path, *words: put(create(path, True), words),
@@ -184,6 +186,8 @@ def by_fsspec(address: str) -> Calls:
         "rmall": lambda path: files.rm(path, recursive=True),
         "ls": lambda path: " ".join(one.rpartition("/")[2] for one in files.ls(path, detail=False)),
         "is": lambda path: files.info(path)["type"],
+        "exists": lambda path: "yes" if files.exists(path) else "no",
+        "size": lambda path: str(files.size(path)),
         "rename": files.mv,
         "replace": lambda path, target: files.mv(path, target, overwrite=True),
         "write": lambda path, *words: put(files.open(path, "wb", replication=1), words),
@@ -206,9 +210,9 @@ def outcome(call: Callable[..., Any], *words: str) -> str:
 def broken(calls: Calls, otherwise: dict[str, str | None]) -> list[str]:
     """The lines of the contract that get other answers than those of HDFS. A request whose answer is None is left out."""
     wrong = []
-    for line, _, said in CONTRACT:
-        request, *words = line.split()
-        wanted = {**OTHERWISE, **otherwise}.get(line.strip(), EXCEPTIONS.get(said.strip(), said.strip()))
+    for _, request, words, said in contract_steps():
+        line = " ".join((request, *words))
+        wanted = {**OTHERWISE, **otherwise}.get(line, EXCEPTIONS.get(said, said))
         if wanted is not None and (found := outcome(calls[request], *words)) != wanted:
             wrong.append(f"{line} | {found}, and not {wanted}")
     return wrong

@@ -267,8 +267,8 @@ def test_reports_name_the_datanodes_of_one_kind(hand: ByHand, fs: Client) -> Non
 
     assert states() == [[0, 0], [0, 0], [], [], [], []]
     call(hand, "create", "/open")
-    call(hand, "addBlock", "/open", client="c")  # no DataNode may stop while this block is being written
-    node = fs.datanodes()[0].node
+    located = call(hand, "addBlock", "/open", client="c")["block"]  # its DataNodes may not stop while this block is being written
+    node = located["nodes"][0]["address"]["node"]
     fs.decommission(node)
     assert states() == [[0, 1], [0, 1], [], [1], [], []]
     fs.rm("/open")

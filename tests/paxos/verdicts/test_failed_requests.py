@@ -125,9 +125,12 @@ def test_a_log_may_already_use_a_name_of_these_rules():
     class Earlier(MultiPaxos):
         tentative = table("n")
 
-    with pytest.warns(SyntaxWarning, match="tentative"):
-        class WithEarlier(Shares):
-            log = module(Earlier)
+    class WithEarlier(Shares):
+        log = module(Earlier)
+
+    collections = WithEarlier.program_ir.by_name
+    assert collections["log.tentative"].schema.names == ("n",)
+    assert "log.tentative__bloompy" in collections
 
 
 @pytest.mark.slow
