@@ -51,4 +51,5 @@ def test_the_sources_and_notebooks_that_pages_name_exist() -> None:
     files = [path.as_posix() for path in [*SOURCES, *ROOT.glob("docs/*/*.py"), *ROOT.glob("notebooks/*.ipynb")]]
     names = {name for page in PAGES for name in quoted_in(page, r"[\w/]+\.(?:py|ipynb)(?=`)")}
     assert len(names) > 30
-    assert sorted(name for name in names if not any(file.endswith(f"/{name}") for file in files)) == []
+    short_names = {name for name in names if not (ROOT / name).exists()}
+    assert sorted(name for name in short_names if not any(file.endswith(f"/{name}") for file in files)) == []
