@@ -42,7 +42,8 @@ def _time(space: StateSpace) -> str:
     timing = space.timing
     if timing is None:
         firings = [f"{counted(times, 'firing')} of {timer}" for timer, times in limited_timers(space).items()]
-        return f"no passing of time, with at most {' and '.join(firings)} at a node" if firings else "no passing of time"
+        time = "timeouts that end at any moment" if any(automaton.timeouts.chosen for automaton in space.automata) else "no passing of time"
+        return f"{time}, with at most {' and '.join(firings)} at a node" if firings else time
     end = "without end" if timing.until is None else f"until {timing.seconds(timing.until):g} s"
     if timing.skew is None:
         clocks = "clocks any time apart"

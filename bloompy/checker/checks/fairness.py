@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 from typing import Generic, TypeAlias, TypeVar
 
-from bloompy.checker.description.stimuli import ExternalInput
+from bloompy.checker.description.stimuli import ExternalInput, RowTimeout
 from bloompy.checker.semantics.state import Action, State
 from bloompy.checker.semantics.state_space import StateSpace
 
@@ -65,6 +65,13 @@ class Fairness(Generic[S]):
         space = self._space
         state = self._state_of(member)
         demands = {demand for action, _ in self.steps_from(member) if (demand := self._demand_for(action, state)) is not None}
+        # Each row has a demand of its own, so that a row which is renewed for ever does not excuse the others.
+        for automaton in space.automata:
+            if automaton.timeouts.chosen and (local := space.local(state, automaton.number)).up:
+                for (no,) in automaton.enabled_inputs(local):
+                    if isinstance(timeout := automaton.inputs[-1 - no], RowTimeout):
+                        waits = automaton.timeouts.waits(local.program_state, timeout.collection)
+                        demands.update(("wait", automaton.number, wait) for wait in waits)
         if space.timing is not None:
             # A step of time is not possible while a node is busy. Even so, no real run has infinitely many steps in one instant.
             demands.update(("time", node) for node in ([-1] if space.timing.skew == 0 else space.clocked_nodes))
@@ -93,7 +100,7 @@ class Fairness(Generic[S]):
             return "tick", node
         [no] = action.stimuli
         # The stimuli -1, -2 and so on are the inputs and timers of the node.
-        is_input = no < 0 and isinstance(self._space.automata[node].inputs[-1 - no], ExternalInput)
+        is_input = no < 0 and isinstance(self._space.automata[node].inputs[-1 - no], ExternalInput | RowTimeout)
         return None if is_input else ("stimulus", node, no)
 
 
@@ -105,4 +112,5 @@ def met_demands(action: Action) -> Iterable[Demand]:
     # A tick that raises an error is rolled back, so its pending work stays undone.
     if action.outcome is not None and action.outcome.error is None:
         met.append(("tick", action.node))
+        met += [("wait", action.node, wait) for wait in action.outcome.renewed]
     return met

@@ -13,8 +13,10 @@ from collections.abc import Iterator, Sequence
 from attrs import frozen
 
 from bloompy.analysis.dependencies import references
+from bloompy.analysis.time_columns import other_clock_tests, time_columns
 from bloompy.analysis.transient_collections import reads
 from bloompy.checker.description.stimuli import TimerFiring
+from bloompy.checker.semantics.local_state import LocalState
 from bloompy.checker.semantics.node_automaton import NodeAutomaton
 from bloompy.checker.semantics.state import State
 from bloompy.checker.semantics.state_space import StateSpace
@@ -23,7 +25,7 @@ from bloompy.checker.semantics.timing import NUMBER_COLUMN, TIME_COLUMN, lifetim
 TIME_FEATURES = ("no timers", "no expiry", "no clock")
 """The names of the features that a model leaves out unless it has an `until_s`."""
 
-_LET_TIME_PASS = "let time pass, as in Model(until_s=5)"
+_LET_TIME_PASS = "add model.timeouts(), or let time pass, as in Model(until_s=5)"
 
 
 @frozen
@@ -77,10 +79,20 @@ def _unmodeled_time(automata: Sequence[NodeAutomaton]) -> Iterator[UnmodeledFeat
     if idle_timers:
         names = ", ".join(f"{address}.{timer}" for address, timer in idle_timers)
         yield UnmodeledFeature("no timers", f"timers that never fire: {names}", f"let each fire, as in model.timer{idle_timers[0]!r}")
-    if soft_tables := [f"{automaton.address}.{table}" for automaton in automata for table in lifetimes_s(automaton.instance)]:
+    soft = [(automaton, table) for automaton in automata for table in lifetimes_s(automaton.instance)]
+    if soft_tables := [f"{automaton.address}.{table}" for automaton, table in soft if table not in automaton.timeouts.chosen]:
         yield UnmodeledFeature("no expiry", f"soft tables that never expire: {', '.join(soft_tables)}", _LET_TIME_PASS)
     if clocks := [f"{automaton.address} ({behaviour})" for automaton in automata if (behaviour := _clock_behaviour(automaton))]:
-        yield UnmodeledFeature("no clock", f"clocks that do not show the time: {', '.join(clocks)}", _LET_TIME_PASS)
+        has_timeouts = any(automaton.timeouts.chosen for automaton in automata)
+        is_covered = has_timeouts and all(_covers_clock(automaton) for automaton in automata if _clock_behaviour(automaton))
+        remedy = "let time pass, as in Model(until_s=5)" if has_timeouts else _LET_TIME_PASS
+        yield UnmodeledFeature("no clock", f"clocks that do not show the time: {', '.join(clocks)}", remedy, not is_covered)
+
+
+def _covers_clock(automaton: NodeAutomaton) -> bool:
+    """Return whether a node has deadlines, all of which may pass, and no other condition on its clock."""
+    columns = time_columns(automaton.program)
+    return bool(columns) and set(columns) <= set(automaton.timeouts.chosen) and not other_clock_tests(automaton.program)
 
 
 def limited_timers(space: StateSpace) -> dict[str, int]:
@@ -99,6 +111,7 @@ def stopped_timers(space: StateSpace, state: State) -> Iterator[str]:
         local = space.local(state, automaton.number)
         if not local.up or space.timing is not None:
             continue
+        yield from _open_timeouts(automaton, local)
         for timer in used_timers(automaton):
             firings = _firings(automaton, timer)
             if not all(automaton.limits.remaining(local.left, firing.no) == 0 for firing in firings):
@@ -113,6 +126,21 @@ def stopped_timers(space: StateSpace, state: State) -> Iterator[str]:
                 yield f"the timer {name} has used up its times={count}. If more firings would help, raise the limit or write times=None"
             else:
                 yield f"the timer {name} never fires in this model. If a firing would help, add model.timer{(automaton.address, timer)!r}"
+
+
+def _open_timeouts(automaton: NodeAutomaton, local: LocalState) -> Iterator[str]:
+    """Yield a note for each table with a timeout that has not ended, and one for the other conditions on the clock."""
+    for table in automaton.timeouts.tables:
+        if automaton.timeouts.waits(local.program_state, table):
+            name = f"{automaton.address}.{table}"
+            if not (firings := _firings(automaton, table)):
+                yield f"no time passes in this model, so nothing in {name} times out. If a timeout would help, add model.timeouts()"
+            elif all(automaton.limits.remaining(local.left, firing.no) == 0 for firing in firings):
+                yield f"the timeouts in {name} have used up their times=. If more would help, raise the limit"
+            else:
+                yield f"a timeout in {name} starts again and again. If its length or the age of messages matters, give until_s and delay_s"
+    if labels := other_clock_tests(automaton.program):
+        yield f"the clock of {automaton.address} does not show the time to {', '.join(labels)}. If that would help, give until_s"
 
 
 def used_timers(automaton: NodeAutomaton) -> list[str]:
@@ -134,7 +162,7 @@ def _firings(automaton: NodeAutomaton, timer: str) -> list[TimerFiring]:
 
 def _clock_behaviour(automaton: NodeAutomaton) -> str:
     """Return a phrase for how the clock of a node behaves in the model. Return "" if the rules of the node do not read the time."""
-    firings = [stimulus for stimulus in automaton.inputs if isinstance(stimulus, TimerFiring)]
+    firings = [stimulus for stimulus in automaton.inputs if type(stimulus) is TimerFiring]
     reads_time = reads(automaton.program, "now")
     for firing in firings:
         columns = timer_columns(automaton.program, firing.collection)

@@ -9,10 +9,11 @@ from typing import TYPE_CHECKING, Any, Literal, TypeAlias, cast
 
 from attrs import define, frozen
 
+from bloompy.analysis.time_columns import time_columns
 from bloompy.checker.description.message_numbering import MessageTable
 from bloompy.checker.description.network_models import NetworkKind, network_of
 from bloompy.checker.description.properties import Predicate, Property, PropertyKind, beginning
-from bloompy.checker.description.stimuli import ClientOperation, ExternalInput, TimerFiring
+from bloompy.checker.description.stimuli import ClientOperation, ExternalInput, RowTimeout, TimerFiring
 from bloompy.checker.description.view import NodeView, View
 from bloompy.errors import UsageError
 from bloompy.groups.shape import shape_of
@@ -310,16 +311,37 @@ class ModelDescription:
 
         Args:
             address: the address of the node.
-            collection: the name of the `periodic`.
+            collection: the name of the `periodic`, or of a table whose rows may time out, as `timeouts` explains.
             times: how often it may fire. With None, it may fire any number of times, and its row is always `(1, 0.0)`.
         """
         node, member = self._node_with_collection(address, collection)
         if self.until_s is not None:
             raise UsageError("in a model with until_s, all timers fire by their periods", hint="leave out model.timer(…)")
-        if machine_of(member.make()).program.by_name[collection].kind != "periodic":
+        program = machine_of(member.make()).program
+        kind = RowTimeout if collection in _timed_tables(program) else TimerFiring
+        if kind is TimerFiring and program.by_name[collection].kind != "periodic":
             raise UsageError(f"{collection!r} is not a timer", hint="give other rows from outside by model.input(…)")
         no = -1 - len(member.inputs)
-        member.inputs.append(TimerFiring(no, node, collection, _checked_times(times)))
+        member.inputs.append(kind(no, node, collection, _checked_times(times)))
+
+    def timeouts(self, *addresses: str, times: int | None = None) -> None:
+        """Let all timers fire, all soft rows expire and all deadlines pass at any moment, except those that `timer` has named before.
+
+        A deadline is a column into which a rule writes the time, and which a rule compares with the clock. In a fair run, each timeout ends
+        unless it is renewed again and again. A protocol that relies on the length of a timeout, such as a lease, needs `until_s` instead.
+
+        Args:
+            addresses: the nodes. If you name none, all nodes that you have added so far.
+            times: how often rows may time out in each table. Timers have no limit.
+        """
+        if not self.members:
+            raise UsageError("the model has no node that could time out", hint="call model.timeouts() after model.add(…)")
+        for member in [self.members[self.number(address)] for address in addresses] or self.members:
+            machine = machine_of(member.make())
+            named = {stimulus.collection for stimulus in member.inputs if isinstance(stimulus, TimerFiring)}
+            for name, limit in (dict.fromkeys(machine.timetable.periods()) | dict.fromkeys(_timed_tables(machine.program), times)).items():
+                if name not in named and self.until_s is None:
+                    self.timer(member.address, name, times=limit)
 
     def client(self, address: str, operations: Iterable[tuple[str, Any]], ask: Asking, *, may_time_out: bool = False) -> None:
         """Let a node run operations as a client. Each may begin at any time after the previous one has ended.
@@ -552,7 +574,7 @@ class ModelDescription:
             if self.until_s is None or self.skew_s is None:
                 raise UsageError("within_s needs clocks that advance together", hint="give the model an until_s, and a number as skew_s")
         elif self.until_s is not None and self.until_s != math.inf:
-            raise UsageError(f"{name!r} may come true after until_s", hint="give it a within_s, or write Model(until_s=math.inf)")
+            raise UsageError(f"{name!r} may come true after until_s", hint="give it a within_s, or use model.timeouts() and no until_s")
         if self.network == "set" and self.delay_s is not None:
             message = f'with network="set" and a delay_s, every message may be lost, so {name!r} cannot rely on any'
             raise UsageError(message, hint='use network="bag", with loss= and duplication=')
@@ -587,6 +609,11 @@ class ModelDescription:
             reads: the only collections and channels that the predicate may read. By default, it may read all.
         """
         self._add_property("within", name, predicate, reads)
+
+
+def _timed_tables(program: Program) -> list[str]:
+    """Return the names of the soft tables, and of the tables with deadlines."""
+    return [*(table.name for table in program.collections if table.ttl_s is not None), *time_columns(program)]
 
 
 def _check_durations(until_s: float | None, skew_s: float | None, delay_s: float | None, step_s: float | None) -> None:

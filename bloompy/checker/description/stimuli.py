@@ -92,3 +92,11 @@ class TimerFiring:
 
     def __str__(self) -> str:
         return f"timer {self.collection}"
+
+
+@frozen
+class RowTimeout(TimerFiring):
+    """The time of some rows in the table `collection` is up. `semantics/row_timeouts.py` says what that does."""
+
+    def __str__(self) -> str:
+        return f"a timeout in {self.collection}"

@@ -16,7 +16,7 @@ from bloompy.base.markup.value_format import value_text
 from bloompy.base.notebook_cells import print_as_text, shows_html
 from bloompy.checker.checks.state_reader import StateReader
 from bloompy.checker.description.properties import Property
-from bloompy.checker.description.stimuli import ExternalInput
+from bloompy.checker.description.stimuli import ExternalInput, RowTimeout
 from bloompy.checker.description.view import View
 from bloompy.checker.semantics.state import FAULTS, Action, Failure, Run, State
 from bloompy.checker.semantics.state_space import StateSpace
@@ -274,6 +274,9 @@ def build_counterexample(space: StateSpace, failure: Failure) -> Counterexample:
         before = after
     states_before = tuple(failure.run.states[: len(steps)])
     notes = (*(f"before step 1, {text}" for text in _special_starts(space, failure.run).values()), *failure.notes)
+    taken = (space.automata[action.node].inputs[-1 - no] for action, _ in failure.run.steps for no in action.stimuli if no < 0)
+    if not failure.is_example and any(isinstance(stimulus, RowTimeout) for stimulus in taken):
+        notes += ("a timeout may end at any moment here. If the protocol relies on its length, as a lease does, give until_s and delay_s",)
     return Counterexample(failure.what, tuple(steps), failure.loop, space, states_before, notes, failure=failure)
 
 

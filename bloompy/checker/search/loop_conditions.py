@@ -103,7 +103,7 @@ class LoopConditions:
             must_restart = local.accepts and space.model.members[node].restarts
             return NodeConditions(leaves_for=ALWAYS if waits_for_time or must_restart else 0)
         staying = _staying_ticks(local)
-        demanded: list[int | None] = [no for (no,) in automaton.enabled_inputs(local) if isinstance(automaton.inputs[-1 - no], TimerFiring)]
+        demanded: list[int | None] = [no for (no,) in automaton.enabled_inputs(local) if type(automaton.inputs[-1 - no]) is TimerFiring]
         if local.busy:
             demanded.append(None)
         leaves_for = ALWAYS if waits_for_time or any(no in staying and not staying[no] for no in demanded) else 0

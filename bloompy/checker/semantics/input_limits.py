@@ -22,7 +22,7 @@ class InputLimits:
     def __init__(self, inputs: Sequence[ExternalInput | TimerFiring], program: Program) -> None:
         self._limited = [stimulus.no for stimulus in inputs if stimulus.times is not None]
         self.at_start = tuple(stimulus.times for stimulus in inputs if stimulus.times is not None)
-        self._timers = [stimulus for stimulus in inputs if isinstance(stimulus, TimerFiring)]
+        self._timers = [stimulus for stimulus in inputs if type(stimulus) is TimerFiring]
         limited_timers = [timer for timer in self._timers if timer.times is not None]
         self._counts_seconds = 0 < len(limited_timers) == len(self._timers)
         # The rules read the numbers of these timers' firings.

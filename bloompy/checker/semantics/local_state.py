@@ -34,6 +34,7 @@ class TickTransition:
         blames_stimuli: whether the error came from the stimuli, so that a real node would go on without them. That is not so for a broken
             invariant, or for the error of a later tick.
         split_choices: if the step has split a failed tick, the choices that it made for that. See `SplitChoices`.
+        renewed: the timeouts of `row_timeouts.py` that the step has started again.
     """
 
     node: int
@@ -46,6 +47,7 @@ class TickTransition:
     later_draws: tuple[float, ...] = field(default=(), eq=False)
     blames_stimuli: bool = False
     split_choices: tuple[int, ...] = field(default=(), eq=False)
+    renewed: frozenset[Hashable] = frozenset()
 
     kind: ClassVar[str] = "tick"
     moves_slowest: ClassVar[bool] = False

@@ -23,7 +23,7 @@ from bloompy.checker.description.callback_errors import CallbackError, call_back
 from bloompy.checker.description.message_numbering import Undeliverable
 from bloompy.checker.description.model import ATOMIC, BATCH, NO_LOST_REQUESTS, REAL_TIMERS, ROW_ORDER, WHOLE_STEPS, ModelDescription
 from bloompy.checker.description.network_models import NetworkModel
-from bloompy.checker.description.stimuli import ClientOperation, ExternalInput, Stimuli, TimerFiring
+from bloompy.checker.description.stimuli import ClientOperation, ExternalInput, RowTimeout, Stimuli, TimerFiring
 from bloompy.checker.description.view import NodeView, ReadTrackingRows, is_true_answer
 from bloompy.checker.semantics.client_operations import ClientProgress, ClientScript
 from bloompy.checker.semantics.dense_timers import DenseTimers
@@ -33,11 +33,12 @@ from bloompy.checker.semantics.message_routing import AddressBook, MessageRouter
 from bloompy.checker.semantics.node_timers import NodeTime, NodeTimers
 from bloompy.checker.semantics.one_input_ticks import OneInputTicks, events_of
 from bloompy.checker.semantics.program_states import ProgramState, ProgramStates
+from bloompy.checker.semantics.row_timeouts import RowTimeouts, Wait
 from bloompy.checker.semantics.step_ticks import MAX_TICKS_PER_STEP, SplitChoices, StepTicks, TickRun
 from bloompy.checker.semantics.timing import Timing
 from bloompy.engine.machine import Machine
 from bloompy.engine.one_input_machine import OneInputMachine
-from bloompy.engine.rows.tick_types import PlainRow, TickBatch
+from bloompy.engine.rows.tick_types import KeyChange, PlainRow, TickBatch
 from bloompy.ir.nodes import Program
 from bloompy.program import machine_of
 from bloompy.runtime.batch_bisection import split_into_units
@@ -110,7 +111,8 @@ class NodeAutomaton:
         self.instance = machine_of(self.prototype)
         self.program: Program = self.instance.program
         self.takes_one_input = isinstance(self.instance, OneInputMachine)
-        self.staged = frozenset(stimulus.collection for stimulus in self.inputs)
+        self.staged = frozenset(stimulus.collection for stimulus in self.inputs if not isinstance(stimulus, RowTimeout))
+        self.timeouts = RowTimeouts(self.instance, [stimulus.collection for stimulus in self.inputs if isinstance(stimulus, RowTimeout)])
         self.limits = InputLimits(self.inputs, self.program)
         self.has_ordered_links = model.network == "fifo"
         self._keeps_row_order = self.has_ordered_links and ROW_ORDER in model.relaxed
@@ -300,6 +302,8 @@ class NodeAutomaton:
         if isinstance(stimulus, ClientOperation):
             assert self.script is not None
             return self.script.may_begin(stimulus, local.progress)
+        if isinstance(stimulus, RowTimeout):
+            return bool(self.timeouts.waits(local.program_state, stimulus.collection))
         if isinstance(stimulus, TimerFiring) or stimulus.when is None:
             return True
         if self.is_within_atomic_step(local):
@@ -343,7 +347,7 @@ class NodeAutomaton:
             return TickBatch(step, self.timers.timing.seconds(time.clock), draw, without_timers.changes, events)
         now = self.limits.seconds(self.limits.after(local.left, stimuli))
         for no in stimuli:
-            if no < 0 and isinstance(timer := self.inputs[-1 - no], TimerFiring):
+            if no < 0 and type(timer := self.inputs[-1 - no]) is TimerFiring:
                 events[timer.collection] = (self.limits.timer_row(local.left, timer, local.time.firings, now),)
         return TickBatch(step, now, draw, without_timers.changes, events)
 
@@ -434,6 +438,7 @@ class NodeAutomaton:
                         longer = self._transition(stimuli, follow_up.local, [*so_far.messages, *follow_up.messages], so_far.draw, ())
                     else:
                         longer = TickTransition(self.number, stimuli, before.no, None, (), follow_up.error, so_far.draw)
+                    longer.renewed = so_far.renewed | follow_up.renewed
                     choices = so_far.split_choices + follow_up.split_choices
                     stack.append((evolve(longer, later_draws=(*so_far.later_draws, draw), split_choices=choices), (*on_the_way, so_far)))
 
@@ -460,11 +465,14 @@ class NodeAutomaton:
         batches: list[TickBatch] = []
         inbox: tuple[Event, ...] = ()
         sends_in_order = False
+        renewed: set[Wait] = set()
         try:
             tally = machine.tally()
             for batch, tick, sent_to_self in self._run_ticks(machine, before, stimuli, first_batch, before.time, is_atomic, choices):
                 batches.append(batch)
                 inbox = sent_to_self
+                if self.timeouts.chosen:
+                    renewed.update(self.timeouts.renewed(machine))
                 if tick.sent:
                     sent = self.router.sent_to_others(tick.sent)
                     sends_in_order |= self.has_ordered_links and self._share_link_and_channel(sent)
@@ -501,7 +509,15 @@ class NodeAutomaton:
         if before.unheard:
             unreached = {self._receiver_numbers[address] for address in before.unheard}
             messages = [no for no in messages if self._messages[no].node not in unreached]
-        return self._transition(stimuli, local_no, messages, draw, choices.made)
+        transition = self._transition(stimuli, local_no, messages, draw, choices.made)
+        if renewed:
+            transition.renewed = frozenset(renewed)
+        return transition
+
+    def _ending(self, before: LocalState, stimuli: Stimuli, choices: SplitChoices) -> list[Wait]:
+        """Choose the timeouts that end in a step."""
+        tables = [self.inputs[-1 - no].collection for no in stimuli if no < 0 and isinstance(self.inputs[-1 - no], RowTimeout)]
+        return self.timeouts.choose(before.program_state, tables, choices)
 
     def _has_dropped(self, operation: ClientOperation, before: LocalState, batches: Sequence[TickBatch], inbox: Sequence[Event]) -> bool:
         """Return whether a step has made a dead letter of a request: the step has taken it, but none of its committed batches has it."""
@@ -566,13 +582,22 @@ class NodeAutomaton:
             arrived = self._queue_with(before, stimuli, batch)
         else:
             arrived = [(self._messages[no].channel, self._messages[no].row) for no in stimuli if no >= 0]
+        if self.timeouts.chosen:
+            for (table, key), row in self.timeouts.end(machine, self._ending(before, stimuli, choices), batch.now).items():
+                if self.takes_one_input:
+                    arrived.insert(0, (table, ("upsert", key, row)))
+                else:
+                    changes = {key: KeyChange([("upsert", row)]), **batch.changes.get(table, {})}
+                    batch = evolve(batch, changes={**batch.changes, table: changes})
         return self._step_ticks.run(
             machine, batch, choices, arrived, splits_first=splits_first, is_atomic=is_atomic, later_draws=later_draws
         )
 
     def _splits(self, before: LocalState, stimuli: Stimuli, batch: TickBatch) -> bool:
         """Return whether the first tick of a step is split if it fails."""
-        if len(stimuli) > 1:
+        if len(stimuli) > 1 or any(no < 0 and isinstance(self.inputs[-1 - no], RowTimeout) for no in stimuli):
+            return True
+        if len(stimuli) + before.time.waits.count(0) + len(before.time.expiring()) > 1:
             return True
         if not self._step_ticks.always_splits:
             return False

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import Any, NoReturn
@@ -11,7 +12,7 @@ from bloompy.checker.description.stimuli import ClientOperation, TimerFiring
 from bloompy.errors import UsageError
 from bloompy.groups.shape import single_node_class
 from bloompy.program import Bloom, machine_of
-from bloompy.sim.argument_checks import take_main
+from bloompy.sim.argument_checks import check_seconds, take_main
 from bloompy.sim.simulation import Simulation
 from bloompy.testing.skipping_model import SkippingModel
 
@@ -63,6 +64,8 @@ class PlayedModel(SkippingModel):
         }
         if ignored := [method for method in is_used if is_used[method]]:
             yield f"The simulation ignored {' and '.join(ignored)}: all its timers fire, and its faults come from faults=."
+        if timed := [prop.title for prop in self.properties if prop.within_s is not None]:
+            yield f"The simulation checked {' and '.join(timed)} without within_s, because a random fault may last for any time."
 
     def _has_stimulus(self, kind: type) -> bool:
         return any(isinstance(stimulus, kind) for member in self.members for stimulus in member.inputs)
@@ -85,8 +88,9 @@ class PlayedModel(SkippingModel):
 
     def _check_deadline(self, name: str, within_s: float | None) -> None:
         if within_s is not None:
-            message = f"@random_faults cannot check the within_s of {name!r}, because a random fault may last for any time"
-            raise UsageError(message, hint=skip_hint(name))
+            check_seconds("within_s", within_s)
+            if within_s == math.inf:
+                raise UsageError("within_s must be finite", hint="leave it out to allow any time")
 
     def _add_property(self, kind: PropertyKind, name: str, *arguments: Any, **options: Any) -> None:
         if kind in ("at_end", "every_step"):

@@ -135,8 +135,9 @@ class PropertyWatch:
         def late_effects() -> list[Property]:
             return [prop for prop in self._effects if prop.name in self._owed and self._owed[prop.name] <= last_cause]
 
-        if not self._sim.run_while_blocked(lambda: not late_effects(), _GOAL_S):
-            raise self._no_progress(late_effects()[0], None)
+        patience_s = _GOAL_S + max((prop.within_s or 0 for prop in late_effects()), default=0)
+        if not self._sim.run_while_blocked(lambda: not late_effects(), patience_s):
+            raise self._no_progress(late_effects()[0], None, patience_s)
 
     def _wait_until_stable(self) -> None:
         """Run until each `eventually_always` has been true for a while. Without any, `always` still sees the restarts in that time."""
@@ -161,8 +162,8 @@ class PropertyWatch:
             self._unmet = self._change_count, next((prop for prop in self._lasting if not self._answer(prop)), None)
         return self._unmet[1]
 
-    def _no_progress(self, prop: Property, missing: str | None) -> NoProgress:
-        error = NoProgress(prop.name, _GOAL_S, missing, describe_nodes(self._sim))
+    def _no_progress(self, prop: Property, missing: str | None, waited_s: float = _GOAL_S) -> NoProgress:
+        error = NoProgress(prop.name, waited_s, missing, describe_nodes(self._sim))
         error.goal = self._condition_for_report(prop)
         return error
 
