@@ -13,8 +13,9 @@ from bloompy.base.forwarded_names import dir_of_proxy
 from bloompy.base.human_readable_text import counted, time_text
 from bloompy.base.interrupts import uninterrupted
 from bloompy.base.notebook_cells import ipython_shell, print_overview
+from bloompy.engine.provenance.replay import BatchRecorder
 from bloompy.errors import NodeStopped, UsageError
-from bloompy.program import Bloom
+from bloompy.program import Bloom, machine_of
 from bloompy.runtime.node_requests import begin_asking, checked_messages, send_from_node
 from bloompy.sim.clock import NodeClock
 from bloompy.sim.disk import Disk
@@ -23,6 +24,7 @@ from bloompy.sim.tasks import Answer
 
 if TYPE_CHECKING:
     from bloompy.base.markup.overview import Overview
+    from bloompy.engine.provenance.answers import Why, WhyNot
     from bloompy.sim.core.cluster_state import VirtualCluster
 
 
@@ -63,7 +65,7 @@ class _MethodUnlessCollection:
         if node is None:
             return self._method
         name = self._method.__name__
-        if name in vars(node.program) or hasattr(type(node.program), name):
+        if name in vars(node.program) or getattr(type(node.program), name, None) is not getattr(Bloom, name, None):
             return node.__getattr__(name)
         return MethodType(self._method, node)
 
@@ -293,6 +295,37 @@ class SimNode:
     def ask_sync(self, view: str, /, **columns: Any) -> Any:
         """Do the same as `ask`, but run the simulation until the answer has come, and return the rows."""
         return self._wait_for(self._ask(view, columns))
+
+    # -- provenance
+
+    @_MethodUnlessCollection
+    def why(self, what: Any, row: Any = None, **options: Any) -> Why:
+        """Explain why this node has, or had, a row. The answer follows messages back across nodes, also while the node is down.
+
+        Write `node.why("log", "hello")`, or pass a row that you read from a collection. The options are those of `Simulation.why`.
+
+        Raises:
+            UsageError: the node never had the row, or the run has no trace.
+        """
+        return cast("Why", self._explain("why", what, row, options))
+
+    @_MethodUnlessCollection
+    def why_not(self, what: Any, row: Any = None, **options: Any) -> WhyNot:
+        """Explain why this node lacks a row, as in `node.why_not("log", "hello")`. The options are those of `Simulation.why_not`.
+
+        Raises:
+            UsageError: the node has the row, or the run has no trace.
+        """
+        return cast("WhyNot", self._explain("why_not", what, row, options))
+
+    def _explain(self, question: str, what: Any, row: Any, options: Mapping[str, Any]) -> Any:
+        """Pass `why` or `why_not` to the simulation. A program with `provenance=True` has its own record, and answers from that."""
+        from bloompy.engine.provenance.why_graph_builder import resolve_question
+
+        machine = machine_of(self.program)
+        if isinstance(machine.evaluator, BatchRecorder):
+            return getattr(self.program, question)(what, row, **options)
+        return getattr(self._host.sim, question)(self, *resolve_question(machine, what, row), **options)
 
     # -- notebooks
 

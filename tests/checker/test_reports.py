@@ -112,7 +112,7 @@ CASES = {
     "wrong value": (lambda: requiring(pair("bag", "x"), "always", lambda view: view["b"].last[()].value == ""), ["  last(value='x', before=''), tick 3 of b"]),
     "message": (lambda: requiring(pair("set", "x"), "always", lambda view: not view.sent("told")), ["  told(to='b', value='x'), tick 2 of a", "arrive: told(to=b, value=x)"]),
     "missing key": (lambda: requiring(telling(Small, "x", loss=1), "at_end", lambda view: "x" in view["b"].kept),
-                    ["  step 2: told(to=b, value=x) to b is lost", "  kept(value='x') is missing", "would have added it, but was lost at step 2"]),
+                    ["  step 2: told(to=b, value=x) to b is lost", "  kept(value='x') is missing", "and it was lost at step 2"]),
     "crash": (lambda: requiring(crashing(), "at_end", lambda view: len(view["b"].heard)), ["  heard(n=_) is missing", "a went down before sending it"]),
     "every_step": (forgetting, ["  step 2: a crashes", "  lost(n=1), tick 2 of a (step 1)", "  a (down): kept(n=1)"]),
     "error": (lambda: alone(Failing, 0), ["  put(n=0), tick 2 of a (step 1)"]),

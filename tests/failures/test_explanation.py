@@ -93,15 +93,37 @@ def shared(sim: Simulation) -> None:
 @pytest.mark.parametrize(
     ("fault", "fate"),
     [
-        (Decision("delay", ("a", "b", 1), 0.5), "was still in flight, sent at 0 s"),
+        (Decision("delay", ("a", "b", 1), 0.5), "was still in flight"),
         (Decision("drop", ("a", "b", 1), True), "was lost at 0 s"),
-        (Decision("pause", ("b", 0), [0.0005, 1.0]), "no tick has read it since it arrived at 0.001 s"),
+        (Decision("pause", ("b", 0), [0.0005, 1.0]), "arrived at 0.001 s, but no tick read it"),
     ],
     ids=["late", "lost", "not read"],
 )
 def test_a_row_that_the_next_tick_would_have_had_names_its_message(fault: Decision, fate: str) -> None:
     outcome = run_once(shared, schedule=Schedule((fault,)))
-    assert f"    told(to='b', item='pen', count=2) from a would have added it, but {fate}" in why_lines(outcome.sim, outcome.error)
+    lines = [line.strip() for line in why_lines(outcome.sim, outcome.error)]
+    assert f"a sent told(to='b', item='pen', count=2) at 0 s, and it {fate}" in lines
+
+
+class Shouting(Bloom):
+    word = channel("@to, text")
+    shouted = table("text")
+
+    @rule
+    def shout(self) -> None:
+        self.shouted <+ (w.text.upper() for w in self.word)
+
+
+def test_the_message_that_would_have_given_a_computed_row_is_named_among_others() -> None:
+    def loses_the_first(sim: Simulation) -> None:
+        a, b = sim.add(Shouting, "a"), sim.add(Shouting, "b")
+        for text in ("pen", "ink"):
+            a.send("word", ("b", text))
+            sim.run(for_s=0.1)
+        assert "PEN" in b.shouted
+
+    outcome = run_once(loses_the_first, schedule=Schedule((Decision("drop", ("a", "b", 1), True),)))
+    assert "    word(to='b', text='pen') from a would have added it, but was lost at 0 s" in why_lines(outcome.sim, outcome.error)
 
 
 class Holder(Bloom):

@@ -436,6 +436,10 @@ class BackwardQuery(NestedLoopQuery):
         scans = (clause for clause in self.rule.query.body if isinstance(clause, Scan))
         return sum(next(iter(facts[scan.collection].find(self._required_columns(scan, required))), None) is None for scan in scans)
 
+    def is_narrowed(self, scan: Scan, head_values: Mapping[int, Any]) -> bool:
+        """Return whether the wanted row requires certain values of a scan's row."""
+        return bool(self._required_columns(scan, self._through_joins(self._required_values(head_values))))
+
     def _head_row(self, names: Names, context: ReadLogContext) -> PlainRow | None:
         """Return the row that the head produces from a binding. Return None if a lookup fails, or an expression raises."""
         try:

@@ -5,20 +5,24 @@ that satisfied the most clauses. The *closest* rule is the one that got furthest
 asks about that row in turn. The search also reports causes that do not involve a failing rule. For example, the row was deleted, or a
 message was lost. A rule whose head can never give the row comes last.
 
+An *event* is a row that lasts for one tick, such as an input or a message. Most rules lack their event in most ticks, which explains
+nothing. So the search also tries a rule in the tick of its latest event, however long ago that was.
+
 The approach follows Chapman and Jagadish, "Why not?", SIGMOD 2009.
 """
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple, Protocol
 
 from attrs import evolve, field, frozen
 
 from bloompy.analysis.generated_collections import place_of
-from bloompy.base.human_readable_text import counted, time_text
-from bloompy.engine.provenance.answers import Attempt, Fact, How, Step, WhyNot, row_text, value_text
-from bloompy.engine.provenance.attempt_steps import MAX_LISTED_ROWS, AttemptDescriber, RowPattern, whole_row_text
+from bloompy.engine.provenance.absence_reasons import MAX_ANCESTORS, general_reasons, last_tick_with
+from bloompy.engine.provenance.answers import Attempt, How, Step, WhyNot, row_text
+from bloompy.engine.provenance.attempt_steps import AttemptDescriber, RowPattern, whole_row_text
 from bloompy.engine.provenance.backward_query import (
     BackwardQuery,
     DeadEnd,
@@ -28,10 +32,9 @@ from bloompy.engine.provenance.backward_query import (
 )
 from bloompy.engine.provenance.derivation_search import Prover
 from bloompy.engine.provenance.impossible_rows import why_impossible
-from bloompy.engine.provenance.multi_node_rules import derivations
-from bloompy.engine.provenance.timeline import RowsAtTick, TickInterval
+from bloompy.engine.provenance.timeline import RowsAtTick
 from bloompy.engine.provenance.why_graph_builder import check_tick, graph, parse_row_or_key, schema_of
-from bloompy.engine.rows.tick_types import Expiry, PlainRow, TickBatch
+from bloompy.engine.rows.tick_types import PlainRow, TickBatch
 from bloompy.errors import UsageError
 from bloompy.ir.nodes import Rule, Scan
 from bloompy.lang.collection_comments import comment_of
@@ -51,9 +54,6 @@ _LOOKBACK_TICKS = 20
 
 One tick is not enough, because the row could have been inserted or sent earlier.
 """
-
-_MAX_ANCESTORS = 200
-"""A search through the derivations of a row visits at most this many facts."""
 
 
 class UndeliveredMessages(Protocol):
@@ -104,7 +104,7 @@ def why_not(
     search = WhyNotSearch(message_source or SingleNodeMessages())
     if (row := search.find_row(prover, collection, values, tick)) is not None:
         raise UsageError(f"{whole_row_text(prover, collection, row)} is there in tick {tick}", hint="ask why")
-    return search.explain_missing(prover, collection, values, tick, DEPTH)
+    return search.explain_missing(prover, collection, values, tick, DEPTH, events_until=tick)
 
 
 def attempt_in_tick(prover: Prover, rule: Rule, row: PlainRow, tick: int) -> Attempt:
@@ -124,6 +124,9 @@ class _Trial(NamedTuple):
         is_about_other_row: whether the rows that the rule has found would give another row than the wanted one.
         empty_scans: how many of the rule's loops lack a row, also after the clause that failed.
         is_circular: whether the row that the rule lacks is the wanted row itself.
+        question: the rule and the wanted values, if it makes sense to try the rule in another tick.
+        had_event: whether the rule had found an event before it failed.
+        refused_event: whether that event has values of the wanted row, and so is known to concern it.
     """
 
     attempt: Attempt
@@ -133,6 +136,9 @@ class _Trial(NamedTuple):
     is_about_other_row: bool = False
     empty_scans: int = 0
     is_circular: bool = False
+    question: tuple[Rule, dict[int, Any]] | None = None
+    had_event: bool = False
+    refused_event: bool = False
 
     @property
     def closeness(self) -> float:
@@ -150,6 +156,11 @@ def _lacked_input(trial: _Trial) -> bool:
         return False
     collection, _ = trial.missing
     return trial.prover.program.by_name[collection].kind == "input"
+
+
+def _last_tick_for(trial: _Trial, asked: Prover, asked_tick: int) -> int:
+    """Return the last tick of a trial's node that can explain why a row is missing in a tick of the asked node."""
+    return asked_tick if trial.prover is asked else trial.tick
 
 
 def _bare_pattern(prover: Prover, collection: str, values: Mapping[int, Any]) -> str:
@@ -181,15 +192,22 @@ class WhyNotSearch:
         """Return some row that has these values at the end of a tick, or None if there is none."""
         return next(iter(prover.replay.at(tick)[collection].find(dict(values))), None)
 
-    def explain_missing(self, prover: Prover, collection: str, values: dict[int, Any], tick: int, depth: int) -> WhyNot:
-        """Explain why a collection has no row with these values in a tick. The answer has at most `depth` levels."""
+    def explain_missing(
+        self, prover: Prover, collection: str, values: dict[int, Any], tick: int, depth: int, events_until: int = 0
+    ) -> WhyNot:
+        """Explain why a collection has no row with these values in a tick. The answer has at most `depth` levels.
+
+        A rule that lacks an event is also tried with its latest event up to the tick `events_until`. With 0, it is not.
+        """
         self.seen[_question_key(prover, collection, values, tick)] = None
-        reasons = list(_general_reasons(prover, collection, values, tick))
+        reasons = list(general_reasons(prover, collection, values, tick))
         trials = list(self._try_local_rules(prover, collection, values, tick))
         if prover.program.by_name[collection].kind in ("channel", "loopback"):
-            message_reasons, senders = self.message_source.undelivered(prover, collection, values, tick)
+            message_reasons, senders = self.message_source.undelivered(prover, collection, values, max(tick, events_until))
             reasons += message_reasons
             trials += self._try_senders(senders, prover, collection, _addressed_to(prover, collection, values))
+        if events_until:
+            trials = [self._with_latest_event(trial, _last_tick_for(trial, prover, events_until)) for trial in trials]
         # Sort the closest rules first. In a tie, a rule comes later if it lacks more rows, or a row of an input interface.
         # A missing input has no further explanation, whereas a missing message may have one.
         trials.sort(key=lambda trial: (-trial.closeness, max(1, trial.empty_scans), _lacked_input(trial)))
@@ -200,13 +218,15 @@ class WhyNotSearch:
                 break
             is_closest = trial.closeness == trials[0].closeness
             if depth > 1 and len(self.seen) < _MAX_QUESTIONS and is_closest:
-                attempts[i] = self._follow_up(trial, depth - 1)
+                # A rule that had an event needed the missing row in that very tick. Events of other ticks would not have helped it.
+                any_tick_helps = events_until and not trial.had_event
+                attempts[i] = self._follow_up(trial, depth - 1, _last_tick_for(trial, prover, events_until) if any_tick_helps else 0)
         pattern = _bare_pattern(prover, collection, values)
         label = pattern_text(prover.program, collection, values)
         comment = comment_of(prover.program.by_name[collection])
         return WhyNot(prover.node, tick, collection, pattern, tuple(reasons), tuple(attempts), label, comment)
 
-    def _follow_up(self, trial: _Trial, depth: int) -> Attempt:
+    def _follow_up(self, trial: _Trial, depth: int, events_until: int) -> Attempt:
         """Return the trial's attempt, with a nested answer about the row that it was missing.
 
         The attempt is returned unchanged if the question about that row cannot be asked, or was asked before.
@@ -223,11 +243,12 @@ class WhyNotSearch:
             if owner is None:
                 return attempt
             prover, tick = owner
+            events_until = tick if events_until else 0
         if _question_key(prover, collection, values, tick) in self.seen:
             return attempt
         if self.find_row(prover, collection, values, tick) is not None:
             return attempt
-        below = self.explain_missing(prover, collection, values, tick, depth)
+        below = self.explain_missing(prover, collection, values, tick, depth, events_until)
         return evolve(attempt, below=below)
 
     # -- attempts
@@ -258,7 +279,7 @@ class WhyNotSearch:
     def _closest_trial(self, prover: Prover, rule: Rule, values: dict[int, Any], tick: int, how: How, tick_count: int) -> _Trial:
         """Try a rule in up to `tick_count` ticks, going back from `tick`.
 
-        Return the trial that came closest to deriving the row. The latest tick wins a tie.
+        Return the trial that came closest to deriving the row. The latest tick wins a tie, and a refused event hides earlier ones.
         """
         where = {"rule": "", "next": "in the tick before", "message": f"in tick {tick} of {prover.node}"}[how]
         if obstacle := why_impossible(prover, rule, values):
@@ -266,6 +287,8 @@ class WhyNotSearch:
             return _Trial(attempt, prover, tick, None)
         closest = self._try_rule(prover, rule, values, tick, how, where)
         for earlier_tick in range(tick - 1, max(0, prover.replay.first - 1, tick - tick_count), -1):
+            if closest.refused_event:
+                break
             trial = self._try_rule(prover, rule, values, earlier_tick, how, f"in tick {earlier_tick} of {prover.node}")
             # The rule derived the row in this tick. Failures before that cannot explain why the row is missing now.
             if trial.attempt.reached >= 1:
@@ -273,6 +296,33 @@ class WhyNotSearch:
             if trial.closeness > closest.closeness:
                 closest = trial
         return closest
+
+    def _with_latest_event(self, trial: _Trial, until: int) -> _Trial:
+        """Return the trial of the same rule with its latest event up to the tick `until`, if that says more. Otherwise return `trial`."""
+        if trial.question is None or trial.attempt.reached >= 1:
+            return trial
+        rule, values = trial.question
+        prover = trial.prover
+        how = trial.attempt.how
+
+        def trial_in(tick: int) -> _Trial:
+            return self._try_rule(prover, rule, values, tick, how, f"in tick {tick} of {prover.node}")
+
+        if trial.tick < until:
+            # `<+` and `<~` act on a later tick, so the search has gone back by one. But no later tick follows a refused input.
+            latest = trial_in(until)
+            if latest.attempt.reached >= 1:
+                return _not_yet(latest) if how != "rule" and until == prover.replay.last else trial
+            if latest.closeness > trial.closeness or latest.refused_event or trial.tick < 1:
+                trial = latest
+        if trial.had_event or trial.missing is None or trial.missing[0] not in prover.event_collections:
+            return trial
+        event_tick = last_tick_with(prover, *trial.missing, until)
+        # If the row has existed since that event, the event does not explain why the row is missing now.
+        if not event_tick or event_tick <= last_tick_with(prover, rule.head, values, until):
+            return trial
+        with_event = trial_in(event_tick)
+        return with_event if with_event.closeness > trial.closeness and with_event.attempt.reached < 1 else trial
 
     def _try_rule(self, prover: Prover, rule: Rule, values: dict[int, Any], tick: int, how: How, where: str) -> _Trial:
         """Run a rule backwards in one tick, and report the binding that satisfied the most clauses.
@@ -283,7 +333,7 @@ class WhyNotSearch:
 
         def single_step_trial(subject: str, problem: str, reached: float = 0.0) -> _Trial:
             """Return a trial for a failure that none of the rule's clauses caused."""
-            return _Trial(Attempt(text, how, where, (Step(subject, problem, False),), reached), prover, tick, None)
+            return _Trial(Attempt(text, how, where, (Step(subject, problem, False),), reached), prover, tick, None, question=(rule, values))
 
         if tick < prover.replay.first:
             return single_step_trial("tick", "that tick is not recorded")
@@ -314,7 +364,20 @@ class WhyNotSearch:
         missing_text = _bare_pattern(prover, *missing) if missing is not None else ""
         attempt = Attempt(text, how, where, steps, reached, missing_text)
         is_circular = how == "rule" and missing == (rule.head, values)
-        return _Trial(attempt, prover, tick, missing, is_about_other_row, query.empty_scans(rows, values), is_circular)
+        passed = rule.query.body[: dead_end.depth]
+        event_scans = [clause for clause in passed if isinstance(clause, Scan) and clause.collection in prover.event_collections]
+        return _Trial(
+            attempt,
+            prover,
+            tick,
+            missing,
+            is_about_other_row,
+            query.empty_scans(rows, values),
+            is_circular,
+            question=(rule, values),
+            had_event=bool(event_scans),
+            refused_event=not is_about_other_row and any(query.is_narrowed(scan, values) for scan in event_scans),
+        )
 
     def _why_not_at_own_node(self, prover: Prover, rule: Rule, dead_end: DeadEnd, values: Mapping[int, Any], tick: int) -> str:
         """Say why a row is missing at its node, although the rule derives it from the rows of all nodes together.
@@ -335,10 +398,17 @@ class WhyNotSearch:
                 continue
             owner_prover, owner_tick = owner
             premise = owner_prover.fact(owner_tick, clause.collection, tuple(row))
-            for fact in graph(owner_prover, premise, _MAX_ANCESTORS).facts:
+            for fact in graph(owner_prover, premise, MAX_ANCESTORS).facts:
                 if fact.collection == rule.head and all(fact.row[i] == values.get(i) for i in schema.key_indexes):
                     return f"{premise.label} depends on {fact.label}, and no row may depend on itself"
         return "it follows from the rows of all nodes, but the messages have not arrived here"
+
+
+def _not_yet(trial: _Trial) -> _Trial:
+    """Return the trial of a rule that has just derived the row for a later tick."""
+    step = Step("the row", "it derives the row for a later tick, which has not run yet", False)
+    # Only the wait is missing, so this trial ranks above every rule that has failed, and below one whose row was already due.
+    return trial._replace(attempt=evolve(trial.attempt, steps=(step,), reached=math.nextafter(1.0, 0.0)))
 
 
 def _closest_dead_end(
@@ -364,141 +434,3 @@ def _addressed_to(prover: Prover, channel: str, values: dict[int, Any]) -> dict[
     """Return the values of a missing message. If they include no destination, add the address of the prover's node, or of its group."""
     address_column = prover.program.schemas[channel].address
     return values if address_column is None else {address_column: prover.replay.environment.me, **values}
-
-
-# --- reasons other than rules -----------------------------------------------------------------------------------
-
-
-def _general_reasons(prover: Prover, collection: str, values: Mapping[int, Any], tick: int) -> Iterator[str]:
-    """Yield the explanations for a missing row that do not require running a rule. `values` gives the row's values by column position."""
-    declared = prover.program.by_name[collection]
-    schema = declared.schema
-    if set(schema.key_indexes) <= set(values):
-        key = schema.key_of(tuple(values.get(i) for i in range(schema.width)))
-        other_row = prover.replay.at(tick)[collection].get(key)
-        if other_row is not None:
-            merge_remark = ", merged from all rows with this key" if schema.lattices else ""
-            yield f"this key has {whole_row_text(prover, collection, other_row)}{merge_remark}"
-    node_column = place_of(prover.program, collection)
-    if node_column is not None and values.get(node_column, prover.node) != prover.node:
-        yield f"such a row is stored at {value_text(values[node_column])}"
-    yield from _other_ticks(prover, collection, values, tick)
-    has_inserting_rule = any(rule.operator != "<-" for rule in prover.rules.get(collection, ()))
-    # The rules of an outer module may fill an input.
-    if declared.kind in ("periodic", "expired", "stdio") or (declared.kind == "input" and not has_inserting_rule):
-        yield {
-            "input": "it is filled only from outside, and nobody inserted such a row in this tick",
-            "periodic": "the timer did not fire like this in this tick",
-            "expired": "no such row expired in this tick",
-            "stdio": "nobody typed such a line",
-        }[declared.kind]
-    if not has_inserting_rule and declared.kind in ("table", "scratch", "output"):
-        ever_held = next(_matching_intervals(prover, collection, values, tick), None) is not None
-        if ever_held:
-            yield "no rule fills it"
-        elif prover.replay.first:
-            yield "no rule fills it, and nobody inserted such a row in the recorded ticks"
-        elif prover.incarnation > 1:
-            yield "no rule fills it, and nobody inserted such a row since the restart"
-        else:
-            yield "no rule fills it, and nobody ever inserted such a row"
-
-
-def _matching_intervals(prover: Prover, collection: str, values: Mapping[int, Any], tick: int) -> Iterator[TickInterval]:
-    """Yield the intervals in which a row with these values existed.
-
-    A history that is read from a recording may yield only the intervals near `tick`.
-    """
-    return prover.replay.timeline(collection).matching(prover.program.schemas[collection], values, tick)
-
-
-def _other_ticks(prover: Prover, collection: str, values: Mapping[int, Any], tick: int) -> Iterator[str]:
-    """Yield sentences about a matching row in other ticks: when it last existed, what removed it, and when it next appears."""
-    intervals = sorted(_matching_intervals(prover, collection, values, tick), key=lambda interval: interval.since)
-    earlier = [interval for interval in intervals if interval.until is not None and interval.until < tick]
-    if earlier:
-        latest = earlier[-1]
-        when = f"in tick {latest.until}" if latest.since == latest.until else f"from tick {latest.since} to tick {latest.until}"
-        yield f"{whole_row_text(prover, collection, latest.row)} was there {when}{_removal_text(prover, collection, latest)}"
-    if len(earlier) > 1:
-        yield f"and {counted(len(earlier) - 1, 'time')} before that"
-    later = [interval for interval in intervals if interval.since > tick]
-    if later:
-        yield f"it appears later, in tick {later[0].since}"
-
-
-def _removal_text(prover: Prover, collection: str, interval: TickInterval) -> str:
-    """Return a phrase that says why a row disappeared, such as ", then it was deleted from outside".
-
-    The cause can be found for tables, and for views that span several nodes. Return "" for other collections, or if the cause is not known.
-    """
-    is_table = prover.program.by_name[collection].kind == "table"
-    if place_of(prover.program, collection) is not None and not is_table:
-        return _view_removal_text(prover, collection, interval)
-    if not is_table or interval.until is None:
-        return ""
-    if interval.until < prover.replay.first:
-        return ""
-    tick = interval.until + 1
-    schema = prover.program.schemas[collection]
-    deletion = next(prover.deletions(tick, collection, interval.row), None)
-    if deletion is not None:
-        rule, match = deletion
-        text = prover.rule(rule)
-        triggers = [whole_row_text(prover, name, row) for name, row in match.reads.rows if name != collection]
-        because = f" for {', '.join(triggers[:MAX_LISTED_ROWS])}" if triggers else ""
-        return f", then {text.label}, {text.short_place}, deleted it{because}"
-    key = schema.key_of(interval.row)
-    change = prover.batch(tick).changes.get(collection, {}).get(key)
-    if isinstance(change, Expiry):
-        return f", then it expired at {time_text(prover.world.time(prover, tick))}"
-    if change is not None and any(operation == "delete" for operation, _ in change.operations):
-        return ", then it was deleted from outside"
-    new_row = prover.replay.at(tick)[collection].get(key)
-    if new_row is not None:
-        return f", then {whole_row_text(prover, collection, new_row)} replaced it"
-    return ""
-
-
-def _view_removal_text(prover: Prover, collection: str, interval: TickInterval) -> str:
-    """Return a phrase that says why a row disappeared from a multi-node view, or "" if no cause is found.
-
-    The search follows the premises that have also disappeared. It stops at a row that was removed from a table, or at a node that went
-    down.
-    """
-    assert interval.until is not None
-    fact = prover.fact(interval.until, collection, interval.row)
-    removal_tick = interval.until + 1
-    for _ in range(_MAX_ANCESTORS):
-        fact_prover = prover.world.prover(fact.node, fact.incarnation)
-        premises = (premise for derivation in derivations(fact_prover, fact) for premise in derivation.premises)
-        lost = next(filter(None, (_lost_premise(prover, removal_tick, premise) for premise in premises)), None)
-        if lost is None:
-            return ""
-        fact, owner, premise_interval = lost
-        if owner is None or premise_interval is None:
-            return f", while {fact.node} had {fact.label}, then {fact.node} went down"
-        if owner.program.by_name[fact.collection].kind == "table":
-            return f", while {fact.node} had {fact.label}{_removal_text(owner, fact.collection, premise_interval)}"
-    return ""
-
-
-def _lost_premise(prover: Prover, tick: int, premise: Fact) -> tuple[Fact, Prover | None, TickInterval | None] | None:
-    """Check whether a premise has disappeared by the time of the prover's `tick`.
-
-    The premise may be at another node. Return None if it still exists.
-
-    If it is gone, return three values: the premise as of its last tick, its node's prover, and the interval in which it existed.
-    If the node is down or has restarted, return `(premise, None, None)`.
-    """
-    owner_and_tick = prover.world.at(premise.node, prover, tick)
-    if owner_and_tick is None:
-        return premise, None, None
-    owner, owner_tick = owner_and_tick
-    if owner.incarnation != premise.incarnation:
-        return premise, None, None
-    key = owner.program.schemas[premise.collection].key_of(premise.row)
-    interval = owner.replay.timeline(premise.collection).interval_at(key, premise.tick)
-    if interval is None or interval.until is None or interval.until >= owner_tick:
-        return None
-    return owner.fact(interval.until, premise.collection, premise.row), owner, interval

@@ -183,7 +183,7 @@ def test_an_assert_begins_with_the_row_that_is_missing_and_the_late_message() ->
     assert head(story)[:2] == ["assert", '"pen" in b.shelf']
     [lack] = story.missing_rows
     assert (lack.node, lack.text) == ("b", "shelf(item='pen', count=_)")
-    assert "told(to='b', item='pen', count=2) from a would have added it, but was still in flight, sent at 0 s" in lack.why_not
+    assert "a sent told(to='b', item='pen', count=2) at 0 s, and it was still in flight" in lack.why_not
 
 
 def test_the_first_click_of_the_tour_tells_the_truth() -> None:
