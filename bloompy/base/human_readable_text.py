@@ -7,10 +7,18 @@ from collections.abc import Iterable
 _EXACT_CHARACTERS = 16
 """A float is shown exactly if its `repr` is shorter than this. Any other float is rounded to 12 significant digits."""
 
+LONG_AGO_S = -1_000_003_217
+"""The time that the model checker gives to a deadline that has passed. It is not round, so that no program has it as a value of its own."""
+
 
 def counted(count: int, noun: str, several: str = "") -> str:
     """Return a count with its noun, such as "1 event" or "2,000 events". Pass an irregular plural as `several`."""
     return f"{count:,} {noun if count == 1 else several or noun + 's'}"
+
+
+def is_long_ago(value: object) -> bool:
+    """Return whether a value is `LONG_AGO_S`, which texts show as "long ago"."""
+    return type(value) in (int, float) and value == LONG_AGO_S
 
 
 def float_text(value: float) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
 
 from attrs import define, field
 
@@ -11,11 +12,13 @@ from bloompy.base.markup import result_cards
 from bloompy.checker.checks.assumption_summary import assumption_sentence
 from bloompy.checker.checks.coverage_summary import coverage_sentence, unexpired_phrases
 from bloompy.checker.checks.state_reader import StateReader
+from bloompy.checker.checks.timeout_notes import TimeoutGaps, limit_advice, timeout_gaps
 from bloompy.checker.checks.unmodeled_features import unmodeled_features
 from bloompy.checker.description.model import ModelDescription
 from bloompy.checker.description.properties import LIVENESS_KINDS
 from bloompy.checker.description.view import View
 from bloompy.checker.reports.counterexample import Counterexample, build_counterexample
+from bloompy.checker.reports.shown_state import ShownView
 from bloompy.checker.search.vacuity import checks_only_errors
 from bloompy.checker.semantics.state import Failure, Run, State
 from bloompy.checker.semantics.state_space import StateSpace
@@ -34,7 +37,7 @@ class Exploration:
         depth: the number of steps to the farthest state.
         ends: the number of states after which nothing can happen, except a fault.
         ticks: how many different ticks were evaluated.
-        complete: whether the search visited all states.
+        complete: whether the search visited all states of the model. The summary names the timeouts that could not end in them.
         reduced: whether the search used partial-order reduction, which skips message orders that make no difference.
         counterexample: the first failure, or None.
         missed: the name of each `sometimes` that was never true.
@@ -102,7 +105,7 @@ class Exploration:
             message = "; ".join([message, *self._describe_proof()])
             raise IncompleteExploration(message, hint="make the model smaller, or raise max_states or limit_s")
         if self.missed:
-            raise NeverReached(self.missed, 1)
+            raise self._never_reached(self.missed)
         if self.unchecked:
             raise self.unchecked[0]
         assert self._space is not None
@@ -111,14 +114,14 @@ class Exploration:
             warn_doubtful("the model has no property and no invariant, so the search only looked for errors in ticks", hint=hint)
 
     def views(self) -> Iterator[View]:
-        """Return all states, in the order in which the search found them."""
+        """Return all states, in the order in which the search found them. Print or display a state to see its rows."""
         assert self._space is not None
-        return map(StateReader(self._space).view, self._all)
+        return map(partial(ShownView, self._space, StateReader(self._space)), self._all)
 
     def ended(self) -> Iterator[View]:
         """Return the states after which nothing can happen, except a fault."""
         assert self._space is not None
-        return map(StateReader(self._space).view, (self._all[index] for index in self._terminal))
+        return map(partial(ShownView, self._space, StateReader(self._space)), (self._all[index] for index in self._terminal))
 
     def example(self, name: str) -> Counterexample:
         """Return a run in which a `sometimes` becomes true. It has a report and a page, like a counterexample.
@@ -132,7 +135,7 @@ class Exploration:
         """
         assert self._space is not None
         if name in self.missed:
-            raise NeverReached((name,), 1)
+            raise self._never_reached((name,))
         if name not in self._examples:
             names = [repr(other) for other in (*self._examples, *self.missed)]
             hint = did_you_mean(repr(name), names, f"there are {', '.join(names)}" if names else "add one with model.sometimes(…)")
@@ -140,8 +143,17 @@ class Exploration:
         prop = next(prop for prop in self.model.properties if prop.name == name)
         return build_counterexample(self._space, Failure(f"{name}: it is true after these steps", self._examples[name], prop))
 
+    def _never_reached(self, names: Sequence[str]) -> NeverReached:
+        """Return the error for each `sometimes` with one of these names."""
+        remedy = "add inputs or faults that lead there, or correct the condition"
+        gaps = self._timeout_gaps()
+        return NeverReached(names, 1, hint=f"it may need a timeout; {gaps}. Otherwise {remedy}" if gaps.phrases else remedy)
+
+    def _timeout_gaps(self) -> TimeoutGaps:
+        return TimeoutGaps() if self._space is None else timeout_gaps(self._space, self.complete)
+
     def _describe_proof(self) -> Iterator[str]:
-        """Yield the phrases that say what an incomplete search has proved, and what it has only tried."""
+        """Yield the phrases that say what an incomplete search has proved, what it has only tried, and what may help."""
         if self.complete or self.counterexample is not None:
             return
         if self.proved_depth is not None:
@@ -150,6 +162,8 @@ class Exploration:
             yield f"only tried beyond that, in {counted(self.walks, 'random walk')} of up to {counted(self.longest_walk, 'step')}"
         if goals := [prop.title for prop in self.model.properties if prop.kind in LIVENESS_KINDS]:
             yield f"nothing proved about {', '.join(goals)}"
+        if self._space is not None and (advice := limit_advice(self._space)):
+            yield advice
 
     def _describe_limits(self) -> Iterator[str]:
         """Yield a phrase for each limit that kept the search from trying something: the end of time, and the limits of `within`."""
@@ -160,9 +174,9 @@ class Exploration:
                 yield f"{counted(states, 'state')} outside {name!r} not explored further"
 
     def _describe_unmodeled(self) -> Iterator[str]:
-        """Yield a phrase for each feature that the programs use, but the model leaves out."""
+        """Yield a phrase for each feature that the programs use, but the model leaves out, apart from timeouts."""
         if self._space is not None:
-            yield from (feature.summary for feature in unmodeled_features(self._space))
+            yield from (feature.summary for feature in unmodeled_features(self._space) if not feature.stops_timeouts)
 
     def __bool__(self) -> bool:
         """Return True, as any object does. `assert model.explore()` therefore cannot fail, so this warns if the result is not `ok`."""
@@ -185,6 +199,8 @@ class Exploration:
             headline = "\n".join([f"no failure in {states}, but the model checked too little", *gaps])
         else:
             headline = f"no failure in {'a reduced search of' if self.reduced else 'all'} {states}"
+            if self._timeout_gaps().phrases:
+                headline += ", but some timeouts could not end"
         sentences = [] if self._space is None else [self.assumptions, self.coverage]
         return result_cards.card("passed" if self.ok else "undecided", headline, result_cards.remarks(summary, *sentences))
 
@@ -195,8 +211,9 @@ class Exploration:
 
     def _summary(self) -> str:
         """Return the counts and limits of the search, in one line."""
+        gaps = self._timeout_gaps()
         if self.complete:
-            completeness = ""
+            completeness = "complete except for timeouts" if gaps.phrases else ""
         elif self.counterexample is None:
             completeness = "incomplete"
         else:
@@ -211,7 +228,9 @@ class Exploration:
             f"never reached: {', '.join(self.missed)}" if self.missed else "",
             *(error.message for error in self.unchecked),
             *self._describe_limits(),
+            *gaps.phrases,
             *self._describe_unmodeled(),
+            gaps.advice,
             *self._remarks,
         ]
         return "; ".join(part for part in parts if part)

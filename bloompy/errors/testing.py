@@ -105,12 +105,12 @@ class NeverReached(BloomError):
     code = "BLM521"
     names: tuple[str, ...]
 
-    def __init__(self, names: Sequence[str], runs: int) -> None:
+    def __init__(self, names: Sequence[str], runs: int, *, hint: str = "") -> None:
         self.names = tuple(names)
         names_text = ", ".join(map(repr, self.names))
         super().__init__(
             f"{counted(runs, 'run')} never reached sometimes({names_text})",
-            hint="make more runs, choose faults or operations that lead there, or correct the condition",
+            hint=hint or "make more runs, choose faults or operations that lead there, or correct the condition",
         )
 
 

@@ -111,6 +111,8 @@ class ExhaustiveRun:
         exploration.raise_if_failed()
         if states is not None and exploration.states != states:
             raise StatesMiscounted(f"the model has {counted(exploration.states, 'state')}, not {states:,}", hint=str(exploration))
+        if (gaps := exploration._timeout_gaps()).phrases:
+            session.covered(f"The search is complete except for timeouts; {gaps}.")
         session.covered(exploration.assumptions)
         session.covered(exploration.coverage)
 
@@ -152,7 +154,8 @@ class ExhaustiveRun:
                 report = evolve(counterexample.report(), origin=origin, test=self.name, call="", under_pytest=session.under_pytest)
             except Exception:  # This error has a note that says why there is no report.
                 return counterexample.as_error()
-            report = evolve(report, page=session.show_counterexample(counterexample, report))
+            # The error lists the steps, so the diagram would tell the run a second time.
+            report = evolve(report, diagram="", page=session.show_counterexample(counterexample, report))
         error = counterexample._own_error() or CounterexampleFound(counterexample.what, counterexample)
         setattr(error, failure_report.REPORT, report)
         if not session.under_pytest:

@@ -53,7 +53,7 @@ def test_the_report_names_a_page_and_a_token_that_is_replayed_before_and_after_a
     result = run()
     result.stdout.fnmatch_lines([
         "*CounterexampleFound: * small: it does not hold", "  1. a gets say(n=500)*", "*bloompy: a failing run*", "the search found a failing run after *",
-        "what it takes:", "what happens:", "why:", "  heard(n=500), *", "at the end:", "  b: heard(n=500)", "again:", "as a page: *",
+        "what it takes:", "why:", "  heard(n=500), *", "at the end:", "  b: heard(n=500)", "again:", "as a page: *",
     ])
     output = result.stdout.str()
     assert (output.count("\nwhy:"), "exhaustive_runs.py" in output) == (1, False)

@@ -6,4 +6,5 @@ Begin with `property_checker.py`.
 - `cluster_invariants.py`, `history_checker.py`, `goals.py` and `fairness.py` handle one kind of property each.
 - `checked_run.py` checks one run step by step, for walks and replays.
 - `unmodeled_features.py`, `assumption_summary.py` and `coverage_summary.py` say what never happens in a model.
+- `timeout_notes.py` and `late_timeouts.py` name the timeouts that could not end.
 """

@@ -41,8 +41,12 @@ def _time(space: StateSpace) -> str:
     """Return a phrase that says how time passes."""
     timing = space.timing
     if timing is None:
-        firings = [f"{counted(times, 'firing')} of {timer}" for timer, times in limited_timers(space).items()]
-        time = "timeouts that end at any moment" if any(automaton.timeouts.chosen for automaton in space.automata) else "no passing of time"
+        tables = {table for automaton in space.automata for table in automaton.timeouts.chosen}
+        firings = [
+            f"{counted(times, 'timeout')} in {name}" if name in tables else f"{counted(times, 'firing')} of {name}"
+            for name, times in limited_timers(space).items()
+        ]
+        time = "timeouts that end at any moment" if tables else "no passing of time"
         return f"{time}, with at most {' and '.join(firings)} at a node" if firings else time
     end = "without end" if timing.until is None else f"until {timing.seconds(timing.until):g} s"
     if timing.skew is None:

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 
 from bloompy.analysis.repeated_statements import round_remarks
 from bloompy.base.human_readable_text import counted, short_place
+from bloompy.checker.checks.late_timeouts import expired_tables
 from bloompy.checker.description.stimuli import ExternalInput
 from bloompy.checker.semantics.node_automaton import NodeAutomaton
 from bloompy.checker.semantics.state import CRASHES, DUPLICATION, LOSS
@@ -122,8 +123,7 @@ def unexpired_phrases(space: StateSpace) -> Iterator[str]:
         return
     unexpired = []
     for automaton in space.automata:
-        # A local state without ticks may never have been reached, because its step of time had to wait for a message.
-        expired = {table for local in automaton.local_states if local.transitions for table, _ in local.time.expiring()}
+        expired = expired_tables(automaton.local_states)
         unexpired += [f"{automaton.address}.{table}" for table in lifetimes_s(automaton.instance) if table not in expired]
     if unexpired:
         yield f"no row expired in {', '.join(unexpired)}"

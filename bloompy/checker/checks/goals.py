@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bloompy.checker.checks.state_reader import CachedPredicate
-from bloompy.checker.checks.unmodeled_features import stopped_timers
+from bloompy.checker.checks.timeout_notes import stuck_run_notes
 from bloompy.checker.description.properties import Property, beginning
 from bloompy.checker.description.stimuli import ExternalInput
 from bloompy.checker.semantics.state import Failure, Run, State
@@ -42,12 +42,13 @@ class Goal:
 
     def too_late(self, run: Run, steps_to_cause: int) -> Failure:
         """Return the failure for a run at whose end the deadline has passed. The cause is true after the first `steps_to_cause` steps."""
-        notes = (f"the time counts from step {steps_to_cause}, after which the cause is true",) if steps_to_cause else ()
-        return Failure(f"{self.prop.name}: it may take more than {self.prop.within_s:g} s", run, self.prop, notes=notes)
+        notes = [f"the time counts from step {steps_to_cause}, after which the cause is true"] if steps_to_cause else []
+        notes += stuck_run_notes(self._space, run.states[-1])
+        return Failure(f"{self.prop.name}: it may take more than {self.prop.within_s:g} s", run, self.prop, notes=tuple(notes))
 
     def never(self, run: Run, loop: int) -> Failure:
         """Return the failure for a run that can fairly repeat its steps after the first `loop` ones. At its end, the effect is false."""
-        notes = [*stopped_timers(self._space, run.states[-1]), *self._endless_input_notes(run, loop)]
+        notes = [*stuck_run_notes(self._space, run.states[-1], run.steps[loop:]), *self._endless_input_notes(run, loop)]
         if not self.must_last:
             finding = "it may never happen"
         elif true_after := [number for number, state in enumerate(run.states) if number > loop and self.is_effect(state)]:

@@ -9,20 +9,18 @@ from collections.abc import Callable
 
 from attrs import frozen
 
-from bloompy.checker.checks.cluster_invariants import ClusterInvariantChecker
+from bloompy.checker.checks.cluster_invariants import ClusterInvariantChecker, invariants_of
 from bloompy.checker.checks.goals import Goal
 from bloompy.checker.checks.history_checker import HistoryChecker
 from bloompy.checker.checks.state_reader import CachedPredicate, ReadSet
-from bloompy.checker.checks.unmodeled_features import stopped_timers
+from bloompy.checker.checks.timeout_notes import stuck_run_notes
 from bloompy.checker.description.callback_errors import CallbackError
 from bloompy.checker.description.message_numbering import Undeliverable
 from bloompy.checker.description.properties import LIVENESS_KINDS, Property, PropertyKind
-from bloompy.checker.semantics.node_automaton import NodeAutomaton
 from bloompy.checker.semantics.state import Failure, Run, State
 from bloompy.checker.semantics.state_space import StateSpace
 from bloompy.errors.rule_notes import rule_lines
 from bloompy.lang.value_guards.tuple_fields import LOST_NAMES_HINT
-from bloompy.program import Bloom
 
 
 @frozen
@@ -77,15 +75,7 @@ class PropertyChecker:
         self.has_step_properties = bool(self._every_step)
         self.histories = HistoryChecker(space, of_kind("every_history"))
         self.examples: dict[str, Run] = {}
-        automata_by_class: dict[type[Bloom], list[NodeAutomaton]] = {}
-        for member, automaton in zip(model.members, space.automata, strict=True):
-            automata_by_class.setdefault(member.program_class, []).append(automaton)
-        # The cluster invariants of a class get their params from the first node that runs this class.
-        self._invariant_checkers = [
-            ClusterInvariantChecker(space, model.members[automata[0].number].make(), automata)
-            for program_class, automata in automata_by_class.items()
-            if program_class.cluster_ir.rules
-        ]
+        self._invariant_checkers = [ClusterInvariantChecker(space, invariants) for invariants in invariants_of(space)]
 
     def read_sets(self) -> list[ReadSet]:
         """Return what `check_state`, `check_step` and `exceeded_limits` have read so far. A `sometimes` counts only until it is true."""
@@ -122,7 +112,7 @@ class PropertyChecker:
         """Check the `at_end` properties in a final state. Return the first violation, or None."""
         for prop, is_true in self._at_end:
             if not is_true(state):
-                notes = tuple(stopped_timers(self._space, state))
+                notes = tuple(stuck_run_notes(self._space, state))
                 return Violation(f"{prop.name}: it does not hold, and nothing more can happen", prop, notes)
         return None
 

@@ -3,29 +3,25 @@
 These features are timers, the expiry of rows, the clock, random numbers, lost writes, dead letters, and the orders of many rows.
 
 The search cannot find a bug that needs such a feature, so its result lists them.
-A correct protocol can also look stuck because the model has stopped a timer. `stopped_timers` adds a note to such a counterexample.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 
 from attrs import frozen
 
-from bloompy.analysis.dependencies import references
+from bloompy.analysis.dependencies import expressions, references
 from bloompy.analysis.time_columns import other_clock_tests, time_columns
 from bloompy.analysis.transient_collections import reads
 from bloompy.checker.description.stimuli import TimerFiring
-from bloompy.checker.semantics.local_state import LocalState
 from bloompy.checker.semantics.node_automaton import NodeAutomaton
-from bloompy.checker.semantics.state import State
 from bloompy.checker.semantics.state_space import StateSpace
 from bloompy.checker.semantics.timing import NUMBER_COLUMN, TIME_COLUMN, lifetimes_s, timer_columns
+from bloompy.ir.nodes import Expression, Field, Python, RowVariable
 
-TIME_FEATURES = ("no timers", "no expiry", "no clock")
-"""The names of the features that a model leaves out unless it has an `until_s`."""
-
-_LET_TIME_PASS = "add model.timeouts(), or let time pass, as in Model(until_s=5)"
+GIVE_UNTIL = "let time pass, as in Model(until_s=5)"
+"""The remedy for a use of the clock that `Model.timeouts` does not cover."""
 
 
 @frozen
@@ -37,19 +33,21 @@ class UnmodeledFeature:
         summary: the text that the first line of the result shows.
         remedy: advice on how to test the feature.
         is_doubtful: whether the search warns about the feature. It is False if the author of the model clearly chose this limit.
+        stops_timeouts: whether some timeout of a program cannot end without the feature.
     """
 
     name: str
     summary: str
     remedy: str
     is_doubtful: bool = True
+    stops_timeouts: bool = False
 
 
 def unmodeled_features(space: StateSpace) -> Iterator[UnmodeledFeature]:
     """Yield each feature that a model leaves out, although its programs use this feature."""
     automata = space.automata
     if space.timing is None:
-        yield from _unmodeled_time(automata)
+        yield from _unmodeled_time(space)
     crashing = {node for crashes in space.model.crashes for node in crashes.nodes}
     # `forgets` is true for a program with delayed tables or early channels. A real crash can lose its last writes.
     if may_lose_writes := [automaton.address for automaton in automata if automaton.number in crashing and automaton.program.forgets]:
@@ -71,28 +69,72 @@ def untried_orders(space: StateSpace) -> str:
     return f"only some orders of the rows of {', '.join(names)}" if names else ""
 
 
-def _unmodeled_time(automata: Sequence[NodeAutomaton]) -> Iterator[UnmodeledFeature]:
-    """Yield the timers, soft tables and clocks that the rules use, for a model in which no time passes."""
-    idle_timers = [
-        (automaton.address, timer) for automaton in automata for timer in used_timers(automaton) if timer not in automaton.staged
-    ]
-    if idle_timers:
-        names = ", ".join(f"{address}.{timer}" for address, timer in idle_timers)
-        yield UnmodeledFeature("no timers", f"timers that never fire: {names}", f"let each fire, as in model.timer{idle_timers[0]!r}")
-    soft = [(automaton, table) for automaton in automata for table in lifetimes_s(automaton.instance)]
-    if soft_tables := [f"{automaton.address}.{table}" for automaton, table in soft if table not in automaton.timeouts.chosen]:
-        yield UnmodeledFeature("no expiry", f"soft tables that never expire: {', '.join(soft_tables)}", _LET_TIME_PASS)
-    if clocks := [f"{automaton.address} ({behaviour})" for automaton in automata if (behaviour := _clock_behaviour(automaton))]:
-        has_timeouts = any(automaton.timeouts.chosen for automaton in automata)
-        is_covered = has_timeouts and all(_covers_clock(automaton) for automaton in automata if _clock_behaviour(automaton))
-        remedy = "let time pass, as in Model(until_s=5)" if has_timeouts else _LET_TIME_PASS
-        yield UnmodeledFeature("no clock", f"clocks that do not show the time: {', '.join(clocks)}", remedy, not is_covered)
+def _unmodeled_time(space: StateSpace) -> Iterator[UnmodeledFeature]:
+    """Yield the timers, soft tables, deadlines and clocks that the rules use, for a model in which no time passes."""
+    automata = space.automata
+    for name, phrase, find in (
+        ("no timers", "timers that never fire", _idle_timers),
+        ("no expiry", "soft tables that never expire", _idle_soft_tables),
+        ("no clock", "deadlines that may never pass", _idle_deadlines),
+    ):
+        if names := [f"{automaton.address}.{collection}" for automaton in automata for collection in find(automaton)]:
+            # If only idle timers show the time to a deadline, the warning about these timers is enough.
+            is_doubtful = name != "no clock" or any(clock_behaviour(automaton) for automaton in automata if find(automaton))
+            yield UnmodeledFeature(name, f"{phrase}: {', '.join(names)}", f"add {timeouts_call(space)}", is_doubtful, stops_timeouts=True)
+    readers = [automaton for automaton in automata if clock_behaviour(automaton)]
+    if unserved := [automaton for automaton in readers if timeless_conditions(automaton) or not time_columns(automaton.program)]:
+        clocks = ", ".join(f"{automaton.address} ({clock_behaviour(automaton)})" for automaton in unserved)
+        conditions = ", ".join(dict.fromkeys(name for automaton in unserved for name in timeless_conditions(automaton)))
+        summary = f"clocks that do not show the time: {clocks}" + (f", which matters to {conditions}" if conditions else "")
+        yield UnmodeledFeature("no clock", summary, GIVE_UNTIL, stops_timeouts=bool(conditions))
 
 
-def _covers_clock(automaton: NodeAutomaton) -> bool:
-    """Return whether a node has deadlines, all of which may pass, and no other condition on its clock."""
-    columns = time_columns(automaton.program)
-    return bool(columns) and set(columns) <= set(automaton.timeouts.chosen) and not other_clock_tests(automaton.program)
+def leaves_out_time(space: StateSpace) -> bool:
+    """Return whether real timers and clocks could make a difference to a model, and its `allow=` does not accept that."""
+    if space.timing is not None:
+        return False
+    uses = {"no timers": _idle_timers, "no expiry": _idle_soft_tables, "no clock": clock_behaviour}
+    return any(find(automaton) for name, find in uses.items() if name not in space.model.allow for automaton in space.automata)
+
+
+def timeouts_call(space: StateSpace) -> str:
+    """Return the call that lets the remaining timeouts end. It names their nodes if the model has chosen some timeouts already."""
+    if not any(automaton.timeouts.chosen for automaton in space.automata):
+        return "model.timeouts()"
+    lacking = [node.address for node in space.automata if _idle_timers(node) or _idle_soft_tables(node) or _idle_deadlines(node)]
+    return f"model.timeouts({', '.join(map(repr, lacking))})"
+
+
+def _idle_timers(automaton: NodeAutomaton) -> list[str]:
+    return [timer for timer in used_timers(automaton) if timer not in automaton.staged]
+
+
+def _idle_soft_tables(automaton: NodeAutomaton) -> list[str]:
+    return [table for table in lifetimes_s(automaton.instance) if table not in automaton.timeouts.chosen]
+
+
+def _idle_deadlines(automaton: NodeAutomaton) -> list[str]:
+    return [table for table in time_columns(automaton.program) if table not in automaton.timeouts.chosen]
+
+
+def timeless_conditions(automaton: NodeAutomaton) -> list[str]:
+    """Return the names of the rules that may wait for a time in a way that `Model.timeouts` does not understand."""
+    if not clock_behaviour(automaton):
+        return []
+    program = automaton.program
+    # A timer without a limit always has the firing number 1.
+    endless = [stimulus.collection for stimulus in automaton.inputs if type(stimulus) is TimerFiring and stimulus.times is None]
+    counting = [rule.label for rule in program.rules if any(_computes_with_number(node, endless) for node in expressions(rule.query))]
+    return sorted({*other_clock_tests(program), *counting})
+
+
+def _computes_with_number(node: Expression, timers: list[str]) -> bool:
+    """Return whether the number of a firing is an operand of an expression, as in `b.no > 30` or `b.no - r.since`."""
+    for part in node.parts if isinstance(node, Python) else ():
+        match part:
+            case Field(RowVariable(_, timer), _, index) if timer in timers and index == NUMBER_COLUMN:
+                return True
+    return False
 
 
 def limited_timers(space: StateSpace) -> dict[str, int]:
@@ -103,44 +145,6 @@ def limited_timers(space: StateSpace) -> dict[str, int]:
             if isinstance(stimulus, TimerFiring) and stimulus.times is not None:
                 limits[stimulus.collection] = max(stimulus.times, limits.get(stimulus.collection, 0))
     return limits
-
-
-def stopped_timers(space: StateSpace, state: State) -> Iterator[str]:
-    """Yield a note for each timer that cannot fire in a state, although a firing could change something."""
-    for automaton in space.automata:
-        local = space.local(state, automaton.number)
-        if not local.up or space.timing is not None:
-            continue
-        yield from _open_timeouts(automaton, local)
-        for timer in used_timers(automaton):
-            firings = _firings(automaton, timer)
-            if not all(automaton.limits.remaining(local.left, firing.no) == 0 for firing in firings):
-                continue
-            count = sum(firing.times or 0 for firing in firings)
-            # If the rules read the clock or the timer's row, a later firing may change something although the next firing does not.
-            depends_on_time = _clock_behaviour(automaton) or timer_columns(automaton.program, timer)
-            if not (depends_on_time or automaton.would_react(local, timer, count + 1)):
-                continue
-            name = f"{automaton.address}.{timer}"
-            if firings:
-                yield f"the timer {name} has used up its times={count}. If more firings would help, raise the limit or write times=None"
-            else:
-                yield f"the timer {name} never fires in this model. If a firing would help, add model.timer{(automaton.address, timer)!r}"
-
-
-def _open_timeouts(automaton: NodeAutomaton, local: LocalState) -> Iterator[str]:
-    """Yield a note for each table with a timeout that has not ended, and one for the other conditions on the clock."""
-    for table in automaton.timeouts.tables:
-        if automaton.timeouts.waits(local.program_state, table):
-            name = f"{automaton.address}.{table}"
-            if not (firings := _firings(automaton, table)):
-                yield f"no time passes in this model, so nothing in {name} times out. If a timeout would help, add model.timeouts()"
-            elif all(automaton.limits.remaining(local.left, firing.no) == 0 for firing in firings):
-                yield f"the timeouts in {name} have used up their times=. If more would help, raise the limit"
-            else:
-                yield f"a timeout in {name} starts again and again. If its length or the age of messages matters, give until_s and delay_s"
-    if labels := other_clock_tests(automaton.program):
-        yield f"the clock of {automaton.address} does not show the time to {', '.join(labels)}. If that would help, give until_s"
 
 
 def used_timers(automaton: NodeAutomaton) -> list[str]:
@@ -155,12 +159,7 @@ def _read_names(automaton: NodeAutomaton) -> set[str]:
     return {reference.collection for rule in program.rules for reference in references(rule, program.schemas)}
 
 
-def _firings(automaton: NodeAutomaton, timer: str) -> list[TimerFiring]:
-    """Return the firings that the model allows for a timer: one item for each call of `Model.timer`."""
-    return [stimulus for stimulus in automaton.inputs if isinstance(stimulus, TimerFiring) and stimulus.collection == timer]
-
-
-def _clock_behaviour(automaton: NodeAutomaton) -> str:
+def clock_behaviour(automaton: NodeAutomaton) -> str:
     """Return a phrase for how the clock of a node behaves in the model. Return "" if the rules of the node do not read the time."""
     firings = [stimulus for stimulus in automaton.inputs if type(stimulus) is TimerFiring]
     reads_time = reads(automaton.program, "now")

@@ -15,9 +15,11 @@ from bloompy.base.markup.row_format import key_text, row_changes, row_text
 from bloompy.base.markup.value_format import value_text
 from bloompy.base.notebook_cells import print_as_text, shows_html
 from bloompy.checker.checks.state_reader import StateReader
+from bloompy.checker.checks.timeout_notes import early_timeout_notes
 from bloompy.checker.description.properties import Property
-from bloompy.checker.description.stimuli import ExternalInput, RowTimeout
+from bloompy.checker.description.stimuli import ExternalInput
 from bloompy.checker.description.view import View
+from bloompy.checker.reports.shown_state import ShownView
 from bloompy.checker.semantics.state import FAULTS, Action, Failure, Run, State
 from bloompy.checker.semantics.state_space import StateSpace
 from bloompy.engine.input_checks import key_and_row
@@ -158,8 +160,8 @@ class Counterexample:
     def _explain(self, error: BaseException) -> None:
         """Add one note to the error of this run: the report, or why there is none."""
         try:
-            # The message has the headline already.
-            self._add_report(error, evolve(self.report(), origin=f"a run of {counted(len(self), 'step')} fails"), gap="\n")
+            # The message has the headline and the steps already.
+            self._add_report(error, evolve(self.report(), origin=f"a run of {counted(len(self), 'step')} fails", diagram=""), gap="\n")
         except Exception as problem:  # The report runs the user's rules and predicates again. Their errors must not hide the failure.
             error.add_note(_no_report_text(problem))
 
@@ -270,13 +272,12 @@ def build_counterexample(space: StateSpace, failure: Failure) -> Counterexample:
             text = f"it is {space.timing.seconds(clocks[action.node]):g} s{place}"
         else:
             text = _describe_step(space, action, before, after)
-        steps.append(StepTaken(action, text, reader.view(after or before or space.before_start)))
+        steps.append(StepTaken(action, text, ShownView(space, reader, after or before or space.before_start)))
         before = after
     states_before = tuple(failure.run.states[: len(steps)])
     notes = (*(f"before step 1, {text}" for text in _special_starts(space, failure.run).values()), *failure.notes)
-    taken = (space.automata[action.node].inputs[-1 - no] for action, _ in failure.run.steps for no in action.stimuli if no < 0)
-    if not failure.is_example and any(isinstance(stimulus, RowTimeout) for stimulus in taken):
-        notes += ("a timeout may end at any moment here. If the protocol relies on its length, as a lease does, give until_s and delay_s",)
+    if not failure.is_example:
+        notes += tuple(early_timeout_notes(space, failure.run.steps))
     return Counterexample(failure.what, tuple(steps), failure.loop, space, states_before, notes, failure=failure)
 
 

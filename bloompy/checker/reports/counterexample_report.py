@@ -2,18 +2,15 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterator, Sequence
 from textwrap import wrap
 from typing import TYPE_CHECKING
 
 from bloompy.base.human_readable_text import counted
-from bloompy.base.markup.row_format import row_text
-from bloompy.base.markup.value_format import one_line
 from bloompy.base.notebook_cells import shows_html
-from bloompy.checker.checks.state_reader import StateReader
-from bloompy.checker.reports.counterexample_explanation import RunExplanation, sorted_rows
+from bloompy.checker.reports.counterexample_explanation import RunExplanation
 from bloompy.checker.reports.counterexample_trace import trace_run
+from bloompy.checker.reports.shown_state import state_texts
 from bloompy.checker.semantics.state import Failure, State
 from bloompy.checker.semantics.state_space import StateSpace
 from bloompy.engine.provenance.answers import Why, WhyNot
@@ -21,14 +18,10 @@ from bloompy.failures.diagnosis import Diagnosis
 from bloompy.failures.explanation import MAX_ROWS, FailureSubject, explanation_lines
 from bloompy.failures.row_legend import legend_for
 from bloompy.pictures.spacetime import SpaceTime
-from bloompy.pictures.tables import of_interest
 from bloompy.search.failure_report import Report, report_width
 
 if TYPE_CHECKING:
     from bloompy.ui.run.run_outcome import RunOutcome
-
-_SHOWN_ROWS = 8
-"""The final state lists at most this many rows of each table, and as many messages of each channel."""
 
 
 class PresentedRun:
@@ -119,34 +112,8 @@ def _remarks(failure: Failure) -> Iterator[str]:
 
 def _state_lines(space: StateSpace, state: State) -> Iterator[str]:
     """Yield the lines that list the rows of each node, and the messages in flight."""
-    for automaton in space.automata:
-        local = space.local(state, automaton.number)
-        rows = sorted_rows(local.rows)
-        names = dict.fromkeys([*(table.name for table in of_interest(automaton.program)), *sorted(space.model.observe)])
-        schemas = automaton.program.schemas
-        texts = [
-            text for name in names for text in _abridged([row_text(name, schemas[name].names, row) for row in rows.get(name, ())], name)
-        ]
-        status = ""
-        if not local.up:
-            status = " (down)" if local.accepts else " (not started)"
-        yield from _wrapped(f"{one_line(automaton.address)}{status}", texts or ["no rows"])
-    by_channel: dict[str, Counter[str]] = {}
-    for message in StateReader(space).messages_in_flight(state):
-        by_channel.setdefault(message.channel, Counter())[
-            row_text(message.channel, getattr(message.shown, "_fields", ()), message.row)
-        ] += 1
-    messages: list[str] = []
-    for channel, copies in sorted(by_channel.items()):
-        messages += _abridged([text if count == 1 else f"{count} × {text}" for text, count in sorted(copies.items())], channel)
-    if messages:
-        yield from _wrapped("may still arrive" if space.network.keeps_delivered else "in flight", messages)
-
-
-def _abridged(texts: list[str], collection: str) -> list[str]:
-    """Return the first texts of a collection's rows, and a remark that counts the others."""
-    omitted = len(texts) - _SHOWN_ROWS
-    return [*texts[:_SHOWN_ROWS], f"{omitted:,} more of {collection}"] if omitted > 0 else texts
+    for label, texts in state_texts(space, state):
+        yield from _wrapped(label, texts)
 
 
 def _wrapped(label: str, texts: Sequence[str]) -> list[str]:

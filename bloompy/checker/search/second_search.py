@@ -19,7 +19,7 @@ from attrs import define, evolve, field, frozen
 
 from bloompy.base.failed_checks import is_failed_check
 from bloompy.base.human_readable_text import counted
-from bloompy.checker.checks.unmodeled_features import TIME_FEATURES, limited_timers, unmodeled_features, untried_orders
+from bloompy.checker.checks.unmodeled_features import leaves_out_time, limited_timers, untried_orders
 from bloompy.checker.description.model import (
     ATOMIC,
     BATCH,
@@ -246,7 +246,7 @@ def _assumptions_that_matter(space: StateSpace, is_thorough: bool) -> tuple[list
     if model.relaxed - {ROW_ORDER}:
         return [], ()
     automata = space.automata
-    has_real_timers = any(feature.name in TIME_FEATURES and feature.name not in model.allow for feature in unmodeled_features(space))
+    has_real_timers = leaves_out_time(space)
     # The author has chosen the `times` of a timer, like those of an input. Only a thorough search goes beyond them.
     has_real_timers |= is_thorough and REAL_TIMERS not in model.allow and bool(limited_timers(space))
     matters = {

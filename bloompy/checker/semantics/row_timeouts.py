@@ -12,6 +12,7 @@ from itertools import combinations
 from typing import NamedTuple, cast
 
 from bloompy.analysis.time_columns import time_columns
+from bloompy.base.human_readable_text import LONG_AGO_S
 from bloompy.checker.description.collection_view import sorted_rows
 from bloompy.checker.semantics.program_states import ProgramState
 from bloompy.checker.semantics.step_ticks import SplitChoices
@@ -20,8 +21,6 @@ from bloompy.engine.evaluator_protocols import LookaheadEvaluator
 from bloompy.engine.machine import Machine
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.schema import Key
-
-LONG_AGO_S = -1_000_000_000
 
 
 class Wait(NamedTuple):
