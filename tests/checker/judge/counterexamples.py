@@ -23,9 +23,18 @@ def judge_counterexample(scenario: Scenario, counts: Counter[str]) -> None:
     counterexample = search_once(scenario.model()).counterexample
     if counterexample is not None:
         check_replay(scenario, scenario.model(), counterexample)
-        counts[f"simulations that end with {repeat(scenario, counterexample)}"] += 1
-    elif scenario.seed % 3 == 0:  # The second searches take long.
+        if _has_free_timeout(scenario, counterexample):
+            counts["counterexamples with a timeout"] += 1
+        else:
+            counts[f"simulations that end with {repeat(scenario, counterexample)}"] += 1
+    elif scenario.seed % (12 if scenario.timing_out else 3) == 0:  # The second searches take long.
         _judge_later_counterexample(scenario, counts)
+
+
+def _has_free_timeout(scenario: Scenario, counterexample: Counterexample) -> bool:
+    """Return whether a run takes a stimulus that `Model.timeouts` has added. That may come earlier than in any simulation."""
+    stimuli = ((scenario.addresses[action.node], no) for action, _ in counterexample._failure.run.steps for no in action.stimuli)
+    return any(address in scenario.timing_out and -no > len(scenario.input_positions(address)) for address, no in stimuli)
 
 
 def _judge_later_counterexample(scenario: Scenario, counts: Counter[str]) -> None:

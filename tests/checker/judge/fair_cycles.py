@@ -3,12 +3,15 @@
 The manual calls a run fair if all that stays possible happens at some time: messages arrive, pending work is done, timers fire, nodes
 restart, and time passes. Each of these is a *duty*. A fair run meets each duty again and again: it does it, or comes to a state that does
 not have it. The states with such a run are a greatest fixpoint (Emerson and Lei, 1986). The search itself uses components instead.
+
+With `Model.timeouts`, each row that waits is a duty, too. A step that renews the row does that duty.
 """
 
 from __future__ import annotations
 
 import math
 from collections import Counter, defaultdict
+from collections.abc import Iterator
 from random import Random
 from typing import NamedTuple
 
@@ -20,6 +23,8 @@ from bloompy.checker.semantics.state_space import StateSpace
 from tests.checker.judge.counterexamples import check_replay
 from tests.checker.judge.scenarios import Requirement, Scenario, random_condition
 from tests.checker.judge.soundness import Disagreement, passes, search_once
+from tests.checker.judge.timeout_inclusion import TIMEOUTS_END, is_declined, with_endless_touches
+from tests.checker.judge.timeout_scenarios import Form, form_of
 from tests.checker.judge.variants import HAS_NUMPY, search_with_numpy
 
 MAX_STATES = 400
@@ -77,7 +82,7 @@ class _Graph:
         if action.kind != "tick":
             return set()
         inputs = self.space.automata[node].inputs
-        duties = {("stimulus", node, no) for no in action.stimuli if no >= 0 or isinstance(inputs[-1 - no], TimerFiring)}
+        duties = {("stimulus", node, no) for no in action.stimuli if no >= 0 or type(inputs[-1 - no]) is TimerFiring}
         return duties | {("pending work", node)} if local.busy else duties
 
     def where(self, condition) -> set[int]:
@@ -117,6 +122,35 @@ class _Graph:
         return not causes & self.fair_starts(unmet, visiting=unmet)
 
 
+class _GraphWithTimeouts(_Graph):
+    """A graph with a duty for each waiting row. The form of the timeout says which rows wait, and which steps renew them."""
+
+    def __init__(self, space: StateSpace, form: Form) -> None:
+        self._form = form
+        super().__init__(space)
+        for number, state in enumerate(self.states):
+            # An input that would renew a row need not come, so only the rows themselves make duties.
+            self.duties[number] = {duty for duty in self.duties[number] if duty[0] != "row"}
+            self.duties[number].update(("row", node, row[0]) for node in range(len(state.locals)) for row in self._waiting(state, node))
+
+    def _waiting(self, state, node: int) -> list[tuple]:
+        automaton = self.space.automata[node]
+        local = self.space.local(state, node)
+        timeouts = [stimulus for stimulus in automaton.inputs if stimulus.collection == self._form.table]
+        if not local.up or all(automaton.limits.remaining(local.left, timeout.no) == 0 for timeout in timeouts):
+            return []
+        return list(filter(self._form.is_waiting, local.rows.get(self._form.table, ())))
+
+    def _duties_done(self, state, action) -> set:
+        duties = super()._duties_done(state, action)
+        if action.kind == "tick" and self._form.renews:
+            inputs = self.space.automata[action.node].inputs
+            told = [self.space.messages[no].row for no in action.stimuli if no >= 0]
+            put = [row for no in action.stimuli if no < 0 and inputs[-1 - no].collection == "put" for row in inputs[-1 - no].rows]
+            duties.update(("row", action.node, row[-1]) for row in told + put)
+        return duties
+
+
 def judge_liveness(scenario: Scenario, counts: Counter[str]) -> None:
     """Give the scenario some properties about fair runs. Raise Disagreement if the search and the fixpoint have different verdicts."""
     random = Random(f"liveness {scenario.seed}")
@@ -124,9 +158,10 @@ def judge_liveness(scenario: Scenario, counts: Counter[str]) -> None:
     if scenario is None or not passes(search_once(scenario.model(), max_states=MAX_STATES)):
         counts["models that are skipped"] += 1
         return
-    graph = _Graph(StateSpace(scenario.model()))
-    for method, arity in (("eventually", 1), ("leads_to", 2), ("eventually_always", 1)):
-        requirement = Requirement(method, tuple(_telling_condition(scenario, graph, random) for _ in range(arity)))
+    space = StateSpace(scenario.model())
+    graph = _GraphWithTimeouts(space, form_of(scenario.seed)) if scenario.timing_out else _Graph(space)
+    for requirement in _goals(scenario, graph, random):
+        method = requirement.method
         with_goal = evolve(scenario, requirements=(requirement,))
         search = (search_with_numpy if HAS_NUMPY and random.random() < 0.5 else search_once)(with_goal.model(), reduce=random.random() < 0.3)
         holds = graph.holds(requirement)
@@ -138,8 +173,20 @@ def judge_liveness(scenario: Scenario, counts: Counter[str]) -> None:
             counts["counterexamples with a cycle"] += search.counterexample.loop < len(search.counterexample)
 
 
+def _goals(scenario: Scenario, graph: _Graph, random: Random) -> Iterator[Requirement]:
+    goals = [("eventually", 1), ("leads_to", 2), ("eventually_always", 1)]
+    if scenario.timing_out:
+        yield from TIMEOUTS_END
+        goals = [random.choice(goals)]
+    for method, arity in goals:
+        yield Requirement(method, tuple(_telling_condition(scenario, graph, random) for _ in range(arity)))
+
+
 def _endless(scenario: Scenario, random: Random) -> Scenario | None:
     """Return the scenario without its properties, and often with runs that never end. Return None if it cannot have such goals."""
+    if scenario.timing_out:
+        # In a larger batch, a timeout could end and start again within one step. The rows would not show that.
+        return None if is_declined(scenario) else evolve(with_endless_touches(scenario), requirements=(), batch=1)
     if scenario.programs.reads_clock or (scenario.network == "set" and scenario.delay_s is not None):
         return None
     inputs = scenario.inputs

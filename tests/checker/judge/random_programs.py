@@ -52,6 +52,12 @@ COLLECTIONS = {
     "wish": 'interface.input("to, client, id -> a")',
     "view": 'scratch("k -> a")',
     "outcome": 'interface.output("id -> a")',
+    "touch": 'scratch("a")',
+    "over": 'scratch("a")',
+    "due": 'table("a -> at")',
+    "marks": 'table("a, at")',
+    "copied": 'scratch("a -> at")',
+    "dated": 'channel("@to, a, at")',
 }
 """A program declares only those collections that its rules name, and the first few."""
 

@@ -78,6 +78,8 @@ class Condition(NamedTuple):
                 return sum(map(len, rows_by_node)) < self.number
             case "as many rows as":
                 return sum(map(len, rows_by_node)) >= self.number
+            case "a row with":
+                return any((self.number,) in rows for rows in rows_by_node)
             case "no row with":
                 return not any((self.number,) in rows for rows in rows_by_node)
         raise AssertionError(self.test)
@@ -108,6 +110,8 @@ class Scenario:
     restarts: bool = True
     late: tuple[str, ...] = ()
     may_time_out: bool = False
+    timing_out: tuple[str, ...] = ()  # The addresses for `Model.timeouts`.
+    timeouts: int | None = None  # Its `times`.
     network: str = "bag"
     loss: int = 0
     duplication: int = 0
@@ -152,6 +156,8 @@ class Scenario:
                 model.client(address, [stimulus.invocation], stimulus.ask, may_time_out=self.may_time_out)
             else:
                 model.input(address, collection, *rows, operation=operation, times=times, when=when)
+        if self.timing_out:
+            model.timeouts(*self.timing_out, times=self.timeouts)
         if self.crashes:
             model.crash(*self.crashing, times=self.crashes, restart=self.restarts)
         model.starts_late(*self.late)
@@ -163,6 +169,7 @@ class Scenario:
     def __str__(self) -> str:
         parts = [f"seed {self.seed}: {self.options}", *self.nodes, *self.inputs, *self.requirements]
         parts.append(f"{self.crashes} crashes of {self.crashing}, restart={self.restarts}; late: {self.late}; may_time_out={self.may_time_out}")
+        parts.append(f"timeouts at {self.timing_out}, times={self.timeouts}")
         return "\n".join([*map(str, parts), self.programs.source])
 
 

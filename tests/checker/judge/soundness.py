@@ -27,6 +27,7 @@ from tests.checker.judge.moves import SimulatedRun, Tables, atomic_moves, kept_p
 from tests.checker.judge.ordinary_runs import ordinary_run
 from tests.checker.judge.scenarios import Requirement, Scenario, random_scenario
 from tests.checker.judge.steered_runs import steered_run
+from tests.checker.judge.timeout_scenarios import timeout_scenario
 
 STEERED_RUNS = 5
 ORDINARY_RUNS = 3
@@ -56,10 +57,17 @@ def judge_seed(
     takes_one_input: bool = False,
     with_clients: bool = False,
     with_constraints: bool = False,
+    with_timeouts: bool = False,
 ) -> None:
     """Let a judge compare the scenario of a seed. The search may refuse a program that never finishes its pending work."""
+    if with_timeouts:
+        scenario = timeout_scenario(seed)
+    elif with_clients:
+        scenario = client_scenario(seed)
+    else:
+        scenario = random_scenario(seed, with_classes, takes_one_input, with_constraints)
     try:
-        judge(client_scenario(seed) if with_clients else random_scenario(seed, with_classes, takes_one_input, with_constraints), counts)
+        judge(scenario, counts)
     except UsageError as error:
         if "has pending changes" not in error.message and "Time cannot pass" not in error.message:
             raise

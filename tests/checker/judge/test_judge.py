@@ -21,6 +21,8 @@ from tests.checker.judge.counterexamples import judge_counterexample
 from tests.checker.judge.fair_cycles import judge_liveness
 from tests.checker.judge.invented_properties import INVENTIONS, judge_inventions
 from tests.checker.judge.soundness import judge_seed, judge_soundness
+from tests.checker.judge.timeout_inclusion import judge_inclusion
+from tests.checker.judge.timeout_scenarios import FORMS
 from tests.checker.judge.variants import judge_variants, summaries_of
 
 ROOT = Path(__file__).parents[3]
@@ -134,6 +136,35 @@ def test_programs_that_take_one_input(judge, seeds):
     counts = judged(judge, seeds, takes_one_input=True)
     if seeds.are_fixed:
         assert counts.total() > counts["models that are refused"] + counts["models that are too large"] + counts["models that are skipped"]
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=len(FORMS))
+def test_timeouts_at_any_moment_include_those_on_time(seeds):
+    counts = judged(judge_inclusion, seeds, with_timeouts=True)
+    if seeds.are_fixed:
+        assert counts["timed models in which a timeout ends"] > seeds.size / 2
+        assert counts["goals that hold in both models"] > 2
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=len(FORMS))
+def test_goals_with_timeouts_have_the_verdict_of_a_fixpoint(seeds):
+    counts = judged(judge_liveness, seeds, with_timeouts=True)
+    if seeds.are_fixed:
+        assert min(counts["leads_to holds"], counts["leads_to fails"]) > seeds.size / 3
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=12)
+@pytest.mark.parametrize(
+    ("judge", "expected"),
+    [(judge_variants, "models that interchangeable makes smaller"), (judge_counterexample, "counterexamples with a timeout")],
+)
+def test_programs_with_timeouts(judge, expected, seeds):
+    counts = judged(judge, seeds, with_timeouts=True)
+    if seeds.are_fixed:
+        assert counts[expected]
 
 
 @pytest.mark.slow
