@@ -25,11 +25,13 @@ class RuleMethod:
         function: the undecorated function.
         kind: the kind of its statements: "rule", "bootstrap", "migration" or "invariant".
         scope: "node" if the statements see the rows of their own node. "cluster" for an invariant over all nodes of a simulation.
+        sees_subclasses: whether a cluster invariant sees the nodes of all subclasses of the class that declares it.
         overrides: whether the author has said that the method replaces an inherited one.
         calls_super: whether the method keeps the rules of the method that it overrides, by `super().name()`.
         depth: tells apart the methods of one name in one program. It counts the methods that this one reaches by `super()`.
     """
 
+    sees_subclasses = False
     overrides = False
     calls_super = False
     depth = 0
@@ -144,30 +146,40 @@ def invariant(function: Any, /) -> RuleMethod: ...
 
 
 @overload
-def invariant(*, scope: InvariantScope = "node", override: bool = False) -> Callable[[Any], RuleMethod]: ...
+def invariant(*, scope: InvariantScope = "node", subclasses: bool = False, override: bool = False) -> Callable[[Any], RuleMethod]: ...
 
 
 def invariant(
-    function: Any = None, /, *, scope: InvariantScope = "node", override: bool = False
+    function: Any = None, /, *, scope: InvariantScope = "node", subclasses: bool = False, override: bool = False
 ) -> RuleMethod | Callable[[Any], RuleMethod]:
     """Mark a method whose queries must find nothing. If one finds a row, the tick fails with an InvariantViolation.
 
     Args:
         scope: "node" checks the rows of each node in every tick. "cluster" checks the rows of all nodes together, after every tick of any
             node, and only in simulations. With "cluster", each row has an extra key column in front: `at_node`, the address of its node.
+        subclasses: let a cluster invariant see the nodes of all subclasses of the class that declares it, and the nodes that have one of
+            these classes as a module. Without it, the nodes of each class are checked on their own.
         override: you replace an inherited method on purpose, as with `@rule`.
 
     Raises:
-        DeclarationError: there is no such scope.
+        DeclarationError: there is no such scope, or `subclasses=True` lacks `scope="cluster"`.
     """
     if scope not in ("node", "cluster"):
         raise DeclarationError(f"@invariant has no scope {scope!r}", Span.of_caller(1), hint='write "node" or "cluster"')
+    if not isinstance(subclasses, bool):
+        hint = "write subclasses=True; to cover only some classes, declare the invariant in a base class of just these"
+        raise DeclarationError(f"subclasses= of @invariant must be True or False, not {subclasses!r:.80}", Span.of_caller(1), hint=hint)
+    if subclasses and scope != "cluster":
+        hint = 'add scope="cluster", or leave subclasses= out: subclasses inherit the invariant of a single node anyway'
+        raise DeclarationError("subclasses=True is only for a cluster invariant", Span.of_caller(1), hint=hint)
     if function is None:
-        return lambda method: _decorated(method, "invariant", scope, override)
-    return _decorated(function, "invariant", scope, override)
+        return lambda method: _decorated(method, "invariant", scope, override, subclasses)
+    return _decorated(function, "invariant", scope, override, subclasses)
 
 
-def _decorated(function: Any, kind: MethodKind, scope: InvariantScope = "node", overrides: bool = False) -> RuleMethod:
+def _decorated(
+    function: Any, kind: MethodKind, scope: InvariantScope = "node", overrides: bool = False, subclasses: bool = False
+) -> RuleMethod:
     """Check that `function` is a plain method that takes only `self`, and wrap it in a RuleMethod."""
     if not isinstance(function, FunctionType) or function.__name__ == "<lambda>":
         description = "a lambda" if isinstance(function, FunctionType) else f"a {type(function).__name__}"
@@ -185,4 +197,6 @@ def _decorated(function: Any, kind: MethodKind, scope: InvariantScope = "node", 
         )
     method = RuleMethod(function, kind, scope)
     method.overrides = overrides
+    if subclasses:  # A job pickles the attributes of its methods, and must stay the same without this option.
+        method.sees_subclasses = True
     return method

@@ -13,6 +13,7 @@ Begin with `Bloom._compile` and `Bloom.__init__` in `bloom.py`, which call these
 - `taken_names.py`: warns if a user's class takes one of our names. `later_names.py` and `later_name_lists.py` know those that servers add.
 - `user_params.py`: finds the params of the user's classes.
 - `assembly.py`: assembles collections, rules and inner modules into a program.
+- `invariant_sets.py`: says which nodes each cluster invariant sees.
 - `param_values.py`: computes and checks the values of params.
 - `instance_setup.py`: gives an instance its collections, and gives its rules access to Python variables and helper methods.
 - `stand_in.py`: the `self` of these helper methods.

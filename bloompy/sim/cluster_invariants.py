@@ -19,26 +19,30 @@ from bloompy.errors import InvariantViolation
 from bloompy.groups.shape import single_node_class
 from bloompy.ir.nodes import Program
 from bloompy.program import Bloom, create_codegen_evaluator, machine_of
+from bloompy.program.invariant_sets import invariant_sets
 from bloompy.user_code.ownership import is_our_file
 
 if TYPE_CHECKING:  # The pool imports asyncio, which the model checker does not need.
     from bloompy.sim.evaluator_pool import EvaluatorPool
 
+SHARING_HINT = 'declare it in a common base class with @invariant(scope="cluster", subclasses=True)'
+"""The remedy for the warnings of `blind_spots`."""
+
 
 class ClusterProgram:
-    """The cluster invariants of one class, compiled into a program with its own machine.
+    """Some cluster invariants of one class, compiled into a program with its own machine.
 
     Args:
         program: any instance of the class. The invariants use its params, and the Python names that its rules can see.
-        invariants: a program to use instead of the cluster invariants.
+        invariants: the invariants, and the collections that they read.
 
     Attributes:
         program: the IR of the invariants. The rows of its tables begin with the address of their node.
         environment: the params and Python names with which the invariants are evaluated.
     """
 
-    def __init__(self, program: Bloom, invariants: Program | None = None) -> None:
-        self.program = invariants or type(program).cluster_ir
+    def __init__(self, program: Bloom, invariants: Program) -> None:
+        self.program = invariants
         environment = evolve(machine_of(program).evaluator.environment, me="cluster", profile=False)
         self.environment = environment
         self._machine = Machine(self.program, lambda me: environment, create_codegen_evaluator, "cluster", 0, lambda: 0.0)
@@ -47,44 +51,54 @@ class ClusterProgram:
 
 
 class Watchdog(ClusterProgram):
-    """Checks the cluster invariants of one class over all nodes that run this class.
+    """Checks some cluster invariants of one class over all nodes that they see.
 
     The simulation reports each change of a node with `restored`, `ticked` or `crashed`. Only `ticked` evaluates the invariants.
 
     Args:
         program: any instance of the class.
         pool: a pool to borrow the evaluator from, or None.
-        invariants: a program to check instead of the cluster invariants.
+        invariants: the invariants, and the collections that they read.
 
     Attributes:
-        forgets: whether a crash can roll back ticks that were reported already. This can happen if the program writes tables to disk with a
-            delay, or sends messages before the fsync.
         checked_at_s: the value of `self.now` in the last check.
     """
 
-    def __init__(self, program: Bloom, pool: EvaluatorPool | None, invariants: Program | None = None) -> None:
+    def __init__(self, program: Bloom, pool: EvaluatorPool | None, invariants: Program) -> None:
         super().__init__(program, invariants)
         self._pool = pool
         if pool is not None:
             pool.serve(self._machine)
         written = single_node_class(type(program)).program_ir
         self._durable = {collection.name for collection in written.collections if collection.durable}
-        self._watched_set = frozenset(self._watched)
-        self.forgets = written.forgets
         self.checked_at_s = 0.0
         # Our copy of the rows of the nodes: by address and collection, an ordered set of rows.
         self._rows_by_node: dict[str, dict[str, dict[PlainRow, None]]] = {}
-        # For each partition of a group: the group's address, and the collections that we do not take from this partition.
-        self._partitions: dict[str, tuple[str, frozenset[str]]] = {}
+        # For each partition of a group: the group's address.
+        self._partitions: dict[str, str] = {}
+        # For each node: its own name for each collection that we take from it, and the set of these names.
+        self._sources: dict[str, Mapping[str, str]] = {}
+        self._source_names: dict[str, frozenset[str]] = {}
 
-    def add_node(self, address: str, me: str, hidden: frozenset[str]) -> None:
-        """Say that a node's rows have `me` as their `at_node`, and that its collections `hidden` do not count. Others need no call."""
+    def add_node(self, address: str, me: str, hidden: frozenset[str], sources: Mapping[str, str] | None = None) -> None:
+        """Begin to watch a node, or its next incarnation.
+
+        Args:
+            address: the node.
+            me: the `at_node` of its rows.
+            hidden: the collections that do not count if the node is a partition.
+            sources: the node's own name for each collection that the invariants read. None if it has them all, under the same names.
+        """
+        if sources is None:
+            sources = {name: name for name in self._watched}
+        self._sources[address] = {name: source for name, source in sources.items() if me == address or source not in hidden}
+        self._source_names[address] = frozenset(self._sources[address].values())
         if me != address:
-            self._partitions[address] = me, hidden
+            self._partitions[address] = me
 
     def _placed(self, address: str, row: PlainRow) -> PlainRow:
         """Return a node's row as the invariants see it."""
-        return (self._partitions[address][0] if address in self._partitions else address, *row)
+        return (self._partitions.get(address, address), *row)
 
     def close(self) -> None:
         """Return the evaluator to the pool, if there is a pool."""
@@ -96,11 +110,6 @@ class Watchdog(ClusterProgram):
         """Return whether the class of the program has any cluster invariants."""
         return bool(type(program).cluster_ir.rules)
 
-    @staticmethod
-    def checks_user_rules(program: Bloom) -> bool:
-        """Return whether a user has written one of the program's cluster invariants."""
-        return not all(is_our_file(rule.span.file) for rule in type(program).cluster_ir.rules)
-
     def rows(self) -> dict[str, list[PlainRow]]:
         """Return the reported rows of all nodes, by collection. Each row begins with the address of its node."""
         return {
@@ -108,10 +117,13 @@ class Watchdog(ClusterProgram):
             for name in self._watched
         }
 
-    def holder_of(self, collection: str, placed: PlainRow) -> tuple[str, PlainRow]:
-        """Return the address of the node that has reported one of the rows of `rows`, and the row as that node has it."""
-        reported = ((address, row) for address, node_rows in self._rows_by_node.items() for row in node_rows.get(collection, ()))
-        return next(((address, row) for address, row in reported if self._placed(address, row) == placed), (placed[0], placed[1:]))
+    def holder_of(self, collection: str, placed: PlainRow) -> tuple[str, str, PlainRow]:
+        """Return the address of the node that has reported one of the rows of `rows`, and the collection and row as that node has them."""
+        for address, node_rows in self._rows_by_node.items():
+            for row in node_rows[collection]:
+                if self._placed(address, row) == placed:
+                    return address, self._sources[address].get(collection, collection), row
+        return placed[0], collection, placed[1:]
 
     def ticked(self, address: str, tick: Tick, now: float) -> None:
         """Apply the changes of one tick of a node. If a watched collection changed, evaluate the invariants.
@@ -120,17 +132,18 @@ class Watchdog(ClusterProgram):
             InvariantViolation: a cluster invariant does not hold.
         """
         node_rows = self._rows_by_node.get(address) or self._rows_of(address)
-        inserted, deleted = tick.changes_of(self._watched_set)
+        inserted, deleted = tick.changes_of(self._source_names[address])
         if not inserted and not deleted:
             return
         changed = False
-        for name, rows in node_rows.items():
-            for row in deleted.get(name, ()):
+        for name, source in self._sources[address].items():
+            rows = node_rows[name]
+            for row in deleted.get(source, ()):
                 # All values of `rows` are None, so None means that the row was there.
                 if rows.pop(row, 0) is None:
                     changed = True
                     self._machine.stage_unchecked(name, "delete", self._placed(address, row))
-            for row in inserted.get(name, ()):
+            for row in inserted.get(source, ()):
                 if row not in rows:
                     changed = True
                     rows[row] = None
@@ -138,9 +151,9 @@ class Watchdog(ClusterProgram):
         if changed:
             self.check(now)
 
-    def reads_durable(self, collection: str) -> bool:
-        """Return whether a collection is a durable table that the invariants read."""
-        return collection in self._watched_set and collection in self._durable
+    def reads_durable(self, address: str, collection: str) -> bool:
+        """Return whether a collection of a node is a durable table that the invariants read."""
+        return any(source == collection and name in self._durable for name, source in self._sources[address].items())
 
     def crashed(self, address: str) -> None:
         """Delete the rows of a crashed node, except those of its durable tables."""
@@ -150,8 +163,9 @@ class Watchdog(ClusterProgram):
 
     def restored(self, address: str, tables: Mapping[str, Sequence[PlainRow]]) -> None:
         """Replace all rows of a node by `tables`: the rows that the node finds on its disk, or gets from a recorded incident."""
+        sources = self._sources[address]
         for name, rows in self._rows_of(address).items():
-            restored_rows = dict.fromkeys(tables.get(name, ()))
+            restored_rows = dict.fromkeys(tables.get(sources[name], ()) if name in sources else ())
             self._delete_rows(address, name, {row: None for row in rows if row not in restored_rows})
             for row in restored_rows:
                 if row not in rows:
@@ -161,8 +175,7 @@ class Watchdog(ClusterProgram):
     def _rows_of(self, address: str) -> dict[str, dict[PlainRow, None]]:
         """Return our copy of a node's rows, by collection. For a new node, create an empty copy."""
         if address not in self._rows_by_node:
-            _, hidden = self._partitions.get(address, (address, frozenset()))
-            self._rows_by_node[address] = {name: {} for name in self._watched if name not in hidden}
+            self._rows_by_node[address] = {name: {} for name in self._watched}
         return self._rows_by_node[address]
 
     def _delete_rows(self, address: str, name: str, rows: Mapping[PlainRow, None]) -> None:
@@ -185,19 +198,29 @@ class Watchdog(ClusterProgram):
 def blind_spots(program: type[Bloom], other: type[Bloom], *, only_users: bool = False) -> Iterator[str]:
     """Yield warnings if a user might wrongly expect the cluster invariants of `program` to check nodes of the class `other`.
 
-    An invariant sees only the nodes of its own class. That is easy to overlook in two cases: both classes have the same invariant,
-    or only the other class fills a table that the invariant reads. `only_users` leaves out bloompy's own invariants.
+    By default, an invariant sees only the nodes of its own class. That is easy to overlook in two cases: both classes have the same
+    invariant, or only the other class fills a table that the invariant reads. `only_users` leaves out bloompy's own invariants.
     """
-    invariants = [rule for rule in program.cluster_ir.rules if rule.kind == "invariant"]
-    invariants = [rule for rule in invariants if not (only_users and is_our_file(rule.span.file))]
+    invariants = [
+        (rule, invariant_set)
+        for invariant_set in invariant_sets(program)
+        if not invariant_set.sees(other)
+        for rule in invariant_set.program.rules
+        if rule.kind == "invariant" and not (only_users and is_our_file(rule.span.file))
+    ]
     if not invariants:
         return
     other_name = "another class of that name" if other.__name__ == program.__name__ else other.__name__
     other_labels = {rule.label for rule in other.cluster_ir.rules}
     filled_only_by_other = {rule.head for rule in other.program_ir.rules if rule.operator != "<~"}
     filled_only_by_other -= {rule.head for rule in program.program_ir.rules}
-    for rule in invariants:
+    for rule, invariant_set in invariants:
         sees = f"the cluster invariant {rule.label} sees only the nodes of the class {program.__name__}"
+        if (base := invariant_set.base) is not None:
+            if any(theirs.base is base and theirs.sees(program) for theirs in invariant_sets(other)):
+                continue  # The classes are compared in another of their modules.
+            nodes = f"with a {base.__name__} as their module {rule.module}" if rule.module else f"of {base.__name__} and its subclasses"
+            sees = f"the cluster invariant {rule.label} sees only the nodes {nodes}"
         if rule.label in other_labels:
             yield f"{sees}, and never compares them with those of {other_name}"
         for read in references(rule, program.cluster_ir.schemas):

@@ -360,7 +360,19 @@ class SimHost:
         if not self.watchdogs or not any(tick.sent for _, tick in self._unreported_ticks):
             return False
         pending = cast(LookaheadEvaluator, self.machine.evaluator).pending_collections()
-        return any(watchdog.reads_durable(name) for watchdog in self.watchdogs for name in pending)
+        return any(watchdog.reads_durable(self.address, name) for watchdog in self.watchdogs for name in pending)
+
+    def reported_rows(self, names: frozenset[str]) -> Mapping[str, list[PlainRow]]:
+        """Return the rows of some collections without the ticks that wait for their fsync. A node that is down has those on its disk."""
+        if not self.up:
+            return self.on_disk() or {}
+        rows = {name: list(self.machine.read(name).values()) for name in names}
+        for _, tick in reversed(self._unreported_ticks):
+            inserted, deleted = tick.changes_of(names)
+            for name in names:
+                new_rows = set(inserted.get(name, ()))
+                rows[name] = [*(row for row in rows[name] if row not in new_rows), *deleted.get(name, ())]
+        return rows
 
     def tell_ticks(self) -> None:
         """Report the ticks whose messages may now leave. The simulation adds them to the trace, and checks its invariants."""

@@ -104,10 +104,10 @@ def _without_temporaries(prover: Prover, fact: Fact) -> Iterator[Fact]:
 def _witnesses_in_cluster(cluster: CrossNodeProvenance, watchdog: Watchdog, rule: Rule, row: PlainRow) -> Iterator[Fact]:
     """Yield the facts behind the violation of a cluster invariant, each as a fact of the node that has the row."""
     for fact in _facts_read(_prover_of_watchdog(watchdog), rule, 1, row):
-        address, values = watchdog.holder_of(fact.collection, fact.row)
+        address, collection, values = watchdog.holder_of(fact.collection, fact.row)
         incarnation = max((run.incarnation for run in cluster.runs_of(address) if run.batches), default=0)
         if incarnation:
-            yield from _fact_at_insertion(cluster.prover(address, incarnation), fact.collection, values)
+            yield from _fact_at_insertion(cluster.prover(address, incarnation), collection, values)
 
 
 def _fact_at_insertion(prover: Prover, collection: str, row: PlainRow) -> Iterator[Fact]:

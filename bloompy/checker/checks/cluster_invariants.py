@@ -6,29 +6,53 @@ difference from the last valid state, and runs one tick of this program.
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable, Iterator, Sequence
+from typing import NamedTuple
 
 from bloompy.analysis.transient_collections import reads
 from bloompy.checker.checks.state_reader import ReadSet
 from bloompy.checker.description.callback_errors import CallbackError, call_back
-from bloompy.checker.semantics.node_automaton import NodeAutomaton
 from bloompy.checker.semantics.row_forms import NO_FORMS, RowForms
 from bloompy.checker.semantics.state import State
 from bloompy.checker.semantics.state_space import StateSpace
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import InvariantViolation, UsageError
+from bloompy.ir.nodes import Program
 from bloompy.program import Bloom
+from bloompy.program.invariant_sets import invariant_sets
 from bloompy.recording.trace_events import shown
 from bloompy.sim.cluster_invariants import ClusterProgram
 
 
+class ModelInvariants(NamedTuple):
+    """Those cluster invariants of a class that see the same nodes of a model.
+
+    Attributes:
+        instance: the first node of the class. It provides the params.
+        program: the invariants.
+        sources: for each node by number, its own name for each collection that the invariants read from it.
+    """
+
+    instance: Bloom
+    program: Program
+    sources: list[dict[str, str]]
+
+
+def invariants_of(space: StateSpace) -> Iterator[ModelInvariants]:
+    """Yield all cluster invariants of a model."""
+    classes = [member.program_class for member in space.model.members]
+    for program_class in dict.fromkeys(classes):
+        first = space.model.members[classes.index(program_class)]
+        for invariants in invariant_sets(program_class):
+            yield ModelInvariants(first.make(), invariants.program, [invariants.sources_in(other) for other in classes])
+
+
 class ClusterInvariantChecker(ClusterProgram):
-    """Checks the cluster invariants of one class, over all nodes that run this class.
+    """Checks some cluster invariants of one class, over all nodes that they see.
 
     Args:
         space: the state space.
-        program: an instance of the class. It provides the invariants and the params.
-        automata: the nodes that run the class.
+        invariants: the invariants, and their nodes.
 
     Attributes:
         reads: the collections and clocks that the invariants read.
@@ -37,17 +61,18 @@ class ClusterInvariantChecker(ClusterProgram):
         UsageError: an invariant reads a collection whose rows may not outlast a tick.
     """
 
-    def __init__(self, space: StateSpace, program: Bloom, automata: Sequence[NodeAutomaton]) -> None:
-        super().__init__(program)
+    def __init__(self, space: StateSpace, invariants: ModelInvariants) -> None:
+        program = invariants.instance
+        super().__init__(program, invariants.program)
         self._watched = [name for name in self._watched if name in program.program_ir.by_name]
-        self._automata = automata
+        self._sources = {node: sources for node, sources in enumerate(invariants.sources) if sources}
         # The rows that the tables of the invariant program hold now.
         self._loaded_rows: dict[str, frozenset[PlainRow]] = {name: frozenset() for name in self._watched}
         self._forms = RowForms()
         self._loaded_forms = NO_FORMS
-        self.reads = ReadSet({(automaton.number, name) for automaton in automata for name in self._watched})
+        self.reads = ReadSet({(node, name) for node, sources in self._sources.items() for name in sources.values()})
         self._space = space
-        self._reads_time = space.timing is not None and reads(type(program).cluster_ir, "now")
+        self._reads_time = space.timing is not None and reads(self.program, "now")
         if self._reads_time:
             self.reads.clocks.update(space.clocked_nodes)
             if space.timing is not None and space.timing.until is None and not _dated_nodes(space):
@@ -55,10 +80,10 @@ class ClusterInvariantChecker(ClusterProgram):
                 raise UsageError(message, hint="give the model a finite until_s")
         # The cached result of `violation`, by the time and the rows that the invariants read.
         self._violations: dict[Hashable, str | None] = {}
-        for name in self._watched:
-            for automaton in automata:
-                if name not in automaton.program_states.visible:
-                    where = f"{type(program).__name__}.{name}"
+        for node, sources in self._sources.items():
+            for name in sources.values():
+                if name not in space.automata[node].program_states.visible:
+                    where = f"{space.model.members[node].program_class.__name__}.{name}"
                     raise UsageError(
                         f"a cluster invariant reads {where}, which may only have rows during a tick",
                         hint=f"keep them in a table, or Model(…, observe=({name!r},))",
@@ -66,10 +91,10 @@ class ClusterInvariantChecker(ClusterProgram):
 
     def violation(self, state: State) -> str | None:
         """Return the text of the invariant violation in a state, or None if all invariants hold. The result is cached."""
-        local_states = [self._space.local(state, automaton.number) for automaton in self._automata]
+        local_states = [(self._space.local(state, node), sources.values()) for node, sources in self._sources.items()]
         now = cluster_time_s(self._space, state) if self._reads_time else 0.0
-        key: tuple[Hashable, ...] = now, *[local.rows.get(name) for local in local_states for name in self._watched]
-        forms = [local.program_state.forms.get(name) for local in local_states for name in self._watched]
+        key: tuple[Hashable, ...] = now, *[local.rows.get(name) for local, names in local_states for name in names]
+        forms = [local.program_state.forms.get(name) for local, names in local_states for name in names]
         if any(forms):
             key += tuple(forms)
         if key not in self._violations:
@@ -105,11 +130,12 @@ class ClusterInvariantChecker(ClusterProgram):
         return None
 
     def _cluster_rows(self, name: str, local_numbers: Sequence[int]) -> frozenset[PlainRow]:
-        """Return the rows of a collection at all nodes of the class. Each row begins with the address of its node."""
+        """Return the rows of a collection at all nodes that count. Each row begins with the address of its node."""
         return frozenset(
             (automaton.address, *row)
-            for automaton in self._automata
-            for row in automaton.local_states[local_numbers[automaton.number]].rows.get(name, ())
+            for automaton in self._space.automata
+            if (source := self._sources.get(automaton.number, {}).get(name)) is not None
+            for row in automaton.local_states[local_numbers[automaton.number]].rows.get(source, ())
         )
 
 

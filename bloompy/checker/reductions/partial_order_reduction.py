@@ -28,6 +28,7 @@ from bloompy.checker.semantics.node_automaton import NodeAutomaton
 from bloompy.checker.semantics.state import DUPLICATION, LOSS, State
 from bloompy.checker.semantics.state_space import StateSpace
 from bloompy.ir.nodes import Program
+from bloompy.program.invariant_sets import invariant_sets
 
 
 class Delivery(NamedTuple):
@@ -148,8 +149,10 @@ def checked_collections(model: ModelDescription, program: Program) -> frozenset[
             if prop.reads is None:
                 return None
             names |= prop.reads
-    for cluster in model.clusters():
-        names |= {collection.name for collection in cluster.collections}
+    classes = {member.program_class for member in model.members}
+    for program_class in classes:
+        for invariant_set in invariant_sets(program_class):
+            names.update(*(invariant_set.sources_in(other).values() for other in classes))
     invariants = [rule for rule in program.rules if rule.kind == "invariant"]
     names |= {reference.collection for rule in invariants for reference in references(rule, program.schemas)}
     return frozenset(names)

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from itertools import islice
 
-from bloompy.checker.checks.cluster_invariants import cluster_time_s
+from bloompy.checker.checks.cluster_invariants import cluster_time_s, invariants_of
 from bloompy.checker.description.message_numbering import ModelMessage
 from bloompy.checker.description.properties import Property
 from bloompy.checker.reports.counterexample_trace import AddressedRow, TracedRun
@@ -97,12 +97,12 @@ class RunExplanation:
 
     def _check_cluster_invariants(self) -> list[Watchdog]:
         """Evaluate the cluster invariants in the last state again, and set `error`. Return the checker that found the violation."""
-        instances = [member.make() for member in self._space.model.members]
-        for program_class in dict.fromkeys(type(instance) for instance in instances if Watchdog.applies(instance)):
-            nodes = [node for node, instance in enumerate(instances) if type(instance) is program_class]
-            watchdog = Watchdog(instances[nodes[0]], None)
-            for node in nodes:
-                watchdog.restored(self._space.address_of(node), sorted_rows(self._space.local(self._run.states[-1], node).rows))
+        for invariants in invariants_of(self._space):
+            watchdog = Watchdog(invariants.instance, None, invariants.program)
+            for node, sources in enumerate(invariants.sources):
+                address = self._space.address_of(node)
+                watchdog.add_node(address, address, frozenset(), sources)
+                watchdog.restored(address, sorted_rows(self._space.local(self._run.states[-1], node).rows))
             try:
                 watchdog.check(cluster_time_s(self._space, self._run.states[-1]))
             except InvariantViolation as violation:

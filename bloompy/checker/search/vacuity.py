@@ -22,7 +22,7 @@ from bloompy.checker.semantics.state import State
 from bloompy.checker.semantics.state_space import StateSpace
 from bloompy.checker.semantics.timing import lifetimes_s, numbers_beside_clock
 from bloompy.errors import NothingChecked
-from bloompy.sim.cluster_invariants import blind_spots
+from bloompy.sim.cluster_invariants import SHARING_HINT, blind_spots
 
 # -- properties that had nothing to check
 
@@ -156,7 +156,7 @@ def _class_weaknesses(space: StateSpace) -> Iterator[tuple[str, str, str]]:
     classes = dict.fromkeys(member.program_class for member in space.model.members)
     for first, second in combinations(classes, 2):
         if messages := [*blind_spots(first, second), *blind_spots(second, first)]:
-            yield "separate classes", messages[0], "run one class on all these nodes, or check them with model.always"
+            yield "separate classes", messages[0], f"{SHARING_HINT}, or check these nodes with model.always"
 
 
 def _horizon_weaknesses(space: StateSpace) -> Iterator[tuple[str, str, str]]:

@@ -27,7 +27,7 @@ from bloompy.runtime.batch_option import Batching
 from bloompy.runtime.module_inputs import watch_module_inputs
 from bloompy.sim.argument_checks import check_choice, check_count, check_seconds
 from bloompy.sim.clock import Call, CallQueue
-from bloompy.sim.cluster_invariants import Watchdog
+from bloompy.sim.core.overtime import Overtime
 from bloompy.sim.coroutines.asyncio_loop import LoopClock, SimulatedLoop
 from bloompy.sim.coroutines.stdlib.escape_warnings import EscapeWatch, is_watched_run
 from bloompy.sim.coroutines.stdlib.sources import TaskSources
@@ -52,6 +52,7 @@ from bloompy.sim.trace import Trace
 from bloompy.sim.trace_writer import TraceWriter
 from bloompy.sim.vacuity.audit import VacuityAudit
 from bloompy.sim.vacuity.predicate_validation import violation
+from bloompy.sim.watchdog_registry import WatchdogRegistry
 from bloompy.user_code.ownership import is_core_file, is_users_file
 
 Where: TypeAlias = str | SimNode
@@ -175,13 +176,15 @@ class VirtualCluster:
         self.failure: BaseException | None = None
         self._forced_interrupts = ForcedInterrupts()
         self.overhang_s = 0.0
+        self._overtime = Overtime(self._decisions)
+        self._last_callback_s = -1.0  # the latest time that `at` has got
         self.turn: AbstractContextManager[object] = nullcontext()
         self.on_call: Callable[[Call], object] | None = None
         self.on_node_change: Callable[[SimHost], object] | None = None
         self.ends_wait: Callable[[], bool] | None = None
         self._always: list[tuple[str, Callable[[], object]]] = []  # (name, check) for each call of `always`
-        self.watchdogs: dict[type[Bloom] | tuple[type[Bloom], str], Watchdog] = {}
-        self._first_clusters: dict[type[Bloom], str] = {}  # the first `LocalCluster` with each class, by its first address
+        self._watchdog_registry = WatchdogRegistry(pool)
+        self.watchdogs = self._watchdog_registry.watchdogs
         self._global_params = GlobalParams()
         self._reported_half_writes: set[Span] = set() if pool is None else pool.reported_half_writes
         self._replica_comparisons: dict[object, ReplicaComparison] = {}  # by the method that has made each
@@ -443,26 +446,12 @@ class VirtualCluster:
         self.audit.finish(self.faults.spare, any_node_is_up=bool(self.up))
 
     def started(self, node: SimHost) -> None:
-        """Record that a node has started.
-
-        The first node of a class with cluster invariants also creates the `Watchdog` that checks those invariants.
-        For bloompy's own invariants, each `LocalCluster` gets its own, because the servers of two clusters need not agree on anything.
-        But a user's invariant may compare two clusters, so the servers of such a class share one.
-        """
+        """Record that a node has started, and show it to the cluster invariants."""
         if node.is_checked:
             # A group counts as a node of the class from which it was made.
             program_class = single_node_class(type(node.program))
             cluster = None if self.machines is None else self.machines.clusters.get(node.address)
-            scope: type[Bloom] | tuple[type[Bloom], str] = program_class
-            if cluster is not None and cluster != self._first_clusters.setdefault(program_class, cluster):
-                scope = program_class if Watchdog.checks_user_rules(node.program) else (program_class, cluster)
-            if Watchdog.applies(node.program) and scope not in self.watchdogs:
-                self.watchdogs[scope] = Watchdog(node.program, self.pool)
-            # A restart may have given the node another class.
-            node.watchdogs = [watchdog for watchdog in node.watchdogs if watchdog not in self.watchdogs.values()]
-            if scope in self.watchdogs:
-                self.watchdogs[scope].add_node(node.address, node.me, node.hidden)
-                node.watchdogs.append(self.watchdogs[scope])
+            self._watchdog_registry.connect(node, cluster)
             self._global_params.compare(type(node.program), machine_of(node.program).environment)
             self.audit.class_started(program_class, is_server=self.is_server(node.address))
         if node.shown_as is None or node.shown_as.show_log:
@@ -498,7 +487,7 @@ class VirtualCluster:
         for watchdog in node.watchdogs:
             watchdog.crashed(node.address)
             # The crash may have rolled back durable changes that the watchdog has seen. Only the disk knows which rows remain.
-            if watchdog.forgets and (rows := node.on_disk()) is not None:
+            if single_node_class(type(node.program)).program_ir.forgets and (rows := node.on_disk()) is not None:
                 watchdog.restored(node.address, rows)
         self.notes.node(kind, node, text)
         if self.on_node_change is not None:

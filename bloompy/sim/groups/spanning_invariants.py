@@ -28,8 +28,7 @@ class SpanningWatchdog(Watchdog):
             watchdog = cls(running[0].program, None, invariants)
             for host in hosts:
                 watchdog.add_node(host.address, host.me, host.hidden)
-                rows = {name: list(host.machine.read(name).values()) for name in watchdog._watched} if host.up else host.on_disk()
-                watchdog.restored(host.address, rows or {})
+                watchdog.restored(host.address, host.reported_rows(frozenset(watchdog._watched)))
                 host.watchdogs.append(watchdog)
 
     def _placed(self, address: str, row: PlainRow) -> PlainRow:

@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Any
 from bloompy.base.human_readable_text import did_you_mean, printable
 from bloompy.program import Bloom
 from bloompy.sim.argument_checks import allowed
-from bloompy.sim.cluster_invariants import blind_spots
+from bloompy.sim.cluster_invariants import SHARING_HINT, blind_spots
 from bloompy.sim.coroutines import unsimulated_io
 from bloompy.sim.half_writes import MISSING_ROWS
 from bloompy.sim.refusing_invariants import REFUSING_INVARIANTS
@@ -185,7 +185,7 @@ class VacuityAudit:
                 # One warning for each pair of classes is enough.
                 messages = (*blind_spots(program, other, only_users=is_server), *blind_spots(other, program, only_users=is_other_server))
                 if messages:
-                    hint = f"run one class on all these nodes, or check them with sim.always; {_allow_hint('separate classes')}"
+                    hint = f"{SHARING_HINT}, or check these nodes with sim.always; {_allow_hint('separate classes')}"
                     self._doubts[messages[0]] = hint
         self._classes[program] = is_server
 
