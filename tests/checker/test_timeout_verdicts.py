@@ -85,7 +85,7 @@ class ByCount(Polling):
 class Restarting(ByLifetime):
     @rule
     def again(self):
-        self.lease <+ self.over
+        self.lease <+ (-o.job for o in self.over)
 
 
 UNDERSTOOD = [(ByPeriod, "a.beat"), (ByLifetime, "a.lease"), (ByTimers, "a.timers.running"), (ByAge, "a.started")]
@@ -121,7 +121,7 @@ def assert_all_verdicts_name(model, name, remedy, within_s=None):
     with pytest.raises(NeverReached) as missed:
         model.explore().raise_if_failed()
     model.leads_to("ends", all_begun, all_ended, within_s=within_s)
-    for text in (passed, str(missed.value), str(model.explore().counterexample)):
+    for text in (passed, missed.value.hint, " ".join(model.explore().counterexample.notes)):
         assert name in text
         assert remedy in text
 
@@ -221,18 +221,13 @@ def test_an_aged_time_is_shown_as_long_ago(tmp_path):
 
 
 def test_an_error_tells_its_run_once():
-    @exhaustive
-    def check(model):
-        model.add(Waiter, "a")
-        model.input("a", "begin", 1)
-        model.always("idle", lambda view: not all_begun(view))
-
+    model = waiting(Waiter)
+    model.always("idle", lambda view: not all_begun(view))
     with pytest.raises(CounterexampleFound) as raised:
-        check()
-    for error in (raised.value, raised.value.counterexample.as_error()):
-        text = "\n".join([str(error), *error.__notes__])
-        assert text.count("1. a gets begin") == 1
-        assert "what happens:" not in text
+        model.explore().raise_if_failed()
+    text = "\n".join([str(raised.value), *raised.value.__notes__])
+    assert text.count("1. a gets begin") == 1
+    assert "what happens:" not in text
 
 
 def test_a_state_shows_its_rows_and_messages():
