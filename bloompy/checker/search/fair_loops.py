@@ -27,7 +27,7 @@ class Loop(NamedTuple):
 
     Attributes:
         start: the index of the state in which the loop begins and ends.
-        steps: the steps, without those that change nothing. There are none if a fair run can rest in the state.
+        steps: the steps, without those that change and renew nothing. There are none if a fair run can rest in the state.
     """
 
     start: int
@@ -95,9 +95,12 @@ class FairLoops:
         return loop
 
     def _lasting_demands(self, code: int) -> set[Demand]:
-        """Return the demands of a state, except those that a step meets which changes nothing. A run can add such steps anywhere."""
+        """Return the demands of a state, except those that a step meets which changes nothing. A run can add such steps anywhere.
+
+        A step that renews a timeout does not count as such a step. The loop must show it, because it is why the timeout never ends.
+        """
         idle_actions = (action for action, target in self._steps_from(code) if target == code)
-        return self._fairness.demands(code).difference(*map(met_demands, idle_actions))
+        return self._fairness.demands(code) - {demand for action in idle_actions for demand in met_demands(action) if demand[0] != "wait"}
 
     def _shortest_stretch(self, start: int, members: Collection[int], is_last: Callable[[Action, int], bool]) -> list[_CodeStep]:
         """Return the fewest steps from a state, through `members`, up to a step for whose action and target `is_last` is true."""
@@ -105,7 +108,7 @@ class FairLoops:
         queue = [start]
         for code in queue:  # The queue grows during the loop.
             for action, target in self._steps_from(code):
-                if target == code or target not in members:
+                if target not in members:
                     continue
                 if is_last(action, target):
                     backwards = [(action, target)]

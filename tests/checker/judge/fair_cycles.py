@@ -20,6 +20,7 @@ from attrs import evolve
 from bloompy.checker.checks.state_reader import StateReader
 from bloompy.checker.description.stimuli import TimerFiring
 from bloompy.checker.semantics.state_space import StateSpace
+from bloompy.sim.exploring import Counterexample
 from tests.checker.judge.counterexamples import check_replay
 from tests.checker.judge.scenarios import Requirement, Scenario, random_condition
 from tests.checker.judge.soundness import Disagreement, passes, search_once
@@ -49,7 +50,7 @@ class _Graph:
         done: for each state, the target of each step, with the duties that this step does.
     """
 
-    def __init__(self, space: StateSpace) -> None:
+    def __init__(self, space: StateSpace, rows: _RowDuties | None) -> None:
         self.space = space
         self.states = list(dict.fromkeys(state for _, state in space.initial()))
         self.initial = set(range(len(self.states)))
@@ -59,14 +60,17 @@ class _Graph:
         numbers = {state: number for number, state in enumerate(self.states)}
         for number, state in enumerate(self.states):  # The list grows during the loop.
             steps = []
+            duties = {*self._clocks(), *(rows.of(state) if rows else ())}
             for action, after in space.successors(state):
                 if after not in numbers:
                     numbers[after] = len(self.states)
                     self.states.append(after)
                 self._sources[numbers[after]].add(number)
-                steps.append((numbers[after], self._duties_done(state, action)))
+                done = self._duties_done(state, action)
+                duties |= done
+                steps.append((numbers[after], done | rows.done_by(action) if rows else done))
             self.done.append(steps)
-            self.duties.append(set().union(*(duties for _, duties in steps), self._clocks()))
+            self.duties.append(duties)
 
     def _clocks(self) -> list:
         timing = self.space.timing
@@ -122,33 +126,37 @@ class _Graph:
         return not causes & self.fair_starts(unmet, visiting=unmet)
 
 
-class _GraphWithTimeouts(_Graph):
-    """A graph with a duty for each waiting row. The form of the timeout says which rows wait, and which steps renew them."""
+class _RowDuties(NamedTuple):
+    """The duties of the rows that wait. The form of the timeout says which rows these are, and which steps renew them."""
 
-    def __init__(self, space: StateSpace, form: Form) -> None:
-        self._form = form
-        super().__init__(space)
-        for number, state in enumerate(self.states):
-            # An input that would renew a row need not come, so only the rows themselves make duties.
-            self.duties[number] = {duty for duty in self.duties[number] if duty[0] != "row"}
-            self.duties[number].update(("row", node, row[0]) for node in range(len(state.locals)) for row in self._waiting(state, node))
+    space: StateSpace
+    form: Form
 
-    def _waiting(self, state, node: int) -> list[tuple]:
-        automaton = self.space.automata[node]
-        local = self.space.local(state, node)
-        timeouts = [stimulus for stimulus in automaton.inputs if stimulus.collection == self._form.table]
-        if not local.up or all(automaton.limits.remaining(local.left, timeout.no) == 0 for timeout in timeouts):
-            return []
-        return list(filter(self._form.is_waiting, local.rows.get(self._form.table, ())))
-
-    def _duties_done(self, state, action) -> set:
-        duties = super()._duties_done(state, action)
-        if action.kind == "tick" and self._form.renews:
-            inputs = self.space.automata[action.node].inputs
-            told = [self.space.messages[no].row for no in action.stimuli if no >= 0]
-            put = [row for no in action.stimuli if no < 0 and inputs[-1 - no].collection == "put" for row in inputs[-1 - no].rows]
-            duties.update(("row", action.node, row[-1]) for row in told + put)
+    def of(self, state) -> set:
+        duties = set()
+        for node, automaton in enumerate(self.space.automata):
+            local = self.space.local(state, node)
+            timeouts = [stimulus.no for stimulus in automaton.inputs if stimulus.collection == self.form.table]
+            if local.up and any(automaton.limits.remaining(local.left, no) != 0 for no in timeouts):
+                duties.update(("row", node, row[0]) for row in local.rows.get(self.form.table, ()) if self.form.is_waiting(row))
         return duties
+
+    def done_by(self, action) -> set:
+        if action.kind != "tick" or not self.form.renews:
+            return set()
+        inputs = self.space.automata[action.node].inputs
+        told = [self.space.messages[no].row for no in action.stimuli if no >= 0]
+        put = [row for no in action.stimuli if no < 0 and inputs[-1 - no].collection == "put" for row in inputs[-1 - no].rows]
+        return {("row", action.node, row[1]) for row in told} | {("row", action.node, row[0]) for row in put}
+
+
+def _check_renewals_are_shown(scenario: Scenario, counterexample: Counterexample) -> None:
+    """If a row waits through the whole loop of a counterexample, the loop must show the step that renews it."""
+    rows = _RowDuties(counterexample._space, form_of(scenario.seed))
+    run = counterexample._failure.run
+    lasting = set.intersection(*map(rows.of, run.states[counterexample.loop :]))
+    if starving := lasting.difference(*(rows.done_by(action) for action, _ in run.steps[counterexample.loop :])):
+        raise Disagreement(scenario, f"the loop of a counterexample is unfair to {starving}", counterexample)
 
 
 def judge_liveness(scenario: Scenario, counts: Counter[str]) -> None:
@@ -159,7 +167,7 @@ def judge_liveness(scenario: Scenario, counts: Counter[str]) -> None:
         counts["models that are skipped"] += 1
         return
     space = StateSpace(scenario.model())
-    graph = _GraphWithTimeouts(space, form_of(scenario.seed)) if scenario.timing_out else _Graph(space)
+    graph = _Graph(space, _RowDuties(space, form_of(scenario.seed)) if scenario.timing_out else None)
     for requirement in _goals(scenario, graph, random):
         method = requirement.method
         with_goal = evolve(scenario, requirements=(requirement,))
@@ -170,6 +178,8 @@ def judge_liveness(scenario: Scenario, counts: Counter[str]) -> None:
         counts[f"{method} {'holds' if holds else 'fails'}"] += 1
         if not holds:
             check_replay(with_goal, with_goal.model(), search.counterexample)
+            if scenario.timing_out:
+                _check_renewals_are_shown(with_goal, search.counterexample)
             counts["counterexamples with a cycle"] += search.counterexample.loop < len(search.counterexample)
 
 

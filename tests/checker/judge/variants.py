@@ -10,7 +10,7 @@ from unittest.mock import patch
 from attrs import evolve
 
 from bloompy import frozendict
-from bloompy.checker.search import model_search
+from bloompy.checker.search import liveness, model_search
 from bloompy.errors import UsageError
 from bloompy.sim.exploring import Exploration
 from bloompy.values.records import record_class
@@ -55,8 +55,11 @@ def summaries_of(seeds: Iterable[int], with_classes: bool) -> list[tuple]:
 
 
 def search_with_numpy(model, **options) -> Exploration:
-    """Search a model, and let numpy take over after the first states."""
-    with patch.object(model_search, "NUMPY_FROM_STATES", 1), patch.object(model_search, "_PLAIN_SLICE_STATES", 1):
+    """Search a model, and let numpy take over after the first states. It also looks for the loops."""
+    with (
+        patch.multiple(model_search, NUMPY_FROM_STATES=1, _PLAIN_SLICE_STATES=1),
+        patch.multiple(liveness, NUMPY_FROM_STATES=1, NUMPY_FROM_WIDTH=0),
+    ):
         return search_once(model, **options)
 
 
