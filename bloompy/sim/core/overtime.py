@@ -1,0 +1,100 @@
+"""`Overtime`: makes a run longer than its test says, so that a fault can outlast a long timeout of the program.
+
+A campaign gives overtime to some of its runs. It is a decision in the schedule, so a replay repeats it, and shrinking can leave it out.
+
+A test of a `sim` has its own times, and its assertions may rely on them. So its overtime begins only where it ends the faults, or returns.
+The rest of the test is then left out, and only invariants and `always` check the run. The exception is a `must` whose limit already
+allows for so much time.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, Literal
+
+from bloompy.errors import CallTimeout
+from bloompy.sim.schedule import DecisionLog
+
+if TYPE_CHECKING:
+    from bloompy.sim.core.manual_faults import Restart
+    from bloompy.sim.core.simulation import SimulationCore
+
+_RECOVERY_SHARE = 0.5
+"""After the faults, the run goes on for this share of its overtime. The harm of a timeout often shows only at the next retry."""
+
+
+class _TestLeft(BaseException):
+    """Ends a test whose run has passed its overtime. No `except Exception` of the test may catch it."""
+
+
+class Overtime:
+    """The overtime of one run.
+
+    Attributes:
+        seconds: how much longer the faults go on. It is 0 in most runs.
+        has_inputs: whether a model spreads its inputs over this time, too.
+        length_from: what sets the length of the run: the test's own calls, the `for_s` of a model, or the default for models.
+        has_left_test: whether the rest of the test was left out.
+    """
+
+    def __init__(self, decisions: DecisionLog) -> None:
+        self._decisions = decisions
+        self._is_used = False
+        self.seconds = 0.0
+        self.has_inputs = False
+        self.length_from: Literal["test", "for_s", "default"] = "test"
+        self.has_left_test = False
+        for decision in decisions.given("overtime"):
+            self.grant(decision.value, has_inputs=decision.at == ("inputs",))
+
+    def grant(self, seconds: float, *, has_inputs: bool) -> None:
+        """Give overtime to a run that has not begun, and record this."""
+        self.seconds = seconds
+        self.has_inputs = has_inputs
+        self._decisions.note("overtime", ("inputs" if has_inputs else "faults",), seconds)
+
+    @property
+    def recovery_s(self) -> float:
+        """For how long the run goes on after the faults, even if it has reached its goals."""
+        return self.seconds * _RECOVERY_SHARE
+
+    def before_goal(self, sim: SimulationCore, within_s: float) -> float:
+        """Use the overtime if a `must` would wait so long anyway. Return the time for the goal, which allows for a grown back-off."""
+        return within_s + self.seconds if self.seconds <= within_s and self._use(sim) else within_s
+
+    def before_calm(self, sim: SimulationCore, restart: Restart | None) -> None:
+        """If the run has overtime left, finish the run, and leave the test."""
+        if self._finish(sim, restart):
+            raise _TestLeft
+
+    @contextmanager
+    def around_test(self, sim: SimulationCore) -> Iterator[None]:
+        """Run a test in the block, and then use the overtime that is left."""
+        try:
+            yield
+            # The test may have crashed a node for good.
+            self._finish(sim, "none")
+        except _TestLeft:
+            self.has_left_test = True
+        except (CallTimeout, TimeoutError):
+            # The test has chosen the patience of its clients for faults of the usual lengths.
+            if not self.seconds:
+                raise
+            self.has_left_test = True
+
+    def _finish(self, sim: SimulationCore, restart: Restart | None) -> bool:
+        """Use the overtime, end the faults, and let the nodes recover. Return False if there is no overtime to use."""
+        if not self._use(sim):
+            return False
+        sim.calm(restart=restart)
+        sim.run(for_s=self.recovery_s)
+        return True
+
+    def _use(self, sim: SimulationCore) -> bool:
+        """Let the faults go on, unless code of the test would run meanwhile. Return whether time has passed."""
+        if not self.seconds or self._is_used or self.length_from != "test" or sim.is_calm or sim.failure or sim._has_waiting_code():
+            return False
+        self._is_used = True
+        sim.run(for_s=self.seconds)
+        return True
