@@ -6,6 +6,7 @@ A run delivers messages, inputs and timer rows in some order, and may deliver so
 The *nature* of a collection is a set of traits, which follow from its rules. The traits are:
 
 - "grows": rows are only added, up to a final set that is the same in every run. A growing lattice value counts as growth too.
+  So does a growing count that rules only compare with thresholds.
 - "changes": rows appear and disappear during the run, but the final set is the same in every run.
 - "passes": each row is transient, and lasts for one tick. Every run has the same rows, but they may appear in different ticks.
 - "repeats": rows are transient too, but a timer derives them again each time it fires.
@@ -23,14 +24,15 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import Literal, TypeAlias
 
-from attrs import define, field, frozen
+from attrs import define, evolve, field, frozen
 
+from bloompy.analysis.count_thresholds import threshold_counts
 from bloompy.analysis.dependencies import Reference, aggregates, expressions, ranks_rows, references
 from bloompy.analysis.generated_collections import MIRROR, is_seen
 from bloompy.analysis.lattice_deltas import elementwise_scans
 from bloompy.base.source_span import Span
 from bloompy.ir.equality_condition_classes import column_of
-from bloompy.ir.nodes import Condition, Member, Program, Rule, Scan
+from bloompy.ir.nodes import Aggregate, Condition, Const, Member, Program, Rule, Scan
 from bloompy.ir.walk import has_aggregate, walk
 
 Trait: TypeAlias = Literal["grows", "changes", "passes", "repeats", "later"]
@@ -88,13 +90,42 @@ class CollectionBehaviors:
     _reads: dict[int, list[VaryingRead]] = field(factory=dict)  # The results of `reads` since `of` last changed, by `id(rule)`.
 
     def __attrs_post_init__(self) -> None:
-        self.of = {collection.name: self._outside(collection.name) for collection in self.program.collections}
-        rules = [rule for rule in self.program.rules if rule.head]
         self._references = {id(rule): references(rule, self.program.schemas) for rule in self.program.rules}
-        # Propagate traits through the rules up to a fixpoint. The loop ends, because traits are only ever added.
+        self._propagate()
+        # Once a count is known to be monotone, the views behind its thresholds only grow, and so may the counts of these views.
+        candidates = [*threshold_counts(self.program)]
+        counts: set[str] = set()
+        while found := {rule.head for rule in candidates if rule.head not in counts and self._counts_growing_rows(rule, counts)}:
+            counts |= found
+            self._references = {id(rule): self._references_given(rule, counts) for rule in self.program.rules}
+            self._propagate()
+
+    def _propagate(self) -> None:
+        """Compute all natures, by following the rules up to a fixpoint. The loop ends, because traits are only ever added."""
+        self.of = {collection.name: self._outside(collection.name) for collection in self.program.collections}
+        self._reads.clear()
+        rules = [rule for rule in self.program.rules if rule.head]
         grown = True
         while grown:
             grown = sum(self._add(rule.head, self.put(rule)) for rule in rules) > 0
+
+    def _counts_growing_rows(self, rule: Rule, counts: set[str]) -> bool:
+        """Return whether a rule that counts can gain bindings, but never lose or change one."""
+        reads = [read for read in self._references_given(rule, {*counts, rule.head}) if self.of[read.collection] != CONSTANT]
+        if (rule.label, rule.span) in self.remote or any(self.program.by_name[read.collection].ttl_s is not None for read in reads):
+            return False
+        return bool(reads) and all(read.monotone and self.of[read.collection] == {"grows"} for read in reads)
+
+    def _references_given(self, rule: Rule, counts: set[str]) -> list[Reference]:
+        """Return what a rule reads, given that the views `counts` hold monotone counts."""
+        if rule.head in counts:
+            # Each count gives way to what it counts, which is judged like a grouping column.
+            head = [next(iter(value.arguments), Const(0)) if isinstance(value, Aggregate) else value for value in rule.query.head]
+            rule = evolve(rule, query=evolve(rule.query, head=tuple(head)))
+        reads = references(rule, self.program.schemas)
+        if any("passes" in self.of[read.collection] for read in reads):
+            return reads  # A message sees the count only once, so it may still get the default.
+        return [evolve(read, monotone=True, cause="") if read.cause == "get" and read.collection in counts else read for read in reads]
 
     def reads(self, rule: Rule) -> list[VaryingRead]:
         """Return the rule's reads of collections that are not constant. The list is cached, so the caller must not change it."""
@@ -149,8 +180,8 @@ class CollectionBehaviors:
             return frozenset({"passes"})
         if collection.kind in ("periodic", "expired"):
             return frozenset({"repeats", "later"})
-        # If rules fill the input of an inner module, that input gets no rows from outside.
-        filling = (rule.head == name and rule.operator != "<~" for rule in self.program.rules)
+        # If outer rules fill the input of an inner module, that input gets no rows from outside.
+        filling = (rule.head == name and rule.module != name.rpartition(".")[0] for rule in self.program.rules)
         if collection.kind in SENT or (collection.kind == "input" and not ("." in name and any(filling))):
             return frozenset({"passes"})
         return frozenset({"grows"}) if name in self.changing else CONSTANT

@@ -14,6 +14,7 @@ from attrs import field, frozen
 from bloompy.analysis.collection_behavior import CONSTANT, TRANSIENT_TRAITS, CollectionBehaviors
 from bloompy.analysis.dependencies import Reference, references
 from bloompy.analysis.generated_collections import MIRROR
+from bloompy.analysis.interfaces import abstract_modules, fed_inputs
 from bloompy.analysis.lost_duplicates import OF_SETS, LostDuplicates, find_lost_duplicates
 from bloompy.analysis.nonmonotone_reasons import clocks
 from bloompy.analysis.null_joins import find_null_joins
@@ -37,7 +38,7 @@ class Finding:
     Attributes:
         level: "warning" for something that is probably a mistake, "note" for something worth knowing.
         kind: a stable name of the check: "never-read", "never-filled", "unused", "never-fires", "never-violated", "stays", "only-grows",
-            "sent-once", "never-rests", "elsewhere", "endless", "counted-once", "none-joined", "not-replayed", "private-sent".
+            "sent-once", "never-rests", "elsewhere", "endless", "counted-once", "none-joined", "not-replayed", "private-sent", "abstract".
         collection: the collection that the finding is about.
         message: what is wrong.
         hint: what to do.
@@ -66,6 +67,8 @@ def lint(program: Program, behaviors: CollectionBehaviors | None = None, cls: ty
     findings = [*linter.reading_and_filling(), *linter.firing(), *linter.tables(), *linter.sends(), *linter.recursion()]
     findings += [*linter.resting(), *linter.counts()]
     findings += _privacy_findings(PrivacyAnalysis(program, cls)) if has_private(program, cls) else ()
+    for module in abstract_modules(program):
+        findings.append(Finding("warning", "abstract", module.name, module.message, module.hint, module.interface.span))
     for join in find_null_joins(program):
         findings.append(Finding("warning", "none-joined", join.rule.head, join.message, join.hint, join.span, join.rule.label))
     return sorted(findings, key=lambda finding: (finding.level == "note", finding.span.file, finding.span.line, finding.kind))
@@ -182,8 +185,8 @@ class _Linter:
     def _possibly_filled(self) -> set[str]:
         """Return the names of the collections that can ever have rows. Rows come from outside, or from a rule that can fire."""
         filled_from_outside = ("table", "input", "channel", "periodic", "expired", "stdio")
-        kinds = {collection.name: collection.kind for collection in self.program.collections if collection.kind in filled_from_outside}
-        sources = {name for name, kind in kinds.items() if kind != "input" or name not in self._fills}
+        sources = {collection.name for collection in self.program.collections if collection.kind in filled_from_outside}
+        sources -= fed_inputs(self.program)
         sources |= {collection.name for collection in self.program.collections if collection.owner == MIRROR or collection.counts}
         sources |= {collection.name for collection in self.program.collections if collection.optional}
         rules = [rule for rule in self.program.rules if rule.head]

@@ -36,6 +36,7 @@ from bloompy.analysis.collection_behavior import (
 )
 from bloompy.analysis.dependencies import expressions
 from bloompy.analysis.generated_collections import is_seen
+from bloompy.analysis.interfaces import fed_inputs
 from bloompy.analysis.key_conflict_check import ambiguous, have_disjoint_keys
 from bloompy.analysis.nonmonotone_reasons import Obstruction, aggregate_span, clocks
 from bloompy.base.source_span import Span
@@ -123,8 +124,11 @@ class _PointFinder:
     _fills: dict[str, list[Rule]] = field(factory=dict)
     # Maps a collection that is not constant to the rules that read it, without invariants.
     _readers: dict[str, list[Rule]] = field(factory=dict)
+    # The inputs that a subclass or an outer class fills.
+    _fed_inputs: set[str] = field(factory=set)
 
     def __attrs_post_init__(self) -> None:
+        self._fed_inputs.update(fed_inputs(self.program))
         for rule in self.program.rules:
             if rule.head and rule.operator != "<~":
                 self._fills.setdefault(rule.head, []).append(rule)
@@ -393,11 +397,7 @@ class _PointFinder:
         next_step: dict[str, tuple[str, Rule] | None] = {target: None}
         queue = [target]
         for name in queue:
-            if (
-                self.program.by_name[name].kind in OUTSIDE
-                and self.behaviors.of[name] & TRANSIENT_TRAITS
-                and not self._is_input_filled_by_rules(name)
-            ):
+            if self.program.by_name[name].kind in OUTSIDE and self.behaviors.of[name] & TRANSIENT_TRAITS and name not in self._fed_inputs:
                 return self._steps(name, next_step)
             if name in self.behaviors.changing:
                 return self._steps(name, next_step)
@@ -407,9 +407,6 @@ class _PointFinder:
                         next_step[read.reference.collection] = (name, rule)
                         queue.append(read.reference.collection)
         return ()
-
-    def _is_input_filled_by_rules(self, name: str) -> bool:
-        return name in self._fills and self.program.by_name[name].kind == "input"
 
     def _steps(self, start: str, next_step: Mapping[str, tuple[str, Rule] | None]) -> Way:
         """Follow `next_step` from `start` to the target of the search, and return the path."""

@@ -12,6 +12,7 @@ from attrs import evolve
 
 from bloompy.analysis.checking import Report
 from bloompy.analysis.dependencies import references
+from bloompy.analysis.interfaces import fed_inputs
 from bloompy.analysis.lint import Finding
 from bloompy.analysis.order import Point
 from bloompy.analysis.point_of_order_explanations import what
@@ -52,7 +53,7 @@ def _reads(rule: Rule) -> set[str]:
 def _reached_by_own_messages(program: Program, bases: Sequence[Program]) -> set[str]:
     """Return the channels and inputs that the subclass adds, and all collections that its rules derive from them."""
     inherited = {name for base in bases for name in base.by_name}
-    filled = {rule.head for rule in program.rules}
+    filled = fed_inputs(program)
     added = [collection for collection in program.collections if collection.name not in inherited]
     reached = {each.name for each in added if each.kind in ("channel", "loopback") or each.kind == "input" and each.name not in filled}
     own_rules = [rule for rule in program.rules if is_written_by_user(rule)]

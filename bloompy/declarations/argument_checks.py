@@ -9,19 +9,22 @@ from typing import Any
 from bloompy.base.durability_types import Durability, Was
 from bloompy.base.source_span import Span
 from bloompy.collections.durability import durability, past
+from bloompy.declarations.borrowed_schemas import borrowed_schema, lattice_schema
 from bloompy.errors import DeclarationError, RowError
+from bloompy.lattices.base import LatticeSchema
 from bloompy.schema import Schema, parse_schema, resolver
 from bloompy.schema.schema import schema_of_row_class
 
 
-def read_schema_argument(schema: Any, extra_arguments: tuple[Any, ...] = ()) -> tuple[Schema, Span]:
+def read_schema_argument(schema: Any, extra_arguments: tuple[Any, ...] = (), kind: str = "table") -> tuple[Schema, Span]:
     """Parse the first argument of a declaration such as `table(…)`. Return the `Schema`, and the declaration's position in the source.
 
     This function looks for the declaration exactly two frames up the stack. So the public function, such as `table`, must call it directly.
 
     Args:
-        schema: the text of a schema, or a `Row` class.
+        schema: the text of a schema, a `Row` class, or the `schema` of another collection.
         extra_arguments: any further positional arguments. They are always a mistake, as in `table("a", "b")`, and get a helpful error.
+        kind: the kind of the new collection.
     """
     frame = sys._getframe(2)
     span = Span.of_frame(frame)
@@ -30,8 +33,14 @@ def read_schema_argument(schema: Any, extra_arguments: tuple[Any, ...] = ()) -> 
         raise DeclarationError("the columns must be in one string", span, hint=f'write "{columns}"')
     if isinstance(schema, str):
         return parse_schema(schema, resolver(frame), span), span
+    if isinstance(schema, Schema):
+        return borrowed_schema(schema, kind, span), span
+    if isinstance(schema, LatticeSchema):
+        return lattice_schema(schema.lattice, span), span
     if (row_schema := schema_of_row_class(schema)) is not None:
         return row_schema, span
+    if isinstance(getattr(schema, "schema", None), Schema | LatticeSchema):
+        raise DeclarationError("a collection is not a schema", span, hint="for the same columns, write .schema after its name")
     raise DeclarationError(f"{schema!r} is not a schema", span, hint='give a string such as "src, dst -> cost: int" or a Row class')
 
 

@@ -21,10 +21,11 @@ from bloompy.base.source_span import Span
 from bloompy.base.stable_repr import stable_repr
 from bloompy.collections.default_rows import NONE, default_row
 from bloompy.declarations.argument_checks import storage_options
+from bloompy.declarations.borrowed_schemas import lattice_schema
 from bloompy.errors import UsageError
 from bloompy.ir.nodes import Kind
 from bloompy.lattices import Lattice
-from bloompy.schema import Column, Key, Row, Schema, schema_of
+from bloompy.schema import Key, Row, Schema
 from bloompy.values.stable_order import content_text
 
 if TYPE_CHECKING:
@@ -402,9 +403,7 @@ class LatticeCollection(Collection[Any, Any]):
     """One value that only grows, such as `lattice.lmax()`. `insert` merges another value into it."""
 
     def __init__(self, declared: Lattice) -> None:
-        lattice = declared.lattice
-        # The value is stored in a table with an empty key, so there is one row, and every inserted row merges into it.
-        schema = schema_of([Column("value", lattice, lattice.__name__, key=False)], declared.span)
+        schema = lattice_schema(declared.lattice, declared.span)
         super().__init__("table", schema, declared.span, **storage_options(declared.durable, declared.was, None, declared.span))
 
     @property

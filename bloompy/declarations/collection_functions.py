@@ -26,10 +26,11 @@ from bloompy.declarations.argument_checks import (
     require_address,
     storage_options,
 )
+from bloompy.declarations.borrowed_schemas import note_channel
 from bloompy.declarations.collection_classes import Channel, Expired, Periodic, Scratch, Table
 from bloompy.declarations.params import Param
 from bloompy.errors import DeclarationError
-from bloompy.schema import KeylessRow, parse_schema, resolver
+from bloompy.schema import KeylessRow, Schema, parse_schema, resolver
 
 if TYPE_CHECKING:
     from bloompy.declarations.collection_classes import WrittenScratch, WrittenTable
@@ -42,7 +43,7 @@ Ts = TypeVarTuple("Ts")
 
 @overload
 def table(
-    schema: str,
+    schema: str | Schema,
     *,
     durable: Durability = False,
     was: Was = (),
@@ -86,7 +87,7 @@ def table(
     """Declare a table: its rows stay until a rule or your program deletes them.
 
     Args:
-        schema: the columns, as text or as a `Row` class.
+        schema: the columns, as text, as a `Row` class, or as `other.schema`.
         durable: with True, the rows survive a crash: the node fsyncs each change before it sends the tick's messages. With "delayed", the
             node sends the messages at once and fsyncs later, so a crash can lose the latest changes. Use "delayed" for rows that the node
             can derive again.
@@ -140,7 +141,7 @@ def expired(table: Any) -> Any:
 
 
 @overload
-def scratch(schema: str, *, default: Any = ...) -> WrittenScratch: ...
+def scratch(schema: str | Schema, *, default: Any = ...) -> WrittenScratch: ...
 @overload
 def scratch(schema: type[K], *, default: Any = ...) -> K: ...  # type: ignore[overload-overlap]  # as for `table`
 @overload
@@ -149,7 +150,7 @@ def scratch(schema: Any, *more: Any, default: Any = NONE) -> Any:
     """Declare a scratch: it is empty at the start of each tick, and rules fill it.
 
     Args:
-        schema: the columns, as text or as a `Row` class.
+        schema: the columns, as text, as a `Row` class, or as `other.schema`.
         default: what `self.c[key]` returns if there is no row with this key, as for a table.
     """
     parsed_schema, span = read_schema_argument(schema, more)
@@ -158,34 +159,36 @@ def scratch(schema: Any, *more: Any, default: Any = NONE) -> Any:
 
 
 @overload
-def channel(schema: str, *, early: bool = False) -> Channel[Any, *tuple[Any, ...]]: ...
+def channel(schema: str | Schema, *, early: bool = False) -> Channel[Any, *tuple[Any, ...]]: ...
 @overload
 def channel(schema: Callable[[*Ts], R], *, early: bool = False) -> Channel[R, *Ts]: ...
 def channel(schema: Any, *more: Any, early: bool = False) -> Any:
     """Declare a channel: its rows are messages to other nodes. Mark the column that holds the receiver's address with `@`.
 
     In a `Row` class, the first column is the address, unless you mark another one with `key(at=True)`.
+    In the schema of another collection, it is the first column, too, unless one has the `@`.
 
     Args:
-        schema: the columns, as text or as a `Row` class.
+        schema: the columns, as text, as a `Row` class, or as `other.schema`.
         early: send the messages before the node fsyncs the changes of their tick, so that the receivers can work in the meantime.
             The messages still wait until all earlier ticks are on disk. Use this option only for messages that remain valid if a crash
             undoes their tick.
     """
-    parsed_schema, span = read_schema_argument(schema, more)
-    if parsed_schema.address is None and not isinstance(schema, str):
-        parsed_schema = parsed_schema.with_address(0)
+    parsed_schema, span = read_schema_argument(schema, more, "channel")
+    if not isinstance(schema, str) and len(parsed_schema.lattices) < parsed_schema.width:
+        parsed_schema = parsed_schema.with_address(parsed_schema.address or 0)
     require_address(parsed_schema, span)
+    note_channel(parsed_schema)
     return Channel("channel", parsed_schema, span, early=bool(early))
 
 
 @overload
-def loopback(schema: str) -> Channel[Any, *tuple[Any, ...]]: ...
+def loopback(schema: str | Schema) -> Channel[Any, *tuple[Any, ...]]: ...
 @overload
 def loopback(schema: Callable[[*Ts], R]) -> Channel[R, *Ts]: ...
 def loopback(schema: Any, *more: Any) -> Any:
     """Declare messages that a node sends to itself with `<~`. They arrive in a later tick."""
-    parsed_schema, span = read_schema_argument(schema, more)
+    parsed_schema, span = read_schema_argument(schema, more, "loopback")
     forbid_address(parsed_schema, span, "loopback")
     return Channel("loopback", parsed_schema, span)
 
@@ -195,26 +198,26 @@ class interface:
 
     @overload
     @staticmethod
-    def input(schema: str) -> WrittenScratch: ...
+    def input(schema: str | Schema) -> WrittenScratch: ...
     @overload
     @staticmethod
     def input(schema: Callable[[*Ts], R]) -> Scratch[R, *Ts]: ...
     @staticmethod
     def input(schema: Any, *more: Any) -> Any:
-        """Declare an input: a scratch that your Python code or an outer program fills. The program's own rules can only read it."""
-        parsed_schema, span = read_schema_argument(schema, more)
+        """Declare an input: a scratch that your Python code or an outer program fills. The program's own rules can fill it, too."""
+        parsed_schema, span = read_schema_argument(schema, more, "input")
         forbid_address(parsed_schema, span, "input")
         return Scratch("input", parsed_schema, span)
 
     @overload
     @staticmethod
-    def output(schema: str) -> WrittenScratch: ...
+    def output(schema: str | Schema) -> WrittenScratch: ...
     @overload
     @staticmethod
     def output(schema: Callable[[*Ts], R]) -> Scratch[R, *Ts]: ...
     @staticmethod
     def output(schema: Any, *more: Any) -> Any:
-        """Declare an output: a scratch that the program's rules fill, for others to read."""
+        """Declare an output: a scratch that the program's rules fill, for others to read. Its own rules can read it, too."""
         parsed_schema, span = read_schema_argument(schema, more)
         check_address_in_key(parsed_schema, span)
         return Scratch("output", parsed_schema, span)

@@ -2,14 +2,22 @@
 
 from __future__ import annotations
 
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from bloompy.base.durability_types import Was
 from bloompy.base.source_span import Span
 from bloompy.collections.durability import former_names
+from bloompy.declarations.collection_classes import Collection
 from bloompy.declarations.params import Param
+from bloompy.schema import Schema
 
 T = TypeVar("T")
+
+
+class InnerCollection(NamedTuple):
+    """A collection of a module, as the body of the outer class sees it: `table(kvs.put.schema)`."""
+
+    schema: Schema
 
 
 class ModuleDeclaration:
@@ -33,6 +41,19 @@ class ModuleDeclaration:
     def __set_name__(self, owner: type, name: str) -> None:
         # If a class body assigns the same declaration to a second name, the first name stays.
         self.name = self.name or name
+
+    # Type checkers must not see `__getattr__`, or they would accept every misspelled attribute.
+    if not TYPE_CHECKING:
+
+        def __getattr__(self, name):
+            """Return a collection or a module of the inner program."""
+            program = vars(self).get("program")  # `copy` and `pickle` inspect objects that have no attributes yet.
+            member = getattr(program, "_declared", {}).get(name)
+            if isinstance(member, Collection):
+                return InnerCollection(member.schema)
+            if isinstance(member, ModuleDeclaration):
+                return member
+            raise AttributeError(f"module({getattr(program, '__name__', program)}) has no collection {name!r}")
 
 
 def module(program: type[T], *, was: Was = (), **parameters: Any) -> T:

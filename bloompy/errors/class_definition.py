@@ -232,18 +232,21 @@ class SourceNotAvailable(RuleError):
 
 
 class InterfaceError(RuleError):
-    """A rule uses an interface from the wrong side: it fills an input of its own class, or reads an output.
+    """A rule uses a collection of an inner module in a way that the module's interface does not allow.
 
-    Rules read inputs and fill outputs. If rules must both read and fill a collection, declare it as a scratch.
+    An outer class can only fill the inputs of a module, and read its outputs.
 
     Example:
-        class Shop(Bloom):
+        class Store(Bloom):
             item = table("name")
+
+        class Shop(Bloom):
+            store = module(Store)
             order = interface.input("name")
 
             @rule
             def sell(self):
-                self.order <= self.item
+                self.store.item <- self.order
     """
 
     code = "BLM209"

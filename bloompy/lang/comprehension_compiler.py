@@ -476,13 +476,18 @@ def _head_arity_error(query: QueryCompiler, select: nodes.Select, head: Head, ta
         hint = by_names
     elif operator == "<-":
         hint = f"give the whole row or just the key: {schema}"
+        if len(head) == 1:
+            hint += f"; if this value is one row, write {_starred(query, column_nodes[0])}"
     elif head and all(isinstance(node, ast.Tuple) for node in column_nodes):
         hint = "a tuple is one row; for several rows, write a list: [(…), (…)]"
     elif schema.width == 1:
         hint = "write a single value; if the value is a tuple, write ((…),)"
     elif len(head) == 1:
         text = query.names.text(column_nodes[0])
-        hint = f"write a tuple of {', '.join(schema.names)}, or row(x, column=value); if this value holds rows, write (x for x in {text})"
+        hint = f"write a tuple of {', '.join(schema.names)}, or row(x, column=value)"
+        hint += f"; if this value is one row, write {_starred(query, column_nodes[0])}"
+        rows = f"(x for … for x in {text})" if select.body else f"(x for x in {text})"
+        hint += f"; if it holds rows, write {rows}"
     span = query.span(column_nodes[0]) if len(head) == 1 else select.span
     if len(head) > 1:
         # Point at the head alone, from its first column to its last.
@@ -493,6 +498,12 @@ def _head_arity_error(query: QueryCompiler, select: nodes.Select, head: Head, ta
     return ArityError(
         f"{target.name} has {counted(schema.width, 'column')}, but this row has {counted(len(head), 'value')}", span, hint=hint
     )
+
+
+def _starred(query: QueryCompiler, value: ast.expr) -> str:
+    """Return the source of a head that has the items of a value as its columns."""
+    text = query.names.text(value)
+    return f"(*{text},)" if isinstance(value, ast.Name | ast.Attribute | ast.Subscript | ast.Call) else f"(*({text}),)"
 
 
 def _check_types(query: QueryCompiler, head: Head, columns: list[Column]) -> None:

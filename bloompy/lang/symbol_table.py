@@ -262,7 +262,7 @@ class MethodNames:
         Return None if the node does not name a collection.
 
         Raises:
-            InterfaceError: the collection belongs to an inner module and is not an output, or it is an output of the method's own class.
+            InterfaceError: the collection belongs to an inner module and is not an output.
         """
         collection = self.collection(node)
         if collection is None or not self.scope.encapsulated:
@@ -270,12 +270,6 @@ class MethodNames:
         module, _, name = collection.name.rpartition(".")
         if module and collection.kind != "output":
             raise self._access_error(collection, module, name, "read", "output", node)
-        if not module and collection.kind == "output" and self._is_own(collection):
-            raise InterfaceError(
-                f"{name} is an output of {collection.owner}: its own rules can fill it, but not read it",
-                self.span(node),
-                hint="keep the rows in a scratch, read that, and copy it to the output",
-            )
         return collection
 
     def fillable(self, node: ast.AST) -> Collection:
@@ -284,7 +278,7 @@ class MethodNames:
         Raises:
             UnsupportedStatement: the left side is not a collection.
             UnknownCollection: the left side is `self.name`, and the class has no such attribute that rules can use.
-            InterfaceError: the collection belongs to an inner module and is not an input, or it is an input of the method's own class.
+            InterfaceError: the collection belongs to an inner module and is not an input.
         """
         collection = self.collection(node)
         if collection is None:
@@ -299,17 +293,7 @@ class MethodNames:
         module, _, name = collection.name.rpartition(".")
         if module and collection.kind != "input":
             raise self._access_error(collection, module, name, "filled", "input", node)
-        if not module and collection.kind == "input" and self._is_own(collection):
-            raise InterfaceError(
-                f"{name} is an input of {collection.owner}: its own rules can read it, but not fill it",
-                self.span(node),
-                hint="declare a scratch for rows that rules derive; an input gets its rows from .insert(…), a subclass, or an outer class",
-            )
         return collection
-
-    def _is_own(self, collection: Collection) -> bool:
-        """Return whether the class that declares a collection has written the current statement, and all calls that lead there."""
-        return {self.owner, *(call.function.__qualname__.rpartition(".")[0] for call in self.active_calls)} == {collection.owner}
 
     def not_a_collection(self, node: ast.AST) -> UnknownCollection | UnsupportedStatement:
         """Return the error for a `self.name` that is used as a collection but is not one."""

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from functools import reduce
-from typing import TYPE_CHECKING, Any, ClassVar
+from functools import cached_property, reduce
+from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
 from bloompy.base.durability_types import Durability, Was
 from bloompy.base.source_span import Span
@@ -16,6 +16,12 @@ class LatticeType(type):
 
     def __repr__(cls) -> str:
         return cls.__qualname__
+
+
+class LatticeSchema(NamedTuple):
+    """Stands for the schema of a lattice in a class body, where the lattice is not yet a collection."""
+
+    lattice: type[Lattice]
 
 
 class Lattice(metaclass=LatticeType):
@@ -57,6 +63,11 @@ class Lattice(metaclass=LatticeType):
         self.durable: Durability = durable
         self.was: Was = was
         self.span = Span.of_caller()
+
+    @cached_property
+    def schema(self) -> Any:
+        """The one column of this collection, for a declaration such as `scratch(top.schema)`."""
+        return LatticeSchema(self.lattice)
 
     def __init_subclass__(cls, **options: Any) -> None:
         super().__init_subclass__(**options)

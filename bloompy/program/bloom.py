@@ -34,6 +34,7 @@ from bloompy.errors import ParameterError, RuleError, UsageError
 from bloompy.errors.cell_tracebacks import shorten_tracebacks_in_cells
 from bloompy.ir import nodes
 from bloompy.lang.compiled_method import CompiledMethod
+from bloompy.program.abstract_modules import warn_of_abstract_modules
 from bloompy.program.assembly import (
     DEAD_LETTER,
     LazyClassAttribute,
@@ -261,6 +262,7 @@ class Bloom:
             raise ParameterError(f"{cls.__qualname__}(clock={clock!r:.200}) cannot be called", hint="give a function that returns seconds")
         warn_if_outdated(cls)
         warn_of_uncalled_helpers(cls)
+        warn_of_abstract_modules(cls)
         params = param_values(cls, parameters)
         # Read `program_ir` before the helpers and attributes are built. Reading it may run the stages, which set `cls._added`.
         program = cls.program_ir

@@ -11,6 +11,7 @@ from typing import Literal, TypeAlias
 
 from attrs import evolve
 
+from bloompy.analysis.interfaces import fed_inputs
 from bloompy.base.limits import Limits
 from bloompy.engine.one_input_machine import OneInputMachine
 from bloompy.errors import UsageError
@@ -63,7 +64,7 @@ def _warn_once(program_class: type[Bloom]) -> None:
 
 def _inputs_besides_messages(program: Program) -> list[str]:
     """Return the names of the collections that get their rows for one tick from a caller or from the clock."""
-    filled = {rule.head for rule in program.rules}
+    filled = {rule.head for rule in program.rules if rule.head and program.by_name[rule.head].kind != "input"} | fed_inputs(program)
     return [
         collection.name
         for collection in program.collections

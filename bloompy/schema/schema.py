@@ -180,8 +180,8 @@ class Schema:
             return f"a tuple must have all columns; write {self.row.__name__}(…) to use the default of {', '.join(missing)}"
         return f"its columns are {self}"
 
-    def with_address(self, position: int) -> "Schema":
-        """Return a copy of the schema in which the column at this position is the `@` column."""
+    def with_address(self, position: int | None) -> "Schema":
+        """Return a copy of the schema in which the column at this position is the `@` column. With None, no column is."""
         columns = [evolve(column, address=i == position) for i, column in enumerate(self.columns)]
         return Schema(tuple(columns), self.row, self.says_key)
 

@@ -19,6 +19,7 @@ from tests.random.campaign import case
 from tests.random.compiling import compiled
 from tests.random.source import Source
 from tests.random.streams import Writer
+from tests.random.thresholds import random_thresholds
 
 
 def calm(source: Source) -> Source:
@@ -47,7 +48,8 @@ def check_same(program: type[Bloom], inputs: dict[str, list[Any]], same: frozens
 
 def tried(seed: int, family: str) -> str:
     """What the analysis says of a program, once that was tried."""
-    source, random = calm(case(seed, family)[0]), Random(seed)
+    random = Random(seed)
+    source = random_thresholds(random) if family == "thresholds" else calm(case(seed, family)[0])
     try:
         program: type[Bloom] = compiled(source.text)
     except BloomError:
@@ -77,6 +79,7 @@ def tried(seed: int, family: str) -> str:
         pytest.param("views", 2, marks=pytest.mark.campaign(size=8)),
         pytest.param("programs", 1, marks=pytest.mark.campaign(size=12)),
         pytest.param("classes", 0, marks=pytest.mark.campaign(size=3)),
+        pytest.param("thresholds", 5, marks=pytest.mark.campaign(size=20)),
     ],
 )
 def test_claims_hold(family, least_confluent, seeds):
