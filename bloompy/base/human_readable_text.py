@@ -7,7 +7,10 @@ from collections.abc import Iterable
 _EXACT_CHARACTERS = 16
 """A float is shown exactly if its `repr` is shorter than this. Any other float is rounded to 12 significant digits."""
 
-LONG_AGO_S = -1_000_003_217
+NOW_S = 2_718_000_000.0
+"""The clock of a model in which rows time out. As on a real node, it is far from 0, which rules often use for "no deadline"."""
+
+LONG_AGO_S = 1_000_003_217
 """The time that the model checker gives to a deadline that has passed. It is not round, so that no program has it as a value of its own."""
 
 

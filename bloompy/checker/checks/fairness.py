@@ -68,10 +68,8 @@ class Fairness(Generic[S]):
         # Each row has a demand of its own, so that a row which is renewed for ever does not excuse the others.
         for automaton in space.automata:
             if automaton.timeouts.chosen and (local := space.local(state, automaton.number)).up:
-                for (no,) in automaton.enabled_inputs(local):
-                    if isinstance(timeout := automaton.inputs[-1 - no], RowTimeout):
-                        waits = automaton.timeouts.waits(local.program_state, timeout.collection)
-                        demands.update(("wait", automaton.number, wait) for wait in waits)
+                for table in automaton.open_timeouts(local):
+                    demands.update(("wait", automaton.number, wait) for wait in automaton.timeouts.waits(local.program_state, table))
         if space.timing is not None:
             # A step of time is not possible while a node is busy. Even so, no real run has infinitely many steps in one instant.
             demands.update(("time", node) for node in ([-1] if space.timing.skew == 0 else space.clocked_nodes))
@@ -112,5 +110,6 @@ def met_demands(action: Action) -> Iterable[Demand]:
     # A tick that raises an error is rolled back, so its pending work stays undone.
     if action.outcome is not None and action.outcome.error is None:
         met.append(("tick", action.node))
-        met += [("wait", action.node, wait) for wait in action.outcome.renewed]
+        if action.outcome.renewed:
+            met += [("wait", action.node, wait) for wait in action.outcome.renewed]
     return met

@@ -13,7 +13,6 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from bloompy.analysis.dependencies import expressions
-from bloompy.analysis.time_columns import other_clock_tests, time_columns
 from bloompy.checker.checks.unmodeled_features import used_timers
 from bloompy.checker.semantics.local_state import LocalState
 from bloompy.checker.semantics.node_automaton import NodeAutomaton
@@ -80,7 +79,7 @@ def _late_deadlines(automaton: NodeAutomaton, states: Sequence[LocalState], unti
                 is_late = True
             if is_late:
                 yield comparison.table or rule.label
-    yield from (name for name in (*time_columns(program), *other_clock_tests(program)) if name not in judged)
+    yield from (name for name in (*automaton.timeouts.clock_use.columns, *automaton.timeouts.clock_use.unclear) if name not in judged)
 
 
 class _Comparison:

@@ -12,7 +12,6 @@ from collections.abc import Iterator
 from attrs import frozen
 
 from bloompy.analysis.dependencies import expressions, references
-from bloompy.analysis.time_columns import other_clock_tests, time_columns
 from bloompy.analysis.transient_collections import reads
 from bloompy.checker.description.stimuli import TimerFiring
 from bloompy.checker.semantics.node_automaton import NodeAutomaton
@@ -82,7 +81,7 @@ def _unmodeled_time(space: StateSpace) -> Iterator[UnmodeledFeature]:
             is_doubtful = name != "no clock" or any(clock_behaviour(automaton) for automaton in automata if find(automaton))
             yield UnmodeledFeature(name, f"{phrase}: {', '.join(names)}", f"add {timeouts_call(space)}", is_doubtful, stops_timeouts=True)
     readers = [automaton for automaton in automata if clock_behaviour(automaton)]
-    if unserved := [automaton for automaton in readers if timeless_conditions(automaton) or not time_columns(automaton.program)]:
+    if unserved := [automaton for automaton in readers if timeless_conditions(automaton) or not automaton.timeouts.clock_use.columns]:
         clocks = ", ".join(f"{automaton.address} ({clock_behaviour(automaton)})" for automaton in unserved)
         conditions = ", ".join(dict.fromkeys(name for automaton in unserved for name in timeless_conditions(automaton)))
         summary = f"clocks that do not show the time: {clocks}" + (f", which matters to {conditions}" if conditions else "")
@@ -114,7 +113,7 @@ def _idle_soft_tables(automaton: NodeAutomaton) -> list[str]:
 
 
 def _idle_deadlines(automaton: NodeAutomaton) -> list[str]:
-    return [table for table in time_columns(automaton.program) if table not in automaton.timeouts.chosen]
+    return [table for table in automaton.timeouts.clock_use.columns if table not in automaton.timeouts.chosen]
 
 
 def timeless_conditions(automaton: NodeAutomaton) -> list[str]:
@@ -123,9 +122,10 @@ def timeless_conditions(automaton: NodeAutomaton) -> list[str]:
         return []
     program = automaton.program
     # A timer without a limit always has the firing number 1.
-    endless = [stimulus.collection for stimulus in automaton.inputs if type(stimulus) is TimerFiring and stimulus.times is None]
+    timers = [stimulus for stimulus in automaton.inputs if type(stimulus) is TimerFiring]
+    endless = [timer.collection for timer in timers if timer.times is None and timer.cycle is None]
     counting = [rule.label for rule in program.rules if any(_computes_with_number(node, endless) for node in expressions(rule.query))]
-    return sorted({*other_clock_tests(program), *counting})
+    return sorted({*automaton.timeouts.clock_use.unclear, *counting})
 
 
 def _computes_with_number(node: Expression, timers: list[str]) -> bool:
@@ -166,7 +166,7 @@ def clock_behaviour(automaton: NodeAutomaton) -> str:
     for firing in firings:
         columns = timer_columns(automaton.program, firing.collection)
         # A timer without a limit always has the firing number 1, so rules that count its firings see no time pass.
-        reads_time |= TIME_COLUMN in columns or (NUMBER_COLUMN in columns and firing.times is None)
+        reads_time |= TIME_COLUMN in columns or (NUMBER_COLUMN in columns and firing.times is None and firing.cycle is None)
     if not reads_time:
         return ""
     return "1 s for each firing" if firings and all(firing.times is not None for firing in firings) else "stands still"

@@ -4,4 +4,5 @@
 - `stimuli.py` has the inputs, timers and operations of clients. `network_models.py` has the kinds of networks.
 - `properties.py` stores the properties, and `view.py` is what their predicates read.
 - `callback_errors.py` carries the errors of those predicates to the search.
+- `deadlines.py` finds the timeouts in the rules, with `symbolic_rules.py`, `symbolic_python.py` and `time_terms.py`.
 """

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Literal, TypeAlias, cast
 
 from attrs import define, frozen
 
-from bloompy.analysis.time_columns import time_columns
+from bloompy.checker.description.deadlines import ClockUse, clock_use
 from bloompy.checker.description.message_numbering import MessageTable
 from bloompy.checker.description.network_models import NetworkKind, network_of
 from bloompy.checker.description.properties import Predicate, Property, PropertyKind, beginning
@@ -317,31 +317,44 @@ class ModelDescription:
         node, member = self._node_with_collection(address, collection)
         if self.until_s is not None:
             raise UsageError("in a model with until_s, all timers fire by their periods", hint="leave out model.timer(…)")
-        program = machine_of(member.make()).program
-        kind = RowTimeout if collection in _timed_tables(program) else TimerFiring
-        if kind is TimerFiring and program.by_name[collection].kind != "periodic":
-            raise UsageError(f"{collection!r} is not a timer", hint="give other rows from outside by model.input(…)")
+        instance = machine_of(member.make())
+        kind = TimerFiring if instance.program.by_name[collection].kind == "periodic" else RowTimeout
+        if kind is RowTimeout and collection not in _timed_collections(instance.program, clock_use(instance)):
+            hint = "name a periodic, or a table with a ttl_s or a deadline; give other rows from outside by model.input(…)"
+            raise UsageError(f"{collection!r} is not a timer", hint=hint)
         no = -1 - len(member.inputs)
         member.inputs.append(kind(no, node, collection, _checked_times(times)))
 
     def timeouts(self, *addresses: str, times: int | None = None) -> None:
         """Let all timers fire, all soft rows expire and all deadlines pass at any moment, except those that `timer` has named before.
 
-        A deadline is a column into which a rule writes the time, and which a rule compares with the clock. In a fair run, each timeout ends
+        A deadline is a time in a table or a message that a rule compares with the clock. In a fair run, each timeout in a table ends
         unless it is renewed again and again. A protocol that relies on the length of a timeout, such as a lease, needs `until_s` instead.
+        With `until_s`, and in random runs, time really passes, so this call changes nothing.
 
         Args:
             addresses: the nodes. If you name none, all nodes that you have added so far.
-            times: how often rows may time out in each table. Timers have no limit.
+            times: how often rows may time out in each table or channel. Timers have no limit.
         """
         if not self.members:
             raise UsageError("the model has no node that could time out", hint="call model.timeouts() after model.add(…)")
-        for member in [self.members[self.number(address)] for address in addresses] or self.members:
-            machine = machine_of(member.make())
-            named = {stimulus.collection for stimulus in member.inputs if isinstance(stimulus, TimerFiring)}
-            for name, limit in (dict.fromkeys(machine.timetable.periods()) | dict.fromkeys(_timed_tables(machine.program), times)).items():
-                if name not in named and self.until_s is None:
-                    self.timer(member.address, name, times=limit)
+        limit = _checked_times(times)
+        for node in [self.number(address) for address in addresses] or range(len(self.members)):
+            self._add_timeouts(node, limit)
+
+    def _add_timeouts(self, node: int, times: int | None) -> None:
+        if self.until_s is not None:
+            return
+        inputs = self.members[node].inputs
+        instance = machine_of(self.members[node].make())
+        use = clock_use(instance)
+        named = {stimulus.collection for stimulus in inputs if isinstance(stimulus, TimerFiring)}
+        for name in instance.timetable.periods():
+            if name not in named:
+                inputs.append(TimerFiring(-1 - len(inputs), node, name, None, use.cycles.get(name)))
+        for name in _timed_collections(instance.program, use):
+            if name not in named:
+                inputs.append(RowTimeout(-1 - len(inputs), node, name, times))
 
     def client(self, address: str, operations: Iterable[tuple[str, Any]], ask: Asking, *, may_time_out: bool = False) -> None:
         """Let a node run operations as a client. Each may begin at any time after the previous one has ended.
@@ -611,9 +624,9 @@ class ModelDescription:
         self._add_property("within", name, predicate, reads)
 
 
-def _timed_tables(program: Program) -> list[str]:
-    """Return the names of the soft tables, and of the tables with deadlines."""
-    return [*(table.name for table in program.collections if table.ttl_s is not None), *time_columns(program)]
+def _timed_collections(program: Program, use: ClockUse) -> list[str]:
+    """Return the names of the soft tables, and of the collections with deadlines."""
+    return list(dict.fromkeys([*(table.name for table in program.collections if table.ttl_s is not None), *use.columns]))
 
 
 def _check_durations(until_s: float | None, skew_s: float | None, delay_s: float | None, step_s: float | None) -> None:

@@ -7,7 +7,7 @@ The inputs and timers of each node count from -1 downwards. This module defines 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, TypeAlias
+from typing import Any, NamedTuple, TypeAlias
 
 from attrs import frozen
 
@@ -74,6 +74,18 @@ class ClientOperation(ExternalInput):
         return f"the operation {self.function}" + ("" if self.argument is None else f" {shown(self.argument)}")
 
 
+class FiringCycle(NamedTuple):
+    """The numbers of a timer's firings in a model. They count up from `start`. From `first` on, `length` numbers repeat forever."""
+
+    first: int = 1
+    length: int = 1
+    start: int = 1
+
+    def after(self, number: int) -> int:
+        """Return the number of the next firing."""
+        return number + 1 if number + 1 < self.first + self.length else self.first
+
+
 @frozen
 class TimerFiring:
     """A timer that may fire at any time. `Model.timer` creates it.
@@ -83,12 +95,14 @@ class TimerFiring:
         node: the number of the node.
         collection: the name of the `periodic`.
         times: how often the timer may fire, or None for any number of times.
+        cycle: the numbers of the firings of a timer without a limit. With None, each has the number 1.
     """
 
     no: int
     node: int
     collection: str
     times: int | None
+    cycle: FiringCycle | None = None
 
     def __str__(self) -> str:
         return f"timer {self.collection}"
@@ -96,7 +110,10 @@ class TimerFiring:
 
 @frozen
 class RowTimeout(TimerFiring):
-    """The time of some rows in the table `collection` is up. `semantics/row_timeouts.py` says what that does."""
+    """The time of some rows in the table `collection` is up. `semantics/row_timeouts.py` says what that does.
+
+    For a channel, no step takes this stimulus. It allows and counts the ticks in which messages arrive after their deadlines.
+    """
 
     def __str__(self) -> str:
         return f"a timeout in {self.collection}"

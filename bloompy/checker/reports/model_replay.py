@@ -112,6 +112,7 @@ def _impossible_step_text(space: StateSpace, number: int, step_count: int, step:
     else:
         stimuli = step.details if step.kind == "elapse" else step.stimuli
         text = describe_action(step.kind, step.address, " and ".join(stimuli), has_tick=step.draw is not None)
+    text = ", ".join([text, *step.endings])
     if step.address and step.address not in space.addresses:
         text += f", but the model has no node {step.address!r}"
     return f"step {number} of {step_count} is no longer possible: {text}" + (". Nothing fails before it" if number > 1 else "")

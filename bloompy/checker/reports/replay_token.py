@@ -8,7 +8,8 @@ names nodes by their addresses, and messages and inputs by their text. It holds 
 ```
 
 `model` is the version of the format. In format 2, each step has a fifth item, its details. `"relaxed"` and `"properties"` then replace
-`"timers"`. A run gets format 1 if that can hold it, so that earlier releases can replay it.
+`"timers"`. In format 3, details also name the timeouts that end.
+A run gets the lowest format that can hold it, so that earlier releases can replay it.
 `RecordedRun` and `RecordedStep` explain the rest.
 """
 
@@ -19,6 +20,7 @@ from typing import NamedTuple
 
 import attrs
 
+from bloompy.base.human_readable_text import LONG_AGO_S
 from bloompy.checker.description.model import REAL_TIMERS
 from bloompy.checker.description.stimuli import TimerFiring
 from bloompy.checker.semantics.assumptions import ASSUMPTIONS
@@ -29,7 +31,9 @@ from bloompy.schema.column_matching import reordered
 from bloompy.sim.schedule import decode_token, encode_token
 from bloompy.values.stable_order import content_text
 
-_FORMAT = 2
+_FORMAT = 3
+
+_ENDING = "ending "
 
 _KINDS = ("tick", "start", "duplicate", "drop", "lost", "crash", "timeout", "time", "withhold", "halt", "elapse")
 
@@ -57,6 +61,11 @@ class RecordedStep(NamedTuple):
         address = "" if action.node < 0 else space.address_of(action.node)
         stimuli = tuple(sorted(_stimulus_text(space, action.node, no) for no in action.stimuli))
         return cls(action.kind, address, stimuli, None if action.outcome is None else action.outcome.draw, tuple(_details(space, action)))
+
+    @property
+    def endings(self) -> list[str]:
+        """The details that name a timeout, such as "ending due of running 'tea'"."""
+        return [detail for detail in self.details if detail.startswith(_ENDING)]
 
     def matches(self, other: RecordedStep) -> bool:
         """Return whether two steps are the same, except for the values of `self.rand`, the order of stimuli, and how a tick is split."""
@@ -113,7 +122,8 @@ class RecordedRun:
             steps = [step[:4] for step in self.steps]
             return encode_token({"model": 1, "start": self.start, "steps": steps, "loop": self.loop, "timers": has_real_timers})
         run = {"start": self.start, "steps": self.steps, "loop": self.loop}
-        return encode_token({"model": 2, **run, "relaxed": self.relaxed, "properties": self.checks_properties})
+        version = 3 if any(step.endings for step in self.steps) else 2
+        return encode_token({"model": version, **run, "relaxed": self.relaxed, "properties": self.checks_properties})
 
     @classmethod
     def decode(cls, token: str) -> RecordedRun:
@@ -131,7 +141,7 @@ class RecordedRun:
             case {"model": int(version)} if version > _FORMAT:
                 raise UsageError(f"{beginning} was written by a newer version of bloompy", hint="replay it with that version")
             case {
-                "model": 2,
+                "model": 2 | 3,
                 "start": int(start),
                 "steps": list(items),
                 "loop": int() | None as loop,
@@ -172,6 +182,12 @@ def _details(space: StateSpace, action: Action) -> Iterator[str]:
     """Yield the details of a step. A step of format 1 has none. Stored tokens hold these texts, so their wording must never change."""
     if action.elapsed:
         yield action.elapsed
+    for wait, time in () if action.outcome is None else action.outcome.ended:
+        names = space.automata[action.node].program.schemas[wait.table].names
+        what = "the lifetime" if wait.column is None else names[wait.column] + "".join(f"[{position}]" for position in wait.path)
+        yield f"{_ENDING}{what} of {wait.table} {content_text(wait.key)}"
+        if time not in (None, LONG_AGO_S):
+            yield f"choosing the time {time!r} for {what} of {wait.table} {content_text(wait.key)}"
     if action.outcome is not None and space.automata[action.node].depends_on_order(action.outcome):
         yield f"choosing the order {'; '.join(_stimulus_text(space, action.node, no) for no in action.stimuli)}"
     if action.kind != "duplicate" or len(action.stimuli) > 1:

@@ -223,7 +223,7 @@ class ModelSearch:
         # The reduction keeps the reachable local states and the final states. It does not keep runs, steps, or orders in time.
         has_clients = any(automaton.script is not None for automaton in space.automata)
         can_reduce = not (checker.goals or checker.has_step_properties or has_clients or space.timing is not None)
-        can_reduce = can_reduce and not any(automaton.timeouts.chosen for automaton in space.automata)
+        can_reduce = can_reduce and not any(automaton.timeouts.chosen or automaton.limits.cycles for automaton in space.automata)
         self.reduction = PartialOrderReduction(space, unreduced) if options.reduce and can_reduce else None
         self._symmetry = Symmetry(space) if space.model.groups else None
         if self._symmetry is not None and checker.goals:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from bloompy.checker.description.stimuli import ExternalInput, Stimuli, TimerFiring
+from bloompy.checker.semantics.node_timers import NodeTime
 from bloompy.checker.semantics.timing import NUMBER_COLUMN, timer_columns
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.ir.nodes import Program
@@ -13,16 +14,19 @@ from bloompy.ir.nodes import Program
 class InputLimits:
     """The limits that `times=` gives to the inputs and timers of one node.
 
-    In all methods, `left` is as in `LocalState`. It has one item for each input or timer with a limit.
+    In all methods, `left` is as in `LocalState`. It has one item for each input or timer with a limit. The clock begins at `start_s`.
 
     Attributes:
         at_start: the value of `left` before anything has happened.
+        cycles: the `cycle` of each timer that has one, by the number of its stimulus.
     """
 
-    def __init__(self, inputs: Sequence[ExternalInput | TimerFiring], program: Program) -> None:
+    def __init__(self, inputs: Sequence[ExternalInput | TimerFiring], program: Program, start_s: float) -> None:
+        self._start_s = start_s
         self._limited = [stimulus.no for stimulus in inputs if stimulus.times is not None]
         self.at_start = tuple(stimulus.times for stimulus in inputs if stimulus.times is not None)
         self._timers = [stimulus for stimulus in inputs if type(stimulus) is TimerFiring]
+        self.cycles = {timer.no: timer.cycle for timer in self._timers if timer.cycle is not None}
         limited_timers = [timer for timer in self._timers if timer.times is not None]
         self._counts_seconds = 0 < len(limited_timers) == len(self._timers)
         # The rules read the numbers of these timers' firings.
@@ -39,19 +43,28 @@ class InputLimits:
         return tuple(count - stimuli.count(no) for no, count in zip(self._limited, left, strict=True))
 
     def seconds(self, left: tuple[int, ...]) -> float:
-        """Return the node's clock in a model without `until_s`: one second for each firing so far. It is 0 if a timer has no limit."""
-        return float(sum(self._firing_count(left, timer) for timer in self._timers)) if self._counts_seconds else 0.0
+        """Return the node's clock in a model without `until_s`: one second for each firing so far. It stays if a timer has no limit."""
+        return self._start_s + (sum(self._firing_count(left, timer) for timer in self._timers) if self._counts_seconds else 0)
 
     def firings_at_crash(self, left: tuple[int, ...]) -> tuple[int, ...]:
         """Return what a crashed node must remember so that its timers count from 1 again. The tuple is empty if that is nothing."""
         firings = tuple([self._firing_count(left, timer) for timer in self._numbered_timers])
         return firings if any(firings) else ()
 
-    def timer_row(self, left: tuple[int, ...], timer: TimerFiring, firings_at_crash: tuple[int, ...], now: float) -> PlainRow:
-        """Return the row of a timer's next firing. The state does not count the firings of a timer without a limit: each is the first."""
+    def time_after(self, time: NodeTime, stimuli: Stimuli) -> NodeTime:
+        """Return `time` after the timers among some stimuli have advanced in their cycles."""
+        starts = tuple(cycle.start for cycle in self.cycles.values())
+        before = zip(self.cycles.items(), time.numbers or starts, strict=True)
+        numbers = tuple(cycle.after(number) if no in stimuli else number for (no, cycle), number in before)
+        return time._replace(numbers=() if numbers == starts else numbers)
+
+    def timer_row(self, left: tuple[int, ...], timer: TimerFiring, time: NodeTime, now: float) -> PlainRow:
+        """Return the row of a timer's next firing. Without a limit or a cycle, the state does not count firings: each is the first."""
+        if timer.cycle is not None:
+            return time.numbers[list(self.cycles).index(timer.no)] if time.numbers else timer.cycle.start, now
         if timer.times is None:
             return 1, now
-        earlier_lives = firings_at_crash[self._numbered_timers.index(timer)] if firings_at_crash and timer in self._numbered_timers else 0
+        earlier_lives = time.firings[self._numbered_timers.index(timer)] if time.firings and timer in self._numbered_timers else 0
         return self._firing_count(left, timer) - earlier_lives + 1, now
 
     def _firing_count(self, left: tuple[int, ...], timer: TimerFiring) -> int:

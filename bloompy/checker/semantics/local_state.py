@@ -12,6 +12,7 @@ from bloompy.checker.description.stimuli import Stimuli
 from bloompy.checker.semantics.client_operations import ClientProgress
 from bloompy.checker.semantics.node_timers import NodeTime
 from bloompy.checker.semantics.program_states import ProgramState
+from bloompy.checker.semantics.row_timeouts import Endings, Wait
 from bloompy.engine.rows.tick_types import PlainRow
 
 Event = tuple[str, PlainRow]
@@ -34,7 +35,8 @@ class TickTransition:
         blames_stimuli: whether the error came from the stimuli, so that a real node would go on without them. That is not so for a broken
             invariant, or for the error of a later tick.
         split_choices: if the step has split a failed tick, the choices that it made for that. See `SplitChoices`.
-        renewed: the timeouts of `row_timeouts.py` that the step has started again.
+        ended: the timeouts of `row_timeouts.py` that end in the step.
+        renewed: the timeouts that no longer wait as before, although the next state may not show that. Most have started again.
     """
 
     node: int
@@ -47,7 +49,8 @@ class TickTransition:
     later_draws: tuple[float, ...] = field(default=(), eq=False)
     blames_stimuli: bool = False
     split_choices: tuple[int, ...] = field(default=(), eq=False)
-    renewed: frozenset[Hashable] = frozenset()
+    ended: Endings = ()
+    renewed: frozenset[Wait] = frozenset()
 
     kind: ClassVar[str] = "tick"
     moves_slowest: ClassVar[bool] = False

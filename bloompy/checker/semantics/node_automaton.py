@@ -14,11 +14,14 @@ timers of the node count from -1 downwards. So stimulus -1 is `inputs[0]`, stimu
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterator, Sequence
+from contextlib import suppress
+from functools import partial
 from itertools import compress
 
 from attrs import evolve
 
 from bloompy.analysis.transient_collections import reads
+from bloompy.base.human_readable_text import NOW_S
 from bloompy.checker.description.callback_errors import CallbackError, call_back
 from bloompy.checker.description.message_numbering import Undeliverable
 from bloompy.checker.description.model import ATOMIC, BATCH, NO_LOST_REQUESTS, REAL_TIMERS, ROW_ORDER, WHOLE_STEPS, ModelDescription
@@ -33,12 +36,12 @@ from bloompy.checker.semantics.message_routing import AddressBook, MessageRouter
 from bloompy.checker.semantics.node_timers import NodeTime, NodeTimers
 from bloompy.checker.semantics.one_input_ticks import OneInputTicks, events_of
 from bloompy.checker.semantics.program_states import ProgramState, ProgramStates
-from bloompy.checker.semantics.row_timeouts import RowTimeouts, Wait
+from bloompy.checker.semantics.row_timeouts import Endings, RowTimeouts, Wait
 from bloompy.checker.semantics.step_ticks import MAX_TICKS_PER_STEP, SplitChoices, StepTicks, TickRun
 from bloompy.checker.semantics.timing import Timing
 from bloompy.engine.machine import Machine
 from bloompy.engine.one_input_machine import OneInputMachine
-from bloompy.engine.rows.tick_types import KeyChange, PlainRow, TickBatch
+from bloompy.engine.rows.tick_types import PlainRow, TickBatch
 from bloompy.ir.nodes import Program
 from bloompy.program import machine_of
 from bloompy.runtime.batch_bisection import split_into_units
@@ -77,6 +80,7 @@ class NodeAutomaton:
         instance: the machine of that instance. It provides the params, and turns stimuli into batches.
         takes_one_input: whether the class has `__batch__ = "message"`. The stimuli of a step then arrive together, but get a tick each.
         staged: the collections that inputs and timers fill from outside.
+        timeouts: the soft rows and deadlines that may time out at any moment.
         limits: counts how often the inputs and timers may still happen.
         has_ordered_links: whether the network is "fifo".
         program_states: the states of the node's program, and machines in these states.
@@ -112,8 +116,11 @@ class NodeAutomaton:
         self.program: Program = self.instance.program
         self.takes_one_input = isinstance(self.instance, OneInputMachine)
         self.staged = frozenset(stimulus.collection for stimulus in self.inputs if not isinstance(stimulus, RowTimeout))
-        self.timeouts = RowTimeouts(self.instance, [stimulus.collection for stimulus in self.inputs if isinstance(stimulus, RowTimeout)])
-        self.limits = InputLimits(self.inputs, self.program)
+        self._row_timeouts = {stimulus.no: stimulus.collection for stimulus in self.inputs if isinstance(stimulus, RowTimeout)}
+        # Times travel in messages, so all nodes need the same clock.
+        start_s = NOW_S if any(isinstance(stimulus, RowTimeout) for other in model.members for stimulus in other.inputs) else 0.0
+        self.timeouts = RowTimeouts(self.instance, list(self._row_timeouts.values()), start_s)
+        self.limits = InputLimits(self.inputs, self.program, start_s)
         self.has_ordered_links = model.network == "fifo"
         self._keeps_row_order = self.has_ordered_links and ROW_ORDER in model.relaxed
         self.is_hasty = is_hasty and self.has_ordered_links and not self._keeps_row_order
@@ -302,8 +309,8 @@ class NodeAutomaton:
         if isinstance(stimulus, ClientOperation):
             assert self.script is not None
             return self.script.may_begin(stimulus, local.progress)
-        if isinstance(stimulus, RowTimeout):
-            return bool(self.timeouts.waits(local.program_state, stimulus.collection))
+        if stimulus.no in self._row_timeouts:
+            return self.timeouts.may_end(local.program_state, stimulus.collection)
         if isinstance(stimulus, TimerFiring) or stimulus.when is None:
             return True
         if self.is_within_atomic_step(local):
@@ -348,7 +355,7 @@ class NodeAutomaton:
         now = self.limits.seconds(self.limits.after(local.left, stimuli))
         for no in stimuli:
             if no < 0 and type(timer := self.inputs[-1 - no]) is TimerFiring:
-                events[timer.collection] = (self.limits.timer_row(local.left, timer, local.time.firings, now),)
+                events[timer.collection] = (self.limits.timer_row(local.left, timer, local.time, now),)
         return TickBatch(step, now, draw, without_timers.changes, events)
 
     def _batch_without_timers(self, stimuli: Stimuli) -> TickBatch:
@@ -438,19 +445,23 @@ class NodeAutomaton:
                         longer = self._transition(stimuli, follow_up.local, [*so_far.messages, *follow_up.messages], so_far.draw, ())
                     else:
                         longer = TickTransition(self.number, stimuli, before.no, None, (), follow_up.error, so_far.draw)
+                    longer.ended = so_far.ended
                     longer.renewed = so_far.renewed | follow_up.renewed
                     choices = so_far.split_choices + follow_up.split_choices
                     stack.append((evolve(longer, later_draws=(*so_far.later_draws, draw), split_choices=choices), (*on_the_way, so_far)))
 
     def _run_steps(self, before: LocalState, stimuli: Stimuli, draw: float, is_atomic: bool) -> Iterator[TickTransition]:
-        """Run a step once for each way to split its failed ticks. That is only once if no tick fails."""
-        choices: SplitChoices | None = SplitChoices()
-        while choices is not None:
-            yield self._run_step(before, stimuli, draw, is_atomic, choices)
-            self.partly_ordered.update(choices.partly_ordered)
-            choices = choices.following()
+        """Run a step once for each choice of the timeouts that end, and each way to split its failed ticks. That is usually only once."""
+        for ended in self._endings(before, stimuli) if self._row_timeouts else ((),):
+            choices: SplitChoices | None = SplitChoices()
+            while choices is not None:
+                yield self._run_step(before, stimuli, draw, is_atomic, choices, ended)
+                self.partly_ordered.update(choices.partly_ordered)
+                choices = choices.following()
 
-    def _run_step(self, before: LocalState, stimuli: Stimuli, draw: float, is_atomic: bool, choices: SplitChoices) -> TickTransition:
+    def _run_step(
+        self, before: LocalState, stimuli: Stimuli, draw: float, is_atomic: bool, choices: SplitChoices, ended: Endings
+    ) -> TickTransition:
         """Run the ticks of one step, with `draw` as the value of `self.rand`. If a tick raises an error, the transition holds this error.
 
         Raises:
@@ -465,14 +476,14 @@ class NodeAutomaton:
         batches: list[TickBatch] = []
         inbox: tuple[Event, ...] = ()
         sends_in_order = False
-        renewed: set[Wait] = set()
+        touched: set[Wait] = set()
         try:
             tally = machine.tally()
-            for batch, tick, sent_to_self in self._run_ticks(machine, before, stimuli, first_batch, before.time, is_atomic, choices):
+            for batch, tick, sent_to_self in self._run_ticks(machine, before, stimuli, first_batch, before.time, is_atomic, choices, ended):
                 batches.append(batch)
                 inbox = sent_to_self
-                if self.timeouts.chosen:
-                    renewed.update(self.timeouts.renewed(machine))
+                if self._row_timeouts:
+                    touched.update(self.timeouts.refreshed(machine), self.timeouts.rewritten(machine, before.program_state))
                 if tick.sent:
                     sent = self.router.sent_to_others(tick.sent)
                     sends_in_order |= self.has_ordered_links and self._share_link_and_channel(sent)
@@ -488,7 +499,16 @@ class NodeAutomaton:
             blames_stimuli = bool(stimuli) and not batches and not self._step_ticks.always_fails(error)
             blames_stimuli = blames_stimuli and not self._splits(before, stimuli, first_batch)
             return TickTransition(
-                self.number, stimuli, before.no, None, (), error, draw, blames_stimuli=blames_stimuli, split_choices=choices.made
+                self.number,
+                stimuli,
+                before.no,
+                None,
+                (),
+                error,
+                draw,
+                blames_stimuli=blames_stimuli,
+                split_choices=choices.made,
+                ended=ended,
             )
         if sends_in_order and self.is_hasty:
             raise RowOrderMatters(self.number)
@@ -503,21 +523,53 @@ class NodeAutomaton:
         time = before.time
         if self.timers is not None:
             time = self.timers.after_ticks(time, machine, is_later_start=not before.up and (before.accepts or self._is_late))
-        left = self.limits.after(before.left, stimuli)
+        elif self.limits.cycles:
+            time = self.limits.time_after(time, stimuli)
+        left = self.limits.after(before.left, stimuli + self._late_arrivals(before, ended) if ended else stimuli)
         program_state = self.program_states.state_after(machine, before.program_state, batches, inbox, self._variant(inbox, left))
         local_no = self._intern(program_state, inbox, left, time, progress, unheard=before.unheard)
         if before.unheard:
             unreached = {self._receiver_numbers[address] for address in before.unheard}
             messages = [no for no in messages if self._messages[no].node not in unreached]
         transition = self._transition(stimuli, local_no, messages, draw, choices.made)
-        if renewed:
-            transition.renewed = frozenset(renewed)
+        if ended or touched:
+            transition.ended = ended
+            transition.renewed = self._renewed(before, transition, first_batch, is_atomic, touched)
         return transition
 
-    def _ending(self, before: LocalState, stimuli: Stimuli, choices: SplitChoices) -> list[Wait]:
-        """Choose the timeouts that end in a step."""
-        tables = [self.inputs[-1 - no].collection for no in stimuli if no < 0 and isinstance(self.inputs[-1 - no], RowTimeout)]
-        return self.timeouts.choose(before.program_state, tables, choices)
+    def _endings(self, before: LocalState, stimuli: Stimuli) -> list[Endings]:
+        """Return the choices of the timeouts that end in a step."""
+        tables = [self._row_timeouts[no] for no in stimuli if no in self._row_timeouts]
+        allowed = self.open_timeouts(before)
+        messages = [(message.channel, message.row) for no in stimuli if no >= 0 and (message := self._messages[no]).channel in allowed]
+        return self.timeouts.endings(before.program_state, tables, messages)
+
+    def open_timeouts(self, local: LocalState) -> dict[str, int]:
+        """Return the collections whose rows may still time out, each with the number of its stimulus."""
+        return {name: no for no, name in self._row_timeouts.items() if self.limits.remaining(local.left, no) != 0}
+
+    def _late_arrivals(self, before: LocalState, ended: Endings) -> Stimuli:
+        """Return the stimuli whose limits a step uses up, because messages arrive after their deadlines."""
+        return tuple({self.open_timeouts(before)[wait.table] for wait, _ in ended if self.has_channel(wait.table)})
+
+    def _renewed(self, before: LocalState, step: TickTransition, batch: TickBatch, is_atomic: bool, touched: set[Wait]) -> frozenset[Wait]:
+        """Return the `renewed` of a step that has written the rows of the timeouts `touched`.
+
+        A new time equals the old one, since the clock stands still. To tell them apart, we repeat the step a moment later.
+        """
+        renewed = {wait for wait in touched if wait.column is None} | {wait for wait, time in step.ended if time is not None}
+        after = self.local_states[step.local].program_state
+        doubtful = [wait for wait in touched - renewed if wait in self.timeouts.waits(after, wait.table)]
+        # Crashes have a limit, so a start is never part of a loop.
+        if doubtful and before.up:
+            machine = self.program_states.machine_in(before.program_state)
+            later = evolve(self.timeouts.a_moment_later(batch), step=machine.step + 1)
+            choices = SplitChoices(step.split_choices)
+            with suppress(Exception):  # A step that fails at another time renews nothing.
+                list(self._run_ticks(machine, before, step.stimuli, later, before.time, is_atomic, choices, step.ended, is_later=True))
+                renewed.update(wait for wait in doubtful if self.timeouts.is_postponed(wait, machine, before.program_state))
+                self.program_states.take_back_stray(machine)
+        return frozenset(renewed)
 
     def _has_dropped(self, operation: ClientOperation, before: LocalState, batches: Sequence[TickBatch], inbox: Sequence[Event]) -> bool:
         """Return whether a step has made a dead letter of a request: the step has taken it, but none of its committed batches has it."""
@@ -560,9 +612,8 @@ class NodeAutomaton:
         self, machine: Machine, before: LocalState, outcome: TickTransition, batch: TickBatch, time: NodeTime
     ) -> Iterator[TickRun]:
         """Run the ticks of a known transition again, on another machine. `batch` is the result of `self.batch` for this `time`."""
-        return self._run_ticks(
-            machine, before, outcome.stimuli, batch, time, self._is_atomic, SplitChoices(outcome.split_choices), outcome.later_draws
-        )
+        choices = SplitChoices(outcome.split_choices)
+        return self._run_ticks(machine, before, outcome.stimuli, batch, time, self._is_atomic, choices, outcome.ended, outcome.later_draws)
 
     def _run_ticks(
         self,
@@ -573,7 +624,9 @@ class NodeAutomaton:
         time: NodeTime,
         is_atomic: bool,
         choices: SplitChoices,
+        ended: Endings,
         later_draws: Sequence[float] = (),
+        is_later: bool = False,
     ) -> Iterator[TickRun]:
         if self.timers is not None:
             self.timers.load_lifetimes(machine, time)
@@ -582,22 +635,22 @@ class NodeAutomaton:
             arrived = self._queue_with(before, stimuli, batch)
         else:
             arrived = [(self._messages[no].channel, self._messages[no].row) for no in stimuli if no >= 0]
-        if self.timeouts.chosen:
-            for (table, key), row in self.timeouts.end(machine, self._ending(before, stimuli, choices), batch.now).items():
-                if self.takes_one_input:
-                    arrived.insert(0, (table, ("upsert", key, row)))
-                else:
-                    changes = {key: KeyChange([("upsert", row)]), **batch.changes.get(table, {})}
-                    batch = evolve(batch, changes={**batch.changes, table: changes})
+        aged = None
+        if self._row_timeouts:
+            self.timeouts.expire(machine, ended, batch.now)
+            aged = self.timeouts.aged_rows(before.program_state, ended)
+            seen = partial(self.timeouts.as_arrived, before.program_state, ended, aged, is_later=is_later)
+            arrived = [(name, seen(name, row)) for name, row in arrived]
+            batch = evolve(batch, events={name: tuple(seen(name, row) for row in rows) for name, rows in batch.events.items()})
         return self._step_ticks.run(
-            machine, batch, choices, arrived, splits_first=splits_first, is_atomic=is_atomic, later_draws=later_draws
+            machine, batch, choices, arrived, splits_first=splits_first, is_atomic=is_atomic, later_draws=later_draws, aged=aged
         )
 
     def _splits(self, before: LocalState, stimuli: Stimuli, batch: TickBatch) -> bool:
         """Return whether the first tick of a step is split if it fails."""
-        if len(stimuli) > 1 or any(no < 0 and isinstance(self.inputs[-1 - no], RowTimeout) for no in stimuli):
+        if len(stimuli) > 1 or (stimuli and stimuli[0] in self._row_timeouts):
             return True
-        if len(stimuli) + before.time.waits.count(0) + len(before.time.expiring()) > 1:
+        if self.timers is not None and before.busy and len(stimuli) + before.time.waits.count(0) + len(before.time.expiring()) > 1:
             return True
         if not self._step_ticks.always_splits:
             return False

@@ -28,6 +28,7 @@ class NodeTime(NamedTuple):
         lifetimes: the table, the key and the remaining lifetime of each soft row.
         ranks: with `DenseTimers`, the table and the key of each row that must wait for older rows, and from how many ticks those came.
         is_offset: with `DenseTimers`, whether the timers fire between two steps of time.
+        numbers: in a model without time, the number of the next firing of each timer with a `cycle`. It is empty if all are at their start.
     """
 
     clock: int = 0
@@ -36,6 +37,7 @@ class NodeTime(NamedTuple):
     lifetimes: frozenset[tuple[str, Any, int]] = frozenset()
     ranks: frozenset[tuple[str, Any, int]] = frozenset()
     is_offset: bool = False
+    numbers: tuple[int, ...] = ()
 
     @property
     def is_due(self) -> bool:

@@ -13,6 +13,7 @@ from attrs import evolve
 
 from bloompy.checker.description.stimuli import ExternalInput
 from bloompy.checker.semantics.local_state import Event
+from bloompy.checker.semantics.row_timeouts import AgedRows, with_aged_rows
 from bloompy.checker.semantics.step_ticks import MAX_TICKS_PER_STEP, SplitChoices, StepTicks, TickRun, unit_orders
 from bloompy.engine.input_checks import staged_rows
 from bloompy.engine.machine import Machine
@@ -47,13 +48,14 @@ class OneInputTicks(StepTicks):
         splits_first: bool,
         is_atomic: bool,
         later_draws: Sequence[float] = (),
+        aged: AgedRows | None = None,
     ) -> Iterator[TickRun]:
         """Run the ticks of a step, as `StepTicks.run` does. But `arrived` is the node's whole queue, and `batch` gives no rows."""
         queue = deque(arrived)
         splits = splits_first
         draw = batch.rand
         for count in range(len(arrived) + MAX_TICKS_PER_STEP):
-            units = _take_units(machine, queue, batch.now, choices)
+            units = _take_units(machine, queue, batch.now, choices, None if count else aged)
             taken = evolve(batch_of(machine, BatchPart(units, {}, batch.now)), rand=draw)
             for part, tick in self._ticks_for(machine, taken, choices if splits else None, units=units):
                 queue += self._own_messages(tick, choices)
@@ -73,7 +75,7 @@ class OneInputTicks(StepTicks):
         return [(unit.collection, unit.row) for unit in order]
 
 
-def _take_units(machine: Machine, queue: deque[Event], now: float, choices: SplitChoices) -> list[InputUnit]:
+def _take_units(machine: Machine, queue: deque[Event], now: float, choices: SplitChoices, aged: AgedRows | None) -> list[InputUnit]:
     """Return what the next tick takes: changes of tables, and then a reported expiry or the oldest input. Remove that from the queue."""
     changes: dict[str, StagedChanges] = {}
     while queue and machine.program.by_name[queue[0][0]].kind == "table":
@@ -81,7 +83,8 @@ def _take_units(machine: Machine, queue: deque[Event], now: float, choices: Spli
         changes.setdefault(table, StagedChanges()).stage(key, operation, row)
     units = []
     expiries = []
-    for unit in split_into_units(machine.timetable.with_expiries(TickBatch(machine.step + 1, now, changes=changes))):
+    batch = machine.timetable.with_expiries(TickBatch(machine.step + 1, now, changes=changes))
+    for unit in split_into_units(with_aged_rows(batch, aged) if aged else batch):
         if isinstance(unit.change, Expiry) and unit.change.lost:
             expiries.append(unit)
             # A caller's deletion of this row happens now, even if another row expires first. If this one does, it replaces this unit.

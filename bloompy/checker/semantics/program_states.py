@@ -89,6 +89,19 @@ class ProgramState:
     table_forms: Forms = NO_FORMS
     forms: Forms = NO_FORMS
 
+    def settled_rows(self, table: str, key_of: Callable[[PlainRow], Key]) -> frozenset[PlainRow]:
+        """Return the rows that a table has after its pending changes."""
+        if not self.has_pending:
+            return self.rows.get(table, _NO_ROWS)
+        rows = {key_of(row): row for row in self.rows[table]}
+        for _, key, row, *operations in (change for change in self.pending if change[0] == table):
+            deleted = operations[-1] if operations else None
+            if row is not None:
+                rows[key] = row
+            elif deleted is None or rows.get(key) in deleted:
+                rows.pop(key, None)
+        return frozenset(rows.values())
+
 
 class ProgramStates:
     """All program states of one node so far, and its spare machines.
@@ -277,6 +290,11 @@ class ProgramStates:
         self._spare_machines[state] = machine
         if len(self._spare_machines) > MAX_SPARE_MACHINES:
             self._dropped_machines.append(self._spare_machines.pop(next(iter(self._spare_machines))))
+
+    def take_back_stray(self, machine: Machine) -> None:
+        """Keep a machine for moving it later. It is in a state that the model does not have."""
+        tables = self._read_tables(cast(LookaheadEvaluator, machine.evaluator))
+        self.take_back(machine, ProgramState(tables, "stray", {}, {}, table_forms=self._forms.of(self._tables, tables)))
 
     def new_machine(self, state: ProgramState) -> Machine:
         """Return a new machine that has the durable tables of a state, and has not ticked yet."""

@@ -14,6 +14,7 @@ from attrs import evolve, frozen
 
 from bloompy.checker.semantics.local_state import Event
 from bloompy.checker.semantics.message_routing import MessageRouter, Misuse
+from bloompy.checker.semantics.row_timeouts import AgedRows, with_aged_rows
 from bloompy.engine.machine import Machine
 from bloompy.engine.rows.tick_types import Expiry, PlainRow, Tick, TickBatch
 from bloompy.errors import InvariantViolation
@@ -117,6 +118,7 @@ class StepTicks:
         splits_first: bool,
         is_atomic: bool,
         later_draws: Sequence[float] = (),
+        aged: AgedRows | None = None,
     ) -> Iterator[TickRun]:
         """Run the ticks of a step, and yield each that commits. The error of a tick ends the step, unless splitting gets around it.
 
@@ -128,6 +130,7 @@ class StepTicks:
             splits_first: whether to split the first tick if it fails.
             is_atomic: whether to keep ticking until the node has no pending changes and no messages to itself.
             later_draws: the values of `self.rand` after the first tick. When they are used up, the last value stays.
+            aged: the rows whose deadlines pass before the first tick.
 
         Raises:
             Misuse: the node never finishes its pending work.
@@ -135,6 +138,8 @@ class StepTicks:
         splits = splits_first
         for count in range(MAX_TICKS_PER_STEP):
             batch = machine.timetable.with_expiries(batch)
+            if aged and not count:
+                batch = with_aged_rows(batch, aged)
             inbox: tuple[Event, ...] = ()
             for part, tick in self._ticks_for(machine, batch, choices if splits else None, arrived):
                 if tick.sent:

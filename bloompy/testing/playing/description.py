@@ -67,6 +67,9 @@ class PlayedModel(SkippingModel):
         if timed := [prop.title for prop in self.properties if prop.within_s is not None]:
             yield f"The simulation checked {' and '.join(timed)} without within_s, because a random fault may last for any time."
 
+    def _add_timeouts(self, node: int, times: int | None) -> None:
+        """Do nothing, because time passes in a simulation."""
+
     def _has_stimulus(self, kind: type) -> bool:
         return any(isinstance(stimulus, kind) for member in self.members for stimulus in member.inputs)
 
