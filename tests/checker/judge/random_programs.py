@@ -55,6 +55,8 @@ COLLECTIONS = {
     "touch": 'scratch("a")',
     "over": 'scratch("a")',
     "due": 'table("a -> at")',
+    "backup": 'table("a -> at")',
+    "latest": 'table("a -> at: lmax")',
     "marks": 'table("a, at")',
     "copied": 'scratch("a -> at")',
     "dated": 'channel("@to, a, at")',

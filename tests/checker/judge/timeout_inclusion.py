@@ -11,7 +11,8 @@ from collections import Counter
 
 from attrs import evolve
 
-from bloompy.analysis.time_columns import other_clock_tests
+from bloompy.checker.description.deadlines import clock_use
+from bloompy.program import machine_of
 from bloompy.sim.exploring import Exploration
 from tests.checker.judge.scenarios import Condition, Requirement, Scenario
 from tests.checker.judge.soundness import Disagreement, passes, search_once
@@ -24,7 +25,7 @@ TIMEOUTS_END = tuple(Requirement("leads_to", (Condition("a row with", "kept", a)
 
 def is_declined(scenario: Scenario) -> bool:
     """Return whether the checker admits that it does not understand how the program uses the clock. It then warns, and promises nothing."""
-    return bool(other_clock_tests(scenario.programs.common.program_ir))
+    return bool(clock_use(machine_of(scenario.programs.common())).unclear)
 
 
 def with_endless_touches(scenario: Scenario) -> Scenario:

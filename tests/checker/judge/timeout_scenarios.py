@@ -7,10 +7,12 @@ which rows wait and what renews them, so that the judges need not ask the checke
 from __future__ import annotations
 
 import math
+from collections.abc import Callable
 from functools import lru_cache
 from random import Random
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
+from bloompy.base.human_readable_text import NOW_S
 from tests.checker.judge.random_programs import SOFT_TABLES, Programs, compiled
 from tests.checker.judge.scenarios import Condition, Input, Node, Requirement, Scenario
 
@@ -32,20 +34,26 @@ class Form(NamedTuple):
         table: the table whose rows wait. The value is in its first column. Unless the table is soft, the time is in its second column.
         renews: whether a touch starts a waiting timeout again.
         never: the time that stands for "no deadline".
+        end_s: turns the second column into a time that is in the past once the timeout has ended.
     """
 
     table: str
     statements: list[str]
     renews: bool = True
     never: float | None = math.inf
+    end_s: Callable[[Any], float] = float
 
     def is_waiting(self, row: tuple) -> bool:
-        """Return whether a row has yet to time out. The clock of a model stays at 0, so a time that has passed is negative."""
-        return self.table in SOFT_TABLES or (row[1] != self.never and row[1] >= 0)
+        """Return whether a row has yet to time out. The clock of a model stays at `NOW_S`."""
+        return self.table in SOFT_TABLES or (row[1] != self.never and self.end_s(row[1]) > NOW_S)
 
 
 def _over_if(condition: str, table: str = "due") -> str:
     return f"self.over <= (d.a for b in self.beat for d in self.{table} if {condition})"
+
+
+def _stamped(*statements: str) -> Form:
+    return Form("due", [STAMP, *statements], end_s=lambda at: at + 1)
 
 
 def _switched_off_by(never: float | None, condition: str) -> Form:
@@ -68,9 +76,9 @@ FORMS = {
     "a soft row that is set once": Form("heard", ["self.heard <+ (t for t in self.touch if t not in self.heard)", EXPIRE], False),
     "a deadline that is set once": Form("due", [SET_ONCE, CHECK, DELETE], False),
     "a durable soft row": Form("grant", ["self.grant <= self.touch", _over_if("d not in self.grant", "kept")]),
-    "an age": Form("due", [STAMP, _over_if("self.now - d.at > 1")]),
-    "a sum": Form("due", [STAMP, _over_if("1 + d.at < b.time"), DELETE]),
-    "a cutoff": Form("due", [STAMP, _over_if("d.at <= b.time - 1")]),
+    "an age": _stamped(_over_if("self.now - d.at > 1")),
+    "a sum": _stamped(_over_if("1 + d.at < b.time"), DELETE),
+    "a cutoff": _stamped(_over_if("d.at <= b.time - 1")),
     "a lookup": Form("due", [SET, _over_if("d.a in self.due and not self.now < self.due[d.a].at", "kept")]),
     "a deadline that repeats": Form("due", [SET, CHECK, "self.due <+- ((o.a, self.now + 1) for o in self.over)"]),
     "0 is false": _switched_off_by(0.0, "d.at and d.at <= b.time"),
@@ -81,7 +89,7 @@ FORMS = {
     "a key": Form("marks", ["self.marks <= ((t.a, self.now + 1) for t in self.touch)", _over_if("d.at <= b.time", "marks")], False),
     "a scratch before the table": Form("due", ["self.copied <= ((t.a, self.now + 1) for t in self.touch)", "self.due <+- self.copied", CHECK]),
     "a scratch after the table": Form("due", [SET, "self.copied <= self.due", _over_if("d.at <= b.time", "copied"), DELETE]),
-    "an age in a scratch": Form("due", [STAMP, "self.copied <= ((d.a, self.now - d.at) for d in self.due)", _over_if("d.at >= 1", "copied")]),
+    "an age in a scratch": _stamped("self.copied <= ((d.a, self.now - d.at) for d in self.due)", _over_if("d.at >= 1", "copied")),
     "a function that compares": Form("due", [SET, _over_if("is_past(d.at, b.time)"), DELETE]),
     "a function that adds": Form("due", ["self.due <+- ((t.a, after(self.now, 1)) for t in self.touch)", CHECK]),
     "a stored message": Form("due", [
@@ -94,6 +102,26 @@ FORMS = {
         "self.kept <= (d.a for d in self.dated)",
         "self.over <= (d.a for d in self.dated if d.at <= self.now)",
     ]),
+    "two thresholds": Form("due", [
+        SET,
+        "self.seen <= (d.a for b in self.beat for d in self.due if d.at <= b.time)",
+        _over_if("b.time - d.at >= 1"),
+    ], end_s=lambda at: at + 1),
+    "a window": Form("due", [SET, _over_if("d.at <= b.time < d.at + 1")], end_s=lambda at: at + 1),
+    "milliseconds": Form("due", [
+        "self.due <+- ((t.a, int(self.now * 1000) + 1000) for t in self.touch)",
+        _over_if("d.at <= b.time * 1000"),
+    ], end_s=lambda at: at / 1000),
+    "whole seconds": Form("due", ["self.due <+- ((t.a, int(self.now) + 1) for t in self.touch)", CHECK]),
+    "a tuple": Form("due", ["self.due <+- ((t.a, (0, self.now + 1)) for t in self.touch)", _over_if("d.at[1] <= b.time")], end_s=max),
+    "a lattice": Form("latest", ["self.latest <= ((t.a, self.now + 1) for t in self.touch)", _over_if("d.at <= b.time", "latest")]),
+    "a copy": Form("due", [SET_ONCE, "self.backup <= self.due", CHECK], False),
+    "a maximum": Form("due", [SET_ONCE, "self.due <+- ((d.a, max(d.at, self.now + 1)) for d in self.due if d.a in self.touch)", CHECK]),
+    "a minimum": Form("due", [SET_ONCE, "self.due <+- ((d.a, min(d.at, self.now + 1)) for d in self.due if d.a in self.touch)", CHECK], False),
+    "an aggregate": Form("due", [SET, "self.copied <= ((d.a, agg.min(d.at)) for d in self.due)", _over_if("d.at <= b.time", "copied")]),
+    "the oldest first": Form("due", [SET, _over_if("d.at <= b.time and not any(e.at < d.at for e in self.due)"), DELETE]),
+    "a check without a timer": Form("due", [SET_ONCE, "self.over <= (d.a for _ in self.touch for d in self.due if d.at <= self.now)"], False),
+    "a fixed time": Form("due", [_over_if("1 <= b.time < 3", "kept")]),
 }
 
 COMMON = [
