@@ -51,6 +51,13 @@ _CLUSTER_LEAD_RUNS = 8
 _BRANCH_SHARE = 0.35
 """The share of the later runs that are branches."""
 
+_FIRST_OUTLASTING_RUN = 18
+"""The first run whose faults may outlast a long timeout. Such runs are slow, so the usual runs get the first chance to find a bug."""
+
+_EARLY_OUTLASTING_GAP = 3
+_LATER_OUTLASTING_GAP = 9
+"""From then on, one of so many early runs is of that kind, and one of so many later runs."""
+
 _REPLANNING_GROWTH = 1.1
 """A batch gets new weights of ticks only if the number of runs has grown by this factor. The archive keeps the weights of its runs."""
 
@@ -195,6 +202,8 @@ class RunPlans:
             fault_plan = evolve(parent, branches=(*parent.branches, branch))
             return evolve(point.plan, options=self._options, untraced=totals.untraced, aim=fault_plan)
         fault_plan = evolve(planner.plan(seed, totals.never_injected), records_situations=self._keeps_archive)
+        if number >= _FIRST_OUTLASTING_RUN and number % (_EARLY_OUTLASTING_GAP if number < EARLY_RUNS else _LATER_OUTLASTING_GAP) == 0:
+            fault_plan = planner.as_outlasting(fault_plan, seed)
         plan = Plan(seed=seed, faults=self._mix, options=self._options, untraced=totals.untraced, aim=fault_plan)
         # PCT makes links slow, and then hardly any input can overtake a late frame in time.
         if number % 2 == 0 and not fault_plan.overtaking_wait_s:

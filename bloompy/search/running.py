@@ -176,8 +176,8 @@ def run_in(make: Callable[..., Simulation] | None, test: Test, plan: Plan) -> Ou
     if no_trace is not None:
         sim.trace = no_trace
     with InterruptHold(is_atomic=False), gathering() as evidence:
-        error = failure_of(getattr(test, DECORATED, test), sim)
-        if error is None:
+        error = failure_of(sim._overtime.added_to(getattr(test, DECORATED, test)), sim)
+        if error is None and not sim._overtime.has_left_test:
             sim.passed()
     if no_trace is not None:
         sim.trace = Trace()

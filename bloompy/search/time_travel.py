@@ -42,7 +42,7 @@ Moment: TypeAlias = "float | tuple[str, int] | tuple[str, int, int] | Before"
 A time means the moment before anything happens at that time. A tick means the moment right after that tick.
 """
 
-_KINDS_ALWAYS_KEPT = frozenset({"draw", "skip", "link"})
+_KINDS_ALWAYS_KEPT = frozenset({"draw", "skip", "link", "overtime"})
 """The kinds of decisions that every fork keeps. They are not faults, but choices of the test and latencies of links."""
 
 _TIMED_KINDS = frozenset({"partition", "pause", "jump"})
@@ -189,7 +189,7 @@ def _decided_before(test: Test, plan: Plan, moment: Moment) -> tuple[Decision, .
 
     _call_at_moment(sim, moment, stop)
     try:
-        unwrap(getattr(test, DECORATED, test))(sim)
+        sim._overtime.added_to(unwrap(getattr(test, DECORATED, test)))(sim)
     except _MomentReached:
         now = moment if isinstance(moment, float | int) else sim.now
         # A replay records all its partitions, pauses and jumps in advance, so keep only those that start before the moment.

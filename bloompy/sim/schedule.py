@@ -25,6 +25,7 @@ Saved replay tokens contain `kind`, `at` and `value` of each decision, so these 
 | busy                   | sender, receiver, number of frame   | the longest wait, in seconds                             |
 | split                  | sender, receiver, number of frame   | how many ticks the frame misses                          |
 | fsync                  | node, number of tick                | True                                                     |
+| overtime               | "faults" or "inputs"                | seconds by which the run is longer                       |
 | draw                   | number of the test's random choice  | the chosen integer                                       |
 | skip                   | number of the test's operation      | True                                                     |
 """
@@ -67,7 +68,7 @@ class Decision:
 
     Attributes:
         kind: "drop", "duplicate", "delay", "corrupt", "link", "partition", "crash", "pause", "skew", "drift", "jump", "rot", "disk",
-            "busy", "split", "fsync", "draw" or "skip".
+            "busy", "split", "fsync", "overtime", "draw" or "skip".
         at: the point in the run. For the first four kinds, this is the sender, the receiver, and the frame's number on their link, from 1.
             The module docstring lists the points of the other kinds.
         value: the details, such as the length of a pause.
@@ -79,8 +80,8 @@ class Decision:
 
     @property
     def is_fault(self) -> bool:
-        """Whether this decision is a fault. Random choices of the test, latencies of links, delays and `VARIATIONS` do not count."""
-        return self.kind not in (*_NON_FAULT_KINDS, *VARIATIONS, "delay")
+        """Whether this decision is a fault. Choices of the test, latencies of links, delays, overtime and `VARIATIONS` do not count."""
+        return self.kind not in (*_NON_FAULT_KINDS, *VARIATIONS, "delay", "overtime")
 
     @property
     def words(self) -> str:
@@ -386,6 +387,7 @@ _DESCRIBERS: dict[str, Callable[[Point, Any], str]] = {
     "busy": lambda at, value: f"{_frame_text(at)} finds {at[1]} busy for up to {time_text(value)}, and shares a tick with any new input",
     "split": lambda at, value: f"{_frame_text(at)} just misses {counted(int(value), 'tick')} of {at[1]}",
     "fsync": lambda at, value: f"{at[0]} fsyncs between its {nth(at[1])} tick and the next one",
+    "overtime": lambda at, value: f"the time for {at[0]} is {time_text(value)} longer, so that a timeout can end",
     "draw": lambda at, value: f"draw {at[0]} of the test gives {value}",
     "skip": lambda at, value: f"operation {at[0]} of the test is left out",
 }

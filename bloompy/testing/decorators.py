@@ -76,6 +76,7 @@ def random_faults(
     2. The faults end, and crashed nodes restart. The clients finish, and `every_history` is checked.
        A client gives up after 10 s more, or with `may_time_out` after a second for each operation.
     3. `eventually` and `leads_to` must come true within 20 s. So must `eventually_always`, and then stay true for 1 s.
+       Goals get five times the longest timeout of the program, if that is more.
 
     A simulation ignores `timer`, `crash`, `within` and `interchangeable`: all timers fire, and the faults come from `faults`.
     Unlike `@exhaustive`, it lets `model.add` take a replicated or partitioned class, or `main=`.
@@ -90,7 +91,8 @@ def random_faults(
             as long as its runs have no side effects. With a number, a run's changes to fixtures and other objects may be lost.
         given: values for parameters of the test, such as `{"count": 6}`. They replace defaults and fixtures, for this search only.
         skip: the names of the model's properties that this search leaves out.
-        for_s: for how many virtual seconds the model gets inputs and faults. By default, 3.
+        for_s: for how many virtual seconds the model gets inputs and faults. By default, 3, and more in some runs if the program
+            has long timeouts.
         **options: more arguments of `Simulation`, such as `latency_s`. For a model, `allow` also takes "unused input" and "no properties".
 
     Raises:
@@ -120,7 +122,7 @@ def random_faults(
         if describes_model(function):
             from bloompy.testing.playing.search import PlayedSearch
 
-            return with_search(function, PlayedSearch.of(options, skip=skipped, for_s=for_s or FOR_S, **settings))
+            return with_search(function, PlayedSearch.of(options, skip=skipped, for_s=for_s or FOR_S, may_run_longer=for_s is None, **settings))
         if skipped or for_s is not None:
             hint = "a test of a `sim` makes its own checks, and runs with sim.run(for_s=…)"
             raise UsageError(f"{'skip' if skipped else 'for_s'}= of @random_faults needs a test of a `model`", hint=hint)

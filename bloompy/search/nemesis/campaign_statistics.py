@@ -40,6 +40,10 @@ class RunStatistics:
         has_read_seed: whether the test has read `sim.seed`.
         client_steps: for each client, how many ticks and sent frames it has had up to its last request.
         fragile_clients: the clients that deserve restarts of their own. They have a `main`, or have used an id again after a restart.
+        is_outlasting: whether the run had faults that were planned to outlast a long timeout.
+        timeouts_s: the likely timeouts of the programs, in ascending order. Only the first run notes this and the following.
+        length_from: as in `Overtime`.
+        ends_faults: whether the test has called `calm` or `must`.
     """
 
     programs: dict[TickSignatureTable, None] = field(factory=dict)
@@ -55,6 +59,10 @@ class RunStatistics:
     has_read_seed: bool = False
     client_steps: dict[str, int] = field(factory=dict)
     fragile_clients: set[str] = field(factory=set)
+    is_outlasting: bool = False
+    timeouts_s: list[float] = field(factory=list)
+    length_from: str = "test"
+    ends_faults: bool = False
 
 
 @define
@@ -87,16 +95,20 @@ class CampaignStatistics:
         if not self.runs:
             self.first = run
         self.runs += 1
-        self.ticks.update(run.ticks)
-        self.frames.update(run.frames)
+        # The many heartbeats of an outlasting run would spoil the averages by which the usual runs are planned.
+        usual = self.first if run.is_outlasting else run
+        if run.is_outlasting:
+            self._later.update(run.ticks)
+        self.ticks.update(usual.ticks)
+        self.frames.update(usual.frames)
         for signature_table in run.programs:
             self._rules |= dict.fromkeys(feature.rule for feature in signature_table.rules if feature is not None)
             self._channels |= dict.fromkeys(signature_table.channels)
         self._later |= run.later
         self.fragile_clients |= run.fragile_clients
         self.longest_s = max(self.longest_s, run.length_s)
-        self._least_exposed_s = min(self._least_exposed_s, run.exposed_s)
-        self._most_exposed_s = max(self._most_exposed_s, run.exposed_s)
+        self._least_exposed_s = min(self._least_exposed_s, usual.exposed_s)
+        self._most_exposed_s = max(self._most_exposed_s, usual.exposed_s)
         for kind, ticks_before in run.faults:
             # The `max` keeps the index below `len(PARTS)`, and prevents a division by zero.
             part = len(PARTS) * ticks_before // max(run.ticks_until_calm, ticks_before + 1)

@@ -10,6 +10,7 @@ import math
 from random import Random
 
 from bloompy.search.nemesis.fault_plan import Kind, Length
+from bloompy.search.nemesis.timeout_lengths import declared_timeouts_s
 from bloompy.sim.faults import Faults, Range, between
 from bloompy.sim.node_host import SimHost
 
@@ -40,6 +41,7 @@ class FaultDurations:
     Args:
         mix: the faults that the test allows.
         random: the source of random numbers.
+        outlast_s: the seconds that the length "timeout" stands for.
 
     Attributes:
         timetable_end_s: the time at which the test will probably end the faults, judging by the first run.
@@ -48,7 +50,8 @@ class FaultDurations:
         is_strict: while this is true, no new fault exceeds its range.
     """
 
-    def __init__(self, mix: Faults, random: Random, timetable_end_s: float) -> None:
+    def __init__(self, mix: Faults, random: Random, timetable_end_s: float, outlast_s: float) -> None:
+        self._outlast_s = outlast_s
         self._mix = mix
         self._random = random
         self._timeouts_s: set[float] = set()
@@ -57,11 +60,8 @@ class FaultDurations:
         self.is_strict = False
 
     def learn_timeouts(self, node: SimHost) -> None:
-        """Remember the likely timeouts of a node: the periods of its timers, the lifetimes of its rows, and its params that end in `_s`."""
-        collections = node.machine.program.collections
-        times_s = [value for name, value in node.machine.evaluator.environment.parameters.items() if name.endswith("_s")]
-        times_s += [time_s for collection in collections for time_s in (collection.period, collection.ttl_s)]
-        self._timeouts_s.update(time_s for time_s in times_s if isinstance(time_s, int | float) and 0 < time_s < math.inf)
+        """Remember the timeouts that a node declares."""
+        self._timeouts_s |= declared_timeouts_s(node.machine.program, node.machine.evaluator.environment.parameters)
 
     def range_of(self, kind: Kind) -> Range:
         """Return the shortest and the longest length that the test has set for this kind of fault."""
@@ -83,6 +83,8 @@ class FaultDurations:
         random = self._random
         low, high = self.range_of(kind)
         if self.has_tail(kind):
+            if length == "timeout":
+                return self._outlast_s
             if RANGE_OF[kind] == "delay_s":
                 # With a long tail, the range of a planned delay begins where the test's range ends.
                 low, high = high, max(high, min(_LATE_FRAME_S, self._seconds_until_faults_stop(now)))

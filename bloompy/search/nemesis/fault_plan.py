@@ -61,10 +61,11 @@ Split: TypeAlias = Literal["any", "isolate", "deafen", "pair", "multicast"]
 - "multicast": one receiver of a multicast from its sender. This receiver becomes the victim.
 """
 
-Length: TypeAlias = Literal["short", "any", "long", "tail", "rest"]
+Length: TypeAlias = Literal["short", "any", "long", "tail", "rest", "timeout"]
 """The part of the test's range from which the length of a fault is drawn.
 
 If `Faults.long_tail` names the range, "tail" exceeds the range, and "rest" lasts for much of the remaining run. Otherwise both mean "long".
+"timeout" is the `outlast_s` of the plan.
 """
 
 End: TypeAlias = Literal["on time", "reaction", "handover"]
@@ -142,6 +143,9 @@ class FaultPlan:
         has_timetable: whether faults will be possible for about as long in this run.
         frames: how many frames the first run sent while faults were possible.
         fragile_clients: the addresses of the clients that earlier runs have found to be fragile (`restarted_clients.py`).
+        outlast_s: in an outlasting run, a time that is somewhat longer than a timeout of the program. Otherwise 0.
+        overtime_s: how much longer than usual the faults go on (`bloompy/sim/core/overtime.py`).
+        spreads_inputs: whether a model spreads its inputs over the overtime, too.
         records_situations: whether the run notes the situations that it reaches. That costs time, and only long campaigns need them.
         branches: the points at which the run changes its plan, in order. Up to the last one, it repeats an earlier run.
     """
@@ -157,6 +161,9 @@ class FaultPlan:
     has_timetable: bool = False
     frames: int = 0
     fragile_clients: list[str] = field(factory=list)
+    outlast_s: float = 0.0
+    overtime_s: float = 0.0
+    spreads_inputs: bool = False
     records_situations: bool = False
     branches: tuple[Branch, ...] = ()
 

@@ -5,13 +5,15 @@ Delays and duplicates may gather on a few channels. Losses do so only if the tes
 
 from __future__ import annotations
 
+import math
 from collections.abc import Collection, Iterable
 from random import Random
 
 from attrs import evolve
 
 from bloompy.search.nemesis.campaign_statistics import CampaignStatistics
-from bloompy.search.nemesis.fault_plan import Branch, FaultPlan
+from bloompy.search.nemesis.fault_durations import RANGE_OF
+from bloompy.search.nemesis.fault_plan import Branch, FaultPlan, Kind
 from bloompy.search.nemesis.fault_shapes import SCALE_OF, Shape, ShapePlanner
 from bloompy.search.nemesis.fault_timing_weights import TickWeights
 from bloompy.search.nemesis.random_draws import pick
@@ -50,6 +52,25 @@ _OVERTAKING_WAITS_S = {0.1: 2, 0.3: 1, 1.0: 1}
 
 _VARIATIONS_CHANCE = 0.4
 """The chance that a run after the catch-up runs varies which frames share a tick, and where an fsync falls."""
+
+_OUTLASTING_KINDS: dict[Kind, float] = {"partition": 6, "pause": 1.5, "crash": 1.5, "delay": 1, "duplicate": 1.5, "stall": 1}
+"""The shares of the kinds of faults that outlast a long timeout."""
+
+_SHORT_TIMEOUT_S = 1.0
+_SHORT_TIMEOUT_SHARE = 0.4
+"""The usual faults often outlast a timeout of up to `_SHORT_TIMEOUT_S`, or of up to this share of the run. Any other timeout is *long*."""
+
+_FITTING_SHARE = 0.7
+"""A test of a `sim` needs no overtime for a timeout of up to this share of its run."""
+
+_OUTLAST_FACTORS = {1.1: 6, 1.4: 2, 2.1: 1}
+"""The shares of the factors by which a fault is longer than its timeout. A timeout may begin late, or follow another one."""
+
+_SPREAD_INPUTS_CHANCE = 0.65
+"""The chance that an outlasting run of a model also has inputs after the timeout."""
+
+_SPREAD_FACTOR = 1.5
+"""Such a run has this much more overtime. Its faults take a part of that, so the late inputs come during them or after them."""
 
 _CATCH_UP_RUNS = 3
 """The number of catch-up runs, which follow the first run.
@@ -117,6 +138,47 @@ class FaultPlanner:
         if statistics.runs <= _CATCH_UP_RUNS:
             return plan
         return self._with_restarted_client(self._with_varied_frames(plan, shape), planner)
+
+    def as_outlasting(self, plan: FaultPlan, seed: int) -> FaultPlan:
+        """Turn a plan into one whose faults outlast a long timeout. Leave it as it is if there is none, or if the test forbids that."""
+        first = self._statistics.first
+        timeouts_s = self._long_timeouts_s()
+        if not timeouts_s or not (kinds := self._outlasting_kinds()):
+            return plan
+        planner = self._shape_planner(f"{seed} outlasting")
+        random = self._random
+        # A fault that outlasts one timeout also outlasts all shorter ones.
+        timeout_s = pick(random, {timeout_s: timeout_s**1.5 for timeout_s in timeouts_s})
+        outlast_s = timeout_s * pick(random, _OUTLAST_FACTORS) + random.random()
+        spreads_inputs = first.length_from == "default" and random.random() < _SPREAD_INPUTS_CHANCE
+        stretch = _SPREAD_FACTOR if spreads_inputs else 1
+        needs_overtime = first.length_from == "default" or (first.length_from == "test" and timeout_s > _FITTING_SHARE * first.exposed_s)
+        return evolve(
+            plan,
+            faults=tuple(planner.plan_outlasting(kinds, has_other_faults=random.random() < 0.4)),
+            outlast_s=round(outlast_s * (1 + (stretch - 1) * random.random()), 3),
+            overtime_s=math.ceil(outlast_s * stretch) if needs_overtime else 0.0,
+            spreads_inputs=spreads_inputs,
+            has_timetable=plan.has_timetable and not (spreads_inputs and random.random() < 0.4),
+            records_situations=False,  # A branch would repeat the whole long run.
+        )
+
+    def _long_timeouts_s(self) -> list[float]:
+        """Return the timeouts that the usual faults seldom outlast, and that the times which the test has given leave room for."""
+        first = self._statistics.first
+        if self._mix.until_s is not None:
+            return []
+        shortest_s = max(_SHORT_TIMEOUT_S, _SHORT_TIMEOUT_SHARE * first.exposed_s)
+        longest_s = first.exposed_s if first.length_from == "for_s" else math.inf
+        return [timeout_s for timeout_s in first.timeouts_s if shortest_s < timeout_s < longest_s]
+
+    def _outlasting_kinds(self) -> dict[Kind, float]:
+        """Return the shares of the kinds of faults that the test allows, and whose length it has not limited."""
+        mix = self._mix
+        allowed = {*mix.kinds, "stall"} if mix.delay else set(mix.kinds)
+        if not self._statistics.first.ends_faults:
+            allowed.discard("crash")  # Such a test may expect to read all nodes at its end.
+        return {kind: share for kind, share in _OUTLASTING_KINDS.items() if kind in allowed and RANGE_OF[kind] in mix.long_tail}
 
     def plan_branch(self, seed: int, tick: int, begun: Iterable[str]) -> Branch:
         """Plan the rest of a run that repeats an earlier run up to a tick. `begun` has the kinds of the faults before this tick."""

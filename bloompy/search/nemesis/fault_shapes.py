@@ -12,6 +12,7 @@ and a shape makes all steps of its pattern likely at once:
 - Racing: no node is out, so that all of the workload can race with late frames.
 - Relapsing: a node is cut off and comes back. While it catches up, a node is cut off, and the peer that it has just heard from restarts.
   So the node that was cut off last goes on with what the peer has confirmed, and has lost since.
+- Outlasting: a few faults last longer than a timeout for which a usual run is too short.
 - Restarting: a client restarts in the middle of its work, and meets the frames of its earlier start (`restarted_clients.py`).
 
 Most numbers in this module are probabilities, or relative shares for `pick`. Their exact values matter little: changing one by 50 % hardly
@@ -82,6 +83,12 @@ _RESTART_SPANS = {0.5: 1, 1.0: 2}
 
 _RESTART_LENGTHS: dict[Length, float] = {"short": 6, "any": 1, "long": 1}
 """Most clients are back at once. After a longer time, their leases and sessions have gone to others."""
+
+_OUTLASTING_COUNTS = {1: 3, 2: 4, 3: 2}
+"""The shares of the numbers of long faults in an outlasting run. Each is of another kind."""
+
+_OUTLASTING_SPAN = 0.7
+"""The fraction of the run in which they begin. The weights expect the ticks that other faults cause, so a later one may never be due."""
 
 _RELAY_STEPS = {2: 1.5, 3: 1, 8: 3.5}
 """The shares of the numbers of steps of a relay that may use cutoffs. A short relay leaves time for the consequences of its last step."""
@@ -209,6 +216,20 @@ class ShapePlanner:
             if "crash" in outages:
                 outages.remove("crash")
         return self._with_jumps([*restarts, *self._plan_scattered(outages)], "alone") if has_other_faults else restarts
+
+    def plan_outlasting(self, kinds: Mapping[Kind, float], has_other_faults: bool) -> list[PlannedFault]:
+        """Plan a few faults that outlast a timeout. `kinds` has the shares of the kinds that may last so long."""
+        random = self._random
+        outages = self.draw_outages()
+        faults = []
+        unused = dict(kinds)
+        for _ in range(min(pick(random, _OUTLASTING_COUNTS), len(kinds))):
+            kind = pick(random, unused)
+            del unused[kind]
+            if kind in outages:
+                outages.remove(kind)
+            faults.append(evolve(self._draw_fault(kind, "alone", _OUTLASTING_SPAN), length="timeout", end="on time"))
+        return self._with_jumps([*faults, *self._plan_scattered(outages)], "alone") if has_other_faults else faults
 
     # -- scattered runs
 

@@ -22,6 +22,7 @@ from bloompy.search.nemesis.restarted_clients import RestartedClients
 from bloompy.search.nemesis.situations import Moment, SituationRecorder
 from bloompy.search.nemesis.targets import TargetChooser
 from bloompy.search.nemesis.tick_signatures import TickSignature, TickSignatureReader
+from bloompy.search.nemesis.timeout_lengths import timeouts_s
 from bloompy.search.nemesis.triggers import FaultTriggers
 from bloompy.search.nemesis.variation_chooser import VariationChooser
 from bloompy.sim.core.manual_faults import Restart
@@ -45,11 +46,13 @@ class NemesisSimulation(Simulation):
         super().__init__(seed, **options)
         self._start_s = self.now
         self._faults_end_s = math.inf if self.faults.until_s is None else self.faults.until_s
-        self._run_statistics = RunStatistics()
+        self._run_statistics = RunStatistics(is_outlasting=bool(plan.outlast_s))
+        if plan.overtime_s:
+            self._overtime.grant(plan.overtime_s, has_inputs=plan.spreads_inputs)
         self._signature_readers: dict[str, TickSignatureReader] = {}
         self._random = random = Random(f"{seed} nemesis")
         self._targets = TargetChooser(self.hosts, random)
-        self._durations = FaultDurations(self.faults, random, self._start_s + plan.exposed_s)
+        self._durations = FaultDurations(self.faults, random, self._start_s + plan.exposed_s, plan.outlast_s)
         self._frame_faults = FrameFaults(self.agenda, self._decisions, self._durations, random, plan, self._has_room)
         self._clients = RestartedClients(self, self._decisions, plan, self._durations, self._frame_faults, self._run_statistics)
         injector = FaultInjector(
@@ -76,6 +79,10 @@ class NemesisSimulation(Simulation):
         """Return the statistics of the run so far."""
         self._run_statistics.exposed_s = max(min(self.now, self._faults_end_s) - self._start_s, 0.0)
         self._run_statistics.length_s = self.now - self._start_s
+        if self._weights is None:
+            self._run_statistics.timeouts_s = timeouts_s(self.hosts.values())
+            self._run_statistics.length_from = self._overtime.length_from
+            self._run_statistics.ends_faults = self.is_calm
         return self._run_statistics
 
     def _record_outage(self, kind: str) -> None:
@@ -124,15 +131,15 @@ class NemesisSimulation(Simulation):
                     self._decisions.prescribe(kind, (address,), round(correct_value + error, 6))
         return super().place(address, *arguments, **options)
 
-    def calm(self, *, restart: Restart | None = None) -> None:
-        """End the faults, as `Simulation.calm` does, and cut short the injected faults that are still active.
+    def _before_calm(self, restart: Restart | None) -> None:
+        """Cut short the injected faults that are still active.
 
         The nemesis may begin a fault at the last moment. Such a fault must not go on while the test waits for its goal.
         """
+        super()._before_calm(restart)
         self._faults_end_s = min(self._faults_end_s, self.now)
         for injected in (*(fault.injected for fault in self._triggers.active), *self._frame_faults.late_frames):
             injected.end_by(self.now)
-        super().calm(restart=restart)
 
     def settle(self, limit_s: float = 60.0) -> None:
         """Run until nothing is left to do, as `Simulation.settle` does. No earlier frame can arrive after that."""

@@ -12,6 +12,7 @@ partition or a disk error.
 from __future__ import annotations
 
 import math
+from collections import Counter
 from collections.abc import Iterable
 from random import Random
 from typing import cast
@@ -25,7 +26,7 @@ from bloompy.search.nemesis.fault_timing_weights import Scale
 from bloompy.search.nemesis.injector import FaultInjector, InjectionPoint
 from bloompy.search.nemesis.outages import InjectedFault
 from bloompy.search.nemesis.tick_novelty import RECENT_SCALES, RecentTicks, takeover_weight
-from bloompy.search.nemesis.tick_signatures import TickSignature
+from bloompy.search.nemesis.tick_signatures import TickFeature, TickSignature
 from bloompy.sim.node_host import SimHost
 
 _HURRY_FROM = 0.6
@@ -42,6 +43,12 @@ _IDLE_NOVELTY_FACTOR = 0.1
 
 _LEAST_NOVELTY = 0.01
 """A tick that is less novel than this never counts as a step of a new leader."""
+
+_SURPLUS_FACTOR = 0.02
+"""The weight factor in an outlasting run for a tick whose kind has already occurred more often than in a whole usual run."""
+
+_REACTION_FACTOR = 1.5
+"""A fault that outlasts a timeout prefers ticks that react to an input or a message, because most timeouts begin there."""
 
 _MAX_DWELL_S = 1.8
 """The upper limit of a fault's *dwell time*. The dwell time is a random part of the fault's length.
@@ -122,6 +129,7 @@ class FaultTriggers:
         self._awaiting_reaction: list[ActiveFault] = []  # These faults end when the system has reacted.
         self.active: list[ActiveFault] = []
         self.are_idle = not self._pending
+        self._ticks_by_kind: Counter[TickFeature | None] = Counter()  # Only an outlasting run counts these.
         needs_novelty = plan.branches or _has_recent_scale(plan.faults)
         self._recent_ticks = RecentTicks(plan.exposed_s) if needs_novelty else None
 
@@ -156,6 +164,8 @@ class FaultTriggers:
         # The elapsed fraction of the run is only known if all runs take about equally long.
         elapsed = (now - self._start_s) / self._plan.exposed_s if self._plan.has_timetable else 0.0
         hurry = 1 + _HURRY_SLOPE * (elapsed - _HURRY_FROM) if elapsed > _HURRY_FROM else 1
+        if self._plan.outlast_s and self._is_surplus(signature):
+            hurry = _SURPLUS_FACTOR
         for pending in self._pending:
             planned = pending.planned
             previous = pending.previous
@@ -180,11 +190,20 @@ class FaultTriggers:
                 weight = self._takeover_weight(node, signature, novelty, previous)
             else:
                 weight = weights[planned.scale]
+            if planned.length == "timeout":
+                weight *= _REACTION_FACTOR if signature.reacts else 1 / _REACTION_FACTOR**2
             if weight:
                 pending.left -= weight * hurry
                 if pending.left <= 0:
                     self._begin(pending, InjectionPoint(node, tick, signature), now)
         self.are_idle = not self._pending and not self._awaiting_reaction
+
+    def _is_surplus(self, signature: TickSignature) -> bool:
+        """Count a tick, and return whether a usual run has fewer of its kind. Heartbeats must not attract all faults of a long run."""
+        assert self._weights is not None
+        kind, ticks_per_run = self._weights.kind_and_frequency(signature)
+        self._ticks_by_kind[kind] += 1
+        return self._ticks_by_kind[kind] > ticks_per_run + 2
 
     def on_send(self, address: str, now: float) -> None:
         """Begin the crash that is planned for a node, if the frame that it sends makes that due. A coroutine sends without a tick."""

@@ -154,6 +154,7 @@ class VirtualCluster:
         self.group_names: dict[str, tuple[str, str]] = {}
         self.faults = faults or NO_FAULTS
         self._decisions = self._new_decisions(schedule, Random(f"{seed} faults"))
+        self._overtime = Overtime(self._decisions)
         # `draws` is the random generator for faults. It is None in a replay, which takes all faults from its schedule.
         draws = self._decisions.draws
         mix = self._mix_of_run(draws) if draws is not None else NO_FAULTS
@@ -176,7 +177,6 @@ class VirtualCluster:
         self.failure: BaseException | None = None
         self._forced_interrupts = ForcedInterrupts()
         self.overhang_s = 0.0
-        self._overtime = Overtime(self._decisions)
         self._last_callback_s = -1.0  # the latest time that `at` has got
         self.turn: AbstractContextManager[object] = nullcontext()
         self.on_call: Callable[[Call], object] | None = None

@@ -168,6 +168,10 @@ class EventLoop(VirtualCluster):
             return True
         return task.is_alive and (host.up or host.will_restart)
 
+    def _has_waiting_code(self) -> bool:
+        """Return whether a callback or a client of the test is running, or may still run."""
+        return self._last_callback_s >= self.now or any(map(self._is_working, self._tasks_of(())))
+
     def step(self) -> bool:
         """Run the next event. Return False if there is none."""
         self.check_thread()
@@ -193,6 +197,7 @@ class EventLoop(VirtualCluster):
             raise UsageError(f"sim.at got {callback!r:.80}, not a function", hint="write `lambda:` before it, or leave out the ()")
         if not when >= self.now:
             raise UsageError(f"sim.at({when!r:.80}) is in the past: it is {time_text(self.now)}", hint="give a future time")
+        self._last_callback_s = max(self._last_callback_s, when)
         function = function_of(callback)
         # The audit of the test warns about callbacks that never ran. It tracks only Python functions that the test itself has scheduled.
         with InterruptHold():

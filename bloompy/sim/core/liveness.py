@@ -54,6 +54,7 @@ def must(
     status = _GoalStatus(goal)
     if not isinstance(restart, str):
         _check_addresses(sim, restart)
+    within_s = sim._overtime.before_goal(sim, within_s)
     sim.calm(restart=restart)
     start = sim.now
     try:

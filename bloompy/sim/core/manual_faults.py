@@ -120,6 +120,7 @@ class ManualFaults(RandomChoices):
         Raises:
             UsageError: there is no such node.
         """
+        self._before_calm(restart)
         restart = restart if restart is None else self._addresses_to_restart(restart)
         self.overhang_s = self._longest_overhang_s()
         self._decisions.calm()
@@ -133,6 +134,9 @@ class ManualFaults(RandomChoices):
             if not node.up and should_restart:
                 node.begin()
         self.note_fault("the faults end")
+
+    def _before_calm(self, restart: Restart | None) -> None:
+        """Do what a subclass must do before the faults end."""
 
     def _addresses_to_restart(self, restart: Restart) -> list[str]:
         """Return the addresses that the argument `restart` stands for. Raise UsageError if it is not valid."""

@@ -9,9 +9,8 @@ allows for so much time.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import contextmanager
-from typing import TYPE_CHECKING, Literal
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Literal, TypeVar
 
 from bloompy.errors import CallTimeout
 from bloompy.sim.schedule import DecisionLog
@@ -19,6 +18,8 @@ from bloompy.sim.schedule import DecisionLog
 if TYPE_CHECKING:
     from bloompy.sim.core.manual_faults import Restart
     from bloompy.sim.core.simulation import SimulationCore
+
+Sim = TypeVar("Sim", bound="SimulationCore")
 
 _RECOVERY_SHARE = 0.5
 """After the faults, the run goes on for this share of its overtime. The harm of a timeout often shows only at the next retry."""
@@ -68,20 +69,19 @@ class Overtime:
         if self._finish(sim, restart):
             raise _TestLeft
 
-    @contextmanager
-    def around_test(self, sim: SimulationCore) -> Iterator[None]:
-        """Run a test in the block, and then use the overtime that is left."""
-        try:
-            yield
-            # The test may have crashed a node for good.
-            self._finish(sim, "none")
-        except _TestLeft:
-            self.has_left_test = True
-        except (CallTimeout, TimeoutError):
-            # The test has chosen the patience of its clients for faults of the usual lengths.
-            if not self.seconds:
-                raise
-            self.has_left_test = True
+    def added_to(self, test: Callable[[Sim], object]) -> Callable[[Sim], object]:
+        """Return a function that runs a test, and then uses the overtime that is left."""
+
+        def longer_test(sim: Sim) -> None:
+            __tracebackhide__ = True
+            try:
+                test(sim)
+                self._finish(sim, "none")  # The test may have crashed a node for good.
+                sim.raise_unseen_errors()
+            except (_TestLeft, CallTimeout, TimeoutError):  # The test has chosen the patience of its clients for the usual faults.
+                self.has_left_test = True
+
+        return longer_test if self.seconds else test
 
     def _finish(self, sim: SimulationCore, restart: Restart | None) -> bool:
         """Use the overtime, end the faults, and let the nodes recover. Return False if there is no overtime to use."""

@@ -6,7 +6,7 @@ from typing import Any
 
 from bloompy.sim.core.assertions import Assertions
 from bloompy.sim.core.event_loop import EventLoop
-from bloompy.sim.core.manual_faults import ManualFaults
+from bloompy.sim.core.manual_faults import ManualFaults, Restart
 from bloompy.sim.core.node_creation import NodeCreation
 from bloompy.sim.core.replayable_test_randomness import RandomChoices
 from bloompy.sim.node import SimNode
@@ -17,6 +17,9 @@ class SimulationCore(NodeCreation, EventLoop, ManualFaults, RandomChoices, Asser
 
     Use this class in type annotations. To create a simulation, use `Simulation`.
     """
+
+    def _before_calm(self, restart: Restart | None) -> None:
+        self._overtime.before_calm(self, restart)
 
     def _repr_html_(self) -> str:
         from bloompy.sim.address_names import AddressNames  # Imported here, because only notebooks need it.

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Collection
 from contextlib import nullcontext, suppress
-from functools import partial
+from functools import cached_property, partial
 
 from bloompy.base.failed_checks import is_failure
 from bloompy.checker import View
@@ -13,6 +13,7 @@ from bloompy.checker.checks.history_checker import history_violation
 from bloompy.checker.description.properties import Property, PropertyKind, beginning
 from bloompy.errors import ClusterViolation, NoProgress
 from bloompy.histories import History, HistoryViolation
+from bloompy.search.nemesis.timeout_lengths import timeouts_s
 from bloompy.sim.core.liveness import describe_nodes
 from bloompy.sim.node_host import SimHost
 from bloompy.sim.simulation import Simulation
@@ -25,6 +26,9 @@ NO_PROPERTIES = "no properties"
 
 _GOAL_S = 20.0
 """How long a goal may take, once the faults and the workload have ended."""
+
+_GOAL_TIMEOUTS = 5
+"""A goal may also take so many times the longest timeout of the program. It may need several timeouts in a row."""
 
 _STABLE_S = 1.0
 """For how long an `eventually_always` must then stay true."""
@@ -136,7 +140,7 @@ class PropertyWatch:
             return [prop for prop in self._effects if prop.name in self._owed and self._owed[prop.name] <= last_cause]
 
         patience_s = _GOAL_S + max((prop.within_s or 0 for prop in late_effects()), default=0)
-        if not self._sim.run_while_blocked(lambda: not late_effects(), patience_s):
+        if not self._wait(lambda: not late_effects(), self._sim.now + patience_s):
             raise self._no_progress(late_effects()[0], None, patience_s)
 
     def _wait_until_stable(self) -> None:
@@ -145,7 +149,7 @@ class PropertyWatch:
         sim = self._sim
         deadline_s = sim.now + _GOAL_S
         relapses: Counter[str] = Counter()  # how often each goal has become false again
-        while sim.now <= deadline_s and sim.run_while_blocked(lambda: self._unmet_lasting() is None, deadline_s - sim.now):
+        while self._wait(lambda: self._unmet_lasting() is None, deadline_s):
             sim.run_while_blocked(lambda: self._unmet_lasting() is not None, _STABLE_S)
             if (unmet := self._unmet_lasting()) is None:
                 return
@@ -156,6 +160,20 @@ class PropertyWatch:
         missing = f"{_STABLE_S:g} s in which it stays true (it became false again {count:,} times)" if count > 1 else None
         raise self._no_progress(unmet, missing)
 
+    def _wait(self, is_reached: Callable[[], bool], deadline_s: float) -> bool:
+        """Run until a goal is reached, or until a deadline and the extra time after it have passed. Return whether it is reached."""
+        __tracebackhide__ = True
+        sim = self._sim
+        if sim.now <= deadline_s and sim.run_while_blocked(is_reached, deadline_s - sim.now):
+            return True
+        left_s = deadline_s + self._extra_s - sim.now
+        return self._extra_s > 0 and left_s > 0 and sim.run_while_blocked(is_reached, left_s)
+
+    @cached_property
+    def _extra_s(self) -> float:
+        """The time that goals get beyond the usual one, because of long timeouts. Few runs need to compute it."""
+        return max(_GOAL_TIMEOUTS * max(timeouts_s(self._sim.hosts.values()), default=0.0) - _GOAL_S, 0.0)
+
     def _unmet_lasting(self) -> Property | None:
         """Return the first `eventually_always` that is not true now."""
         if self._unmet[0] != self._change_count:
@@ -163,7 +181,7 @@ class PropertyWatch:
         return self._unmet[1]
 
     def _no_progress(self, prop: Property, missing: str | None, waited_s: float = _GOAL_S) -> NoProgress:
-        error = NoProgress(prop.name, waited_s, missing, describe_nodes(self._sim))
+        error = NoProgress(prop.name, waited_s + self._extra_s, missing, describe_nodes(self._sim))
         error.goal = self._condition_for_report(prop)
         return error
 

@@ -30,6 +30,7 @@ class PlayedSearch(RandomSearch):
     parameter = "model"
     skip: tuple[str, ...]
     for_s: float
+    may_run_longer: bool
     allow: frozenset[str]
 
     @classmethod
@@ -68,6 +69,8 @@ class PlayedSearch(RandomSearch):
         model.start_nodes(sim)
         state = SimulatedState(sim, [member.address for member in model.members])
         watch = PropertyWatch(sim, model, state)
+        overtime = sim._overtime
+        overtime.length_from = "default" if self.may_run_longer else "for_s"
         workload = Workload(sim, model, state, self.for_s)
 
         def node_changed(host: SimHost) -> None:
@@ -77,8 +80,10 @@ class PlayedSearch(RandomSearch):
         sim.on_node_change = node_changed
         with closing(workload):
             workload.start()
-            sim.run(for_s=self.for_s)
+            sim.run(for_s=self.for_s + overtime.seconds)
             sim.calm()
+            if overtime.seconds:
+                sim.run(for_s=overtime.recovery_s)
             workload.finish()
         watch.check_history(workload.recorder.history())
         try:

@@ -8,6 +8,7 @@ A replay token has only this seed, so a change of these draws changes the meanin
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from random import Random
 
 MAX_SEED = 2**16 - 1
@@ -21,10 +22,25 @@ _BURST_SHARES = (0.001, 0.003, 0.01, 0.03, 0.1, 0.3)
 """The lengths that a burst may have, as shares of the whole time."""
 
 
-class Timetable:
-    """The pace of one run: its work is spread over the whole time, or comes in a few bursts. With the seed 0, all is due at once."""
+def _delays_s(seed: int, overtime_s: float) -> Iterator[float]:
+    """Yield a delay for each piece of work. The first piece has none, and most delayed pieces come together, so that they can overlap."""
+    yield 0.0
+    while not overtime_s:
+        yield 0.0
+    random = Random(f"{seed} overtime").random
+    late_s = overtime_s * (0.6 + 0.3 * random())
+    while True:
+        choices_s = 0.0, 0.0, overtime_s * random(), late_s, late_s, late_s
+        yield choices_s[int(random() * len(choices_s))]
 
-    def __init__(self, seed: int, for_s: float) -> None:
+
+class Timetable:
+    """The pace of one run: its work is spread over the whole time, or comes in a few bursts. With the seed 0, all is due at once.
+
+    With `overtime_s`, a part of the work comes up to so much later, when a long timeout has ended.
+    """
+
+    def __init__(self, seed: int, for_s: float, overtime_s: float = 0.0) -> None:
         # Of the methods of `Random`, only this one gives the same numbers in all versions of Python.
         self._random = random = Random(seed).random
         span_s = for_s * _USED_SHARE if seed else 0.0
@@ -33,6 +49,7 @@ class Timetable:
         self._starts_s = [random() * (span_s - self._burst_s) for _ in range(1 + self._below(_MAX_BURSTS))]
         if random() < 0.25:
             self._starts_s[0] = 0.0  # This work meets nodes that have only just started.
+        self._delays_s = _delays_s(seed, overtime_s)
 
     def operation_times(self, count: int) -> list[float]:
         """Return ascending times for the operations of one client."""
@@ -43,7 +60,7 @@ class Timetable:
         return self.operation_times(count) if self._random() < 0.3 else [self._time_s() for _ in range(count)]
 
     def _time_s(self) -> float:
-        return round(self._starts_s[self._below(len(self._starts_s))] + self._random() * self._burst_s, 3)
+        return round(self._starts_s[self._below(len(self._starts_s))] + self._random() * self._burst_s + next(self._delays_s), 3)
 
     def _below(self, limit: int) -> int:
         return int(self._random() * limit)

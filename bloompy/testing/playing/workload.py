@@ -46,7 +46,11 @@ class Workload:
         self._sim = sim
         self._state = state
         self._start_s = sim.now
+        overtime = sim._overtime
+        self._faults_s = for_s + overtime.seconds
         self._for_s = for_s
+        self._overtime_for_inputs_s = overtime.seconds if overtime.has_inputs else 0.0
+        self._patience_s = _PATIENCE_S + overtime.recovery_s
         self.recorder = Recorder(lambda: sim.now)
         self._stimuli = [stimulus for member in model.members for stimulus in member.inputs if isinstance(stimulus, ExternalInput)]
         self._inputs = [stimulus for stimulus in self._stimuli if not isinstance(stimulus, ClientOperation)]
@@ -64,7 +68,7 @@ class Workload:
     def start(self) -> None:
         """Draw the times, and start a coroutine for each input and client."""
         sim = self._sim
-        timetable = Timetable(sim.integer(0, MAX_SEED), self._for_s)
+        timetable = Timetable(sim.integer(0, MAX_SEED), self._for_s, self._overtime_for_inputs_s)
         inputs = [stimulus for stimulus in self._inputs for _ in range(stimulus.times or _UNLIMITED_TIMES)]
         timed_inputs = list(zip(timetable.input_times(len(inputs)), inputs, strict=True))
         for due_s, stimulus in sim.operations(len(inputs), timed_inputs.__getitem__):
@@ -125,8 +129,8 @@ class Workload:
         for due_s, operation in script:
             if not await self._wait_for_turn(due_s, operation):
                 return
-            faults_left_s = max(self._start_s + self._for_s - self._sim.now, 0.0)
-            timeout_s = _TIMEOUT_S if operation.may_time_out else faults_left_s + _PATIENCE_S
+            faults_left_s = max(self._start_s + self._faults_s - self._sim.now, 0.0)
+            timeout_s = _TIMEOUT_S if operation.may_time_out else faults_left_s + self._patience_s
             asked = Ask(operation.collection, operation.rows[0], operation.reply, operation.result)
             node = self._state.nodes[operation.node]
             error = await perform(self.recorder, node, asked, (operation.function, operation.argument), timeout_s)
