@@ -13,15 +13,26 @@ NOW_S = 2_718_000_000.0
 LONG_AGO_S = 1_000_003_217
 """The time that the model checker gives to a deadline that has passed. It is not round, so that no program has it as a value of its own."""
 
+_NEAR_NOW_S = {float: 86_400, int: 600}
+"""A number this close to `NOW_S` counts as a time. An int must be closer, because it could also be a size or a hash."""
+
 
 def counted(count: int, noun: str, several: str = "") -> str:
     """Return a count with its noun, such as "1 event" or "2,000 events". Pass an irregular plural as `several`."""
     return f"{count:,} {noun if count == 1 else several or noun + 's'}"
 
 
-def is_long_ago(value: object) -> bool:
-    """Return whether a value is `LONG_AGO_S`, which texts show as "long ago"."""
-    return type(value) in (int, float) and value == LONG_AGO_S
+def model_time_text(value: object) -> str:
+    """Return a text such as "long ago" or "now + 30" for a time of a model with timeouts, and "" for any other value."""
+    if type(value) is not int and type(value) is not float:
+        return ""
+    if value == LONG_AGO_S:
+        return "long ago"
+    reach_s = _NEAR_NOW_S[type(value)]
+    if not NOW_S - reach_s <= value <= NOW_S + reach_s:
+        return ""
+    offset_s = round(value - NOW_S, 3)
+    return f"now {'+' if offset_s > 0 else '-'} {abs(offset_s):.9g}" if offset_s else "now"
 
 
 def float_text(value: float) -> str:

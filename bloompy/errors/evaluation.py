@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import Any
 
-from bloompy.base.human_readable_text import float_text, is_long_ago
+from bloompy.base.human_readable_text import float_text, model_time_text
 from bloompy.errors.base import BloomError
 
 
@@ -196,8 +196,8 @@ def _row_text(value: Any) -> str:
     """Format a row like `repr`, but round away the noise in its floats, so that 0.30000000000000004 becomes 0.3."""
     from bloompy.base.stable_repr import stable_repr  # Every command imports the errors, and few ever show a row.
 
-    if is_long_ago(value):
-        return "long ago"
+    if model_time := model_time_text(value):
+        return model_time
     if type(value) is float:
         return float_text(value)
     schema = getattr(type(value), "schema", None)

@@ -10,7 +10,7 @@ from typing import Any, Literal, TypeAlias
 
 from attrs import define, field, frozen
 
-from bloompy.base.human_readable_text import printable
+from bloompy.base.human_readable_text import NOW_S, printable
 from bloompy.engine.rows.tick_types import PlainRow, Tick, TickBatch
 from bloompy.values.stable_order import stable_text
 
@@ -123,9 +123,9 @@ def heading(event: Event) -> str:
     if event.frame:
         parts.append(f"frame {event.frame} (no. {event.ordinal})")
     if event.tick is not None and event.batch is not None:
-        # The line begins with the virtual time. Show the node's own clock only if it differs from that time.
+        # The line begins with the virtual time. Show the node's own clock only if it differs from that time, and does not stand still.
         node_time = _exact_time(event.batch.now)
-        clock_note = "" if node_time == parts[0] else f" at {node_time} of its clock"
+        clock_note = "" if node_time == parts[0] or event.batch.now == NOW_S else f" at {node_time} of its clock"
         parts.append(f"{event.step}{clock_note}")
     return " ".join(parts)
 

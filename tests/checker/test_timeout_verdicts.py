@@ -6,7 +6,7 @@ import pytest
 from attrs import evolve
 
 from bloompy import Bloom, channel, expired, interface, module, param, periodic, rule, table
-from bloompy.base.human_readable_text import LONG_AGO_S
+from bloompy.base.human_readable_text import LONG_AGO_S, NOW_S
 from bloompy.base.markup.value_format import value_text
 from bloompy.checker.description.model import MODEL_ALLOWS
 from bloompy.errors import CounterexampleFound, DoubtfulTest, IncompleteExploration, NeverReached
@@ -88,8 +88,16 @@ class Restarting(ByLifetime):
         self.lease <+ (-o.job for o in self.over)
 
 
-UNDERSTOOD = [(ByPeriod, "a.beat"), (ByLifetime, "a.lease"), (ByTimers, "a.timers.running"), (ByAge, "a.started")]
-NOT_UNDERSTOOD = [(ByClock, "ByClock.wait"), (ByCount, "ByCount.wait")]
+class ByMessage(Waiter):
+    offer = channel("@to, job, until")  # a job with the time at which it ends
+
+    @rule
+    def wait(self):
+        self.offer <~ (("b", b.job, self.now + self.wait_s) for b in self.begin)
+        self.ended <= (o.job for o in self.offer if o.until < self.now)
+
+
+UNDERSTOOD = [(ByPeriod, "a.beat"), (ByLifetime, "a.lease"), (ByTimers, "a.timers.running"), (ByAge, "a.started"), (ByCount, "a.beat")]
 
 
 def waiting(program, addresses="a", wait_s=30, allow=MODEL_ALLOWS, **options):
@@ -135,14 +143,31 @@ def test_a_timeout_that_cannot_end_is_named_with_the_call_that_helps(program, na
     assert "timeouts" not in summary(model)
 
 
-@pytest.mark.parametrize(("program", "name"), NOT_UNDERSTOOD)
-def test_a_condition_that_is_not_understood_is_named_by_its_rule(program, name):
-    model = waiting(program)
+def test_a_condition_that_is_not_understood_is_named_by_its_rule():
+    model = waiting(ByClock)
     model.timeouts()
-    assert_all_verdicts_name(model, name, "until_s")
+    assert_all_verdicts_name(model, "ByClock.wait", "until_s")
+    assert_all_verdicts_name(waiting(ByClock, until_s=4), "ByClock.wait", "raise until_s", within_s=2)
 
 
-@pytest.mark.parametrize(("program", "name"), UNDERSTOOD + NOT_UNDERSTOOD)
+def test_a_timer_whose_firings_all_have_one_number_is_named():
+    model = waiting(ByCount)
+    model.timer("a", "beat")
+    assert_all_verdicts_name(model, "a.beat", "until_s")
+
+
+def test_a_step_says_that_its_message_is_late():
+    model = waiting(ByMessage)
+    model.add(ByMessage, "b")
+    model.always("in time", lambda view: not view["b"].ended)
+    assert "deadlines that may never pass: a.offer, b.offer" in summary(model)
+    model.timeouts(times=1)
+    run = model.explore().counterexample
+    assert "until=now + 30), so late that the time in offer has passed" in run.steps[-1].text
+    assert run.notes[-1].startswith("a timeout may end at any moment here")
+
+
+@pytest.mark.parametrize(("program", "name"), UNDERSTOOD)
 def test_only_a_timeout_beyond_the_horizon_is_named(program, name):
     assert_all_verdicts_name(waiting(program, until_s=4, step_s=1), name, "raise until_s", within_s=2)
     assert "timeouts" not in summary(waiting(program, wait_s=1, until_s=4, step_s=1))
@@ -217,7 +242,9 @@ def test_an_aged_time_is_shown_as_long_ago(tmp_path):
     for shown in (run, run.report(), run.trace(), *run.why(), run._repr_html_(), view, view._repr_html_(), page):
         assert "long ago" in str(shown)
         assert str(LONG_AGO_S) not in str(shown)
-    assert value_text(-1e9) == "-1000000000.0"
+        assert str(int(NOW_S)) not in str(shown)
+    for number in (-1e9, 1e9, 2e9, 2**31, 10**400, float("nan")):
+        assert value_text(number) == repr(number)
 
 
 def test_an_error_tells_its_run_once():

@@ -57,6 +57,7 @@ def test_the_report_names_a_page_and_a_token_that_is_replayed_before_and_after_a
     ])
     output = result.stdout.str()
     assert (output.count("\nwhy:"), "exhaustive_runs.py" in output) == (1, False)
+    assert "what happens:" not in output
     [option] = re.findall(r"pytest 'test_it.py::test_small' (--bloompy-replay=\S+)", output)
     assert option in (pytester.path / re.findall("as a page: (.*)", output)[0]).read_text()
     run(option).stdout.fnmatch_lines(["the run of --bloompy-replay failed", "*1 failed*"])

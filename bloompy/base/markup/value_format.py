@@ -6,7 +6,7 @@ import re
 import unicodedata
 from enum import Enum
 
-from bloompy.base.human_readable_text import counted, float_text, is_long_ago, printable
+from bloompy.base.human_readable_text import counted, float_text, model_time_text, printable
 from bloompy.base.stable_repr import stable_repr
 
 number = counted
@@ -49,8 +49,8 @@ def value_text(value: object) -> str:
     if isinstance(value, str):
         bare = len(value) <= _BARE_CHARACTERS and value not in _KEYWORDS and _BARE.fullmatch(value)
         return one_line(value if bare else repr(value))
-    if is_long_ago(value):
-        return "long ago"
+    if model_time := model_time_text(value):
+        return model_time
     if type(value) is float:
         return float_text(value)
     if type(value) is tuple:

@@ -75,7 +75,7 @@ def _cut_timeouts(automaton: NodeAutomaton) -> Iterator[str]:
         if not firings or any(firing.times is None for firing in firings):
             continue
         used_up = (local for local in automaton.local_states if local.up and _is_used_up(automaton, local, firings))
-        if any(name in timers or automaton.timeouts.waits(local.program_state, name) for local in used_up):
+        if any(name in timers or automaton.has_channel(name) or automaton.timeouts.waits(local.program_state, name) for local in used_up):
             yield f"{automaton.address}.{name} (times={_limit(firings)})"
 
 
@@ -149,12 +149,15 @@ def stuck_run_notes(space: StateSpace, last: State, loop: Sequence[Step] = ()) -
 def _waiting_rows(space: StateSpace, automaton: NodeAutomaton, local: LocalState) -> Iterator[tuple[_Note, str]]:
     """Yield a note and a name for each table with a timeout that has not ended."""
     for table in automaton.timeouts.tables:
-        if not automaton.timeouts.waits(local.program_state, table):
+        is_never_late = automaton.has_channel(table) and table not in automaton.timeouts.chosen
+        if not (is_never_late or automaton.timeouts.waits(local.program_state, table)):
             continue
         if not (firings := _firings(automaton, table)):
             note = _Note("no time passes in this model, so nothing in {} times out", f"If a timeout would help, add {timeouts_call(space)}")
         elif _is_used_up(automaton, local, firings):
             note = _Note(f"the timeouts in {{}} have used up their times={_limit(firings)}", "If more would help, raise the limit")
+        elif not automaton.timeouts.has_timer and automaton.program.by_name[table].ttl_s is None:
+            note = _Note("a deadline in {} does not wake its node, which has no timer", "If a rule must notice it, add a periodic")
         else:
             note = _Note("a timeout in {} starts again and again", "If its length or the age of messages matters, give until_s and delay_s")
         yield note, f"{automaton.address}.{table}"
@@ -182,9 +185,8 @@ def _stopped_timers(space: StateSpace, automaton: NodeAutomaton, local: LocalSta
 
 def _timed_out_tables(space: StateSpace, steps: Sequence[Step]) -> list[str]:
     """Return a name such as "a.lease" for each timeout of rows in some steps."""
-    # Inputs and timers have the numbers -1, -2 and so on.
-    taken = (space.automata[action.node].inputs[-1 - no] for action, _ in steps for no in action.stimuli if no < 0)
-    return [f"{space.address_of(stimulus.node)}.{stimulus.collection}" for stimulus in taken if isinstance(stimulus, RowTimeout)]
+    ticks = (action.outcome for action, _ in steps if action.outcome is not None)
+    return [f"{space.address_of(tick.node)}.{wait.table}" for tick in ticks for wait, _ in tick.ended]
 
 
 def _firings(automaton: NodeAutomaton, name: str) -> list[TimerFiring]:

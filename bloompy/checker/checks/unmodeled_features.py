@@ -11,13 +11,12 @@ from collections.abc import Iterator
 
 from attrs import frozen
 
-from bloompy.analysis.dependencies import expressions, references
+from bloompy.analysis.dependencies import references
 from bloompy.analysis.transient_collections import reads
 from bloompy.checker.description.stimuli import TimerFiring
 from bloompy.checker.semantics.node_automaton import NodeAutomaton
 from bloompy.checker.semantics.state_space import StateSpace
 from bloompy.checker.semantics.timing import NUMBER_COLUMN, TIME_COLUMN, lifetimes_s, timer_columns
-from bloompy.ir.nodes import Expression, Field, Python, RowVariable
 
 GIVE_UNTIL = "let time pass, as in Model(until_s=5)"
 """The remedy for a use of the clock that `Model.timeouts` does not cover."""
@@ -117,24 +116,14 @@ def _idle_deadlines(automaton: NodeAutomaton) -> list[str]:
 
 
 def timeless_conditions(automaton: NodeAutomaton) -> list[str]:
-    """Return the names of the rules that may wait for a time in a way that `Model.timeouts` does not understand."""
+    """Return the names of the rules that may wait for a time in a way that the model does not follow."""
     if not clock_behaviour(automaton):
         return []
-    program = automaton.program
-    # A timer without a limit always has the firing number 1.
+    use = automaton.timeouts.clock_use
     timers = [stimulus for stimulus in automaton.inputs if type(stimulus) is TimerFiring]
-    endless = [timer.collection for timer in timers if timer.times is None and timer.cycle is None]
-    counting = [rule.label for rule in program.rules if any(_computes_with_number(node, endless) for node in expressions(rule.query))]
-    return sorted({*automaton.timeouts.clock_use.unclear, *counting})
-
-
-def _computes_with_number(node: Expression, timers: list[str]) -> bool:
-    """Return whether the number of a firing is an operand of an expression, as in `b.no > 30` or `b.no - r.since`."""
-    for part in node.parts if isinstance(node, Python) else ():
-        match part:
-            case Field(RowVariable(_, timer), _, index) if timer in timers and index == NUMBER_COLUMN:
-                return True
-    return False
+    # Without a limit or a cycle, each firing has the number 1.
+    uncounted = [timer.collection for timer in timers if timer.times is None and timer.cycle is None and timer.collection in use.cycles]
+    return [*use.unclear, *(f"the rules that count {automaton.address}.{timer}" for timer in uncounted)]
 
 
 def limited_timers(space: StateSpace) -> dict[str, int]:
@@ -166,7 +155,8 @@ def clock_behaviour(automaton: NodeAutomaton) -> str:
     for firing in firings:
         columns = timer_columns(automaton.program, firing.collection)
         # A timer without a limit always has the firing number 1, so rules that count its firings see no time pass.
-        reads_time |= TIME_COLUMN in columns or (NUMBER_COLUMN in columns and firing.times is None and firing.cycle is None)
+        is_followed = firing.cycle is not None and not automaton.timeouts.clock_use.unclear
+        reads_time |= TIME_COLUMN in columns or (NUMBER_COLUMN in columns and firing.times is None and not is_followed)
     if not reads_time:
         return ""
     return "1 s for each firing" if firings and all(firing.times is not None for firing in firings) else "stands still"

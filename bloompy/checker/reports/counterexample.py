@@ -323,6 +323,9 @@ def _describe_event(space: StateSpace, action: Action, before: State | None) -> 
     stimuli = [*(_describe_stimulus(space, action.node, no) for no in action.stimuli), *_describe_due(space, action, before)]
     is_start = before is None or not space.local(before, action.node).up
     text = describe_action(action.kind, address, action.elapsed or " and ".join(stimuli), action.outcome is not None, is_start)
+    ended = () if action.outcome is None else action.outcome.ended
+    if late := dict.fromkeys(wait.table for wait, _ in ended if space.automata[action.node].has_channel(wait.table)):
+        text += f", so late that the time in {' and '.join(late)} has passed"
     copies = " and ".join(_describe_message(space, no) for no in action.copies)
     if action.kind == "duplicate" and len(action.stimuli) > 1 and space.automata[action.node].takes_one_input:
         # The copy may be among the stimuli, and so no longer in flight.

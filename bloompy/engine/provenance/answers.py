@@ -37,7 +37,7 @@ from typing import Any, Literal, TypeAlias
 
 from attrs import Factory, field, frozen
 
-from bloompy.base.human_readable_text import float_text, is_long_ago, printable, short_place, time_text
+from bloompy.base.human_readable_text import float_text, model_time_text, printable, short_place, time_text
 from bloompy.base.markup import row_format, value_format
 from bloompy.base.stable_repr import stable_repr
 from bloompy.base.withheld import WithheldObject
@@ -510,8 +510,8 @@ def value_text(value: Any) -> str:
         text = f"{{{', '.join(sorted(map(value_text, value)))}}}"
     elif type(value) is tuple:
         text = f"({', '.join(map(value_text, value))}{',' if len(value) == 1 else ''})"
-    elif is_long_ago(value):
-        text = "long ago"
+    elif model_time := model_time_text(value):
+        text = model_time
     elif type(value) is float:
         text = float_text(value)
     elif isinstance(value, Enum):
