@@ -95,8 +95,8 @@ class CollectionBehaviors:
         # Once a count is known to be monotone, the views behind its thresholds only grow, and so may the counts of these views.
         candidates = [*threshold_counts(self.program)]
         counts: set[str] = set()
-        while found := {rule.head for rule in candidates if rule.head not in counts and self._counts_growing_rows(rule, counts)}:
-            counts |= found
+        while more := {rule.head for rule in candidates if rule.head not in counts and self._counts_growing_rows(rule, counts)}:
+            counts |= more
             self._references = {id(rule): self._references_given(rule, counts) for rule in self.program.rules}
             self._propagate()
 

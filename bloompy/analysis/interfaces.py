@@ -56,9 +56,9 @@ def abstract_modules(program: Program) -> Iterator[AbstractModule]:
         outputs = [collection for collection in collections if collection.kind == "output"]
         if any(output.name in filled for output in outputs):
             continue
-        # Only the module and the class around it can use its interfaces.
-        rules = [rule for rule in program.rules if rule.head and rule.module in (module, module.rpartition(".")[0])]
-        read = {reference.collection for rule in rules for reference in references(rule, {})}
+        if _last_name(module).startswith("_") and inputs and not any(collection.name in filled for collection in inputs):
+            continue  # Nobody uses this private module. It may be a placeholder, whose rules a stage has pointed to another module.
+        read = {reference.collection for rule in program.rules if rule.head for reference in references(rule, {})}
         if inputs and not any(collection.name in read for collection in inputs):
             yield AbstractModule(module, inputs[0])
         elif awaited := [output for output in outputs if output.name in read]:

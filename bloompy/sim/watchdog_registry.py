@@ -2,17 +2,29 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable
-from typing import TYPE_CHECKING
+from collections.abc import Hashable, Mapping
+from typing import Protocol
 
+from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.groups.shape import single_node_class
+from bloompy.program import Bloom
 from bloompy.program.invariant_sets import InvariantSet, invariant_sets
 from bloompy.sim.cluster_invariants import Watchdog
+from bloompy.sim.evaluator_pool import EvaluatorPool
 from bloompy.user_code.ownership import is_our_file
 
-if TYPE_CHECKING:
-    from bloompy.sim.evaluator_pool import EvaluatorPool
-    from bloompy.sim.node_host import SimHost
+
+class WatchedNode(Protocol):
+    """What the registry needs of a `SimHost`, which explains the attributes."""
+
+    address: str
+    me: str
+    program: Bloom
+    hidden: frozenset[str]
+    watchdogs: list[Watchdog]
+
+    def reported_rows(self, names: frozenset[str]) -> Mapping[str, list[PlainRow]]:
+        """Return the rows of some collections after the last tick that the watchdogs have seen."""
 
 
 class WatchdogRegistry:
@@ -29,10 +41,10 @@ class WatchdogRegistry:
         self._pool = pool
         self.watchdogs: dict[Hashable, Watchdog] = {}
         self._shared: dict[Watchdog, InvariantSet] = {}  # those for invariants with `subclasses=True`
-        self._nodes: dict[str, SimHost] = {}  # the nodes that have started, by address
+        self._nodes: dict[str, WatchedNode] = {}  # the nodes that have started, by address
         self._first_clusters: dict[type, str] = {}  # the first `LocalCluster` with each class, by its first address
 
-    def connect(self, node: SimHost, cluster: str | None) -> None:
+    def connect(self, node: WatchedNode, cluster: str | None) -> None:
         """Make a starting node report to all watchdogs that see it. `cluster` is the first address of its `LocalCluster`, if it has one."""
         self._nodes[node.address] = node
         # A restart may have given the node another class.
@@ -49,7 +61,7 @@ class WatchdogRegistry:
             if sources := invariants.sources_in(type(node.program)):
                 _report_to(watchdog, node, sources)
 
-    def _key_of(self, node: SimHost, invariants: InvariantSet, cluster: str | None) -> Hashable:
+    def _key_of(self, node: WatchedNode, invariants: InvariantSet, cluster: str | None) -> Hashable:
         """Return the key of the watchdog for some invariants of a node.
 
         For bloompy's own invariants, each `LocalCluster` gets its own, because the servers of two clusters need not agree on anything.
@@ -64,7 +76,7 @@ class WatchdogRegistry:
             return program_class, cluster
         return program_class
 
-    def _share(self, watchdog: Watchdog, invariants: InvariantSet, starting: SimHost) -> None:
+    def _share(self, watchdog: Watchdog, invariants: InvariantSet, starting: WatchedNode) -> None:
         """Show a new watchdog the nodes of other classes that have started before it."""
         self._shared[watchdog] = invariants
         for node in self._nodes.values():
@@ -73,6 +85,6 @@ class WatchdogRegistry:
                 watchdog.restored(node.address, node.reported_rows(frozenset(sources.values())))
 
 
-def _report_to(watchdog: Watchdog, node: SimHost, sources: dict[str, str] | None = None) -> None:
+def _report_to(watchdog: Watchdog, node: WatchedNode, sources: dict[str, str] | None = None) -> None:
     watchdog.add_node(node.address, node.me, node.hidden, sources)
     node.watchdogs.append(watchdog)

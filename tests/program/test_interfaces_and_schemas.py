@@ -23,6 +23,7 @@ from bloompy import (
     table,
 )
 from bloompy.analysis.checking import check
+from bloompy.analysis.interfaces import abstract_modules
 from bloompy.errors import ArityError, DeclarationError
 from bloompy.sim import Simulation
 
@@ -173,6 +174,13 @@ def test_a_subclass_may_choose_the_implementation():
 
         Complete()
     assert "abstract" not in [finding.kind for finding in check(Complete).findings]
+
+
+@pytest.mark.slow
+def test_the_placeholder_in_a_log_adapter_gets_no_warning():
+    from tests.boom.other_logs import OnBoomPaxos  # Compiling it takes a while.
+
+    assert not [*abstract_modules(OnBoomPaxos.program_ir)]
 
 
 LOG = """

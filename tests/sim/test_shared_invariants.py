@@ -147,10 +147,10 @@ def test_a_late_role_sees_a_node_that_has_just_restarted():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("grouped", "size"), [(replicated, {"replicas": 3}), (partitioned, {"partitions": 2})])
-def test_a_group_counts_as_a_node_of_its_role(grouped, size):
+@pytest.mark.parametrize("grouped", [replicated, partitioned])
+def test_a_group_counts_as_a_node_of_its_role(grouped):
     sim = Simulation()
-    sim.add(grouped(Lenient), "a", **size).decide.insert(1)
+    sim.add(grouped(Lenient), "a").decide.insert(1)
     sim.run(for_s=5)
     with pytest.raises(InvariantViolation, match="all_agree"):
         decide(sim, Holder, "b", 2)
