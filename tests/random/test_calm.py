@@ -79,7 +79,7 @@ def tried(seed: int, family: str) -> str:
         pytest.param("views", 2, marks=pytest.mark.campaign(size=8)),
         pytest.param("programs", 1, marks=pytest.mark.campaign(size=12)),
         pytest.param("classes", 0, marks=pytest.mark.campaign(size=3)),
-        pytest.param("thresholds", 5, marks=pytest.mark.campaign(size=20)),
+        pytest.param("thresholds", 5, marks=pytest.mark.campaign(size=40)),
     ],
 )
 def test_claims_hold(family, least_confluent, seeds):
