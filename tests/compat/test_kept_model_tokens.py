@@ -174,10 +174,36 @@ def sent_values():
     return model
 
 
+class Patient(Bloom):
+    write = interface.input("value")
+    box = table("value")
+    letter = channel("@to, value, sent")
+    since = table("value -> time")
+    soft = table("value", ttl_s=1.0)
+
+    @rule
+    def carry(self):
+        self.letter <~ (("b", w.value, self.now) for w in self.write)
+        self.since <+- ((l.value, self.now) for l in self.letter if self.now - l.sent > 1)
+        self.soft <= (l.value for l in self.letter)
+        self.box <= (s.value for s in self.since if 2 < self.now - s.time < 5 and s.value not in self.soft)
+
+
+def timeouts():
+    """The run has a late message, an expiry, and a deadline that stops between two limits."""
+    model = Model()
+    model.add(Patient, "a")
+    model.add(Patient, "b")
+    model.input("a", "write", (VALUES,))
+    model.timeouts()
+    model.always("empty", lambda view: not view["b"].box)
+    return model
+
+
 MODELS = {
     "lost": lost, "crashed": crashed, "timer": timer, "timed": lambda: alarm(until_s=3, skew_s=1), "real-timers": alarm,
     "partly-sent": partly_sent, "batched": batched, "between-steps": between_steps, "lost-request": lost_request,
-    "sent-values": sent_values,
+    "sent-values": sent_values, "timeouts": timeouts,
 }
 
 

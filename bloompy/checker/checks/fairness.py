@@ -46,6 +46,7 @@ class Fairness(Generic[S]):
         self._state_of = state_of
         self.steps_from = steps_from
         self._sees_messages = sees_messages
+        self._timing_out = [automaton for automaton in space.automata if automaton.timeouts.chosen]
 
     def allows_loop(self, members: Collection[S]) -> bool:
         """Return whether a fair run can stay forever in a strongly connected set of states. `members` should have a quick `in`."""
@@ -65,11 +66,8 @@ class Fairness(Generic[S]):
         space = self._space
         state = self._state_of(member)
         demands = {demand for action, _ in self.steps_from(member) if (demand := self._demand_for(action, state)) is not None}
-        # Each row has a demand of its own, so that a row which is renewed for ever does not excuse the others.
-        for automaton in space.automata:
-            if automaton.timeouts.chosen and (local := space.local(state, automaton.number)).up:
-                for table in automaton.open_timeouts(local):
-                    demands.update(("wait", automaton.number, wait) for wait in automaton.timeouts.waits(local.program_state, table))
+        if self._timing_out:
+            demands |= self._timeout_demands(state, is_idle=not demands)
         if space.timing is not None:
             # A step of time is not possible while a node is busy. Even so, no real run has infinitely many steps in one instant.
             demands.update(("time", node) for node in ([-1] if space.timing.skew == 0 else space.clocked_nodes))
@@ -81,6 +79,20 @@ class Fairness(Generic[S]):
                 if ("stimulus", receiver, queue[0]) in demands:
                     demands.add(("queue", receiver, link, queue))
         return demands
+
+    def _timeout_demands(self, state: State, is_idle: bool) -> set[Demand]:
+        """Return a demand for each timeout, so that a row which is renewed forever does not excuse the others.
+
+        A deadline does not wake a node. So a cluster without timers and soft rows may rest as soon as it `is_idle`.
+        """
+        demands: set[Demand] = set()
+        for automaton in self._timing_out:
+            local = self._space.local(state, automaton.number)
+            for table in automaton.open_timeouts(local) if local.up else ():
+                for wait in automaton.timeouts.waits(local.program_state, table):
+                    demands.add(("wait", automaton.number, wait))
+                    is_idle = is_idle and wait.column is not None and not automaton.timeouts.has_timer
+        return set() if is_idle else demands
 
     def _demand_for(self, action: Action, state: State) -> Demand | None:
         """Return the demand that a state makes because an action is possible in it. Return None if the action need never happen."""

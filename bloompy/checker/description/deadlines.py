@@ -14,11 +14,12 @@ from typing import NamedTuple
 from attrs import Factory, define
 
 from bloompy.analysis.dependencies import references
+from bloompy.analysis.timer_reads import timer_columns_read
 from bloompy.analysis.transient_collections import reads
 from bloompy.base.human_readable_text import NOW_S
 from bloompy.base.memo_dict import Memo
 from bloompy.checker.description.stimuli import FiringCycle
-from bloompy.checker.description.symbolic_python import Comparison, Relation
+from bloompy.checker.description.symbolic_python import REMAINDER, Comparison, Relation
 from bloompy.checker.description.symbolic_rules import LASTING_KINDS, RuleSummary, SymbolicRules
 from bloompy.checker.description.time_terms import CLOCK, ONE, PACKED, Place, Sum, Symbol, item_of, leaves, sums
 from bloompy.engine.machine import Machine
@@ -45,7 +46,7 @@ class Deadline:
         scale: the units in a second, such as 1000 for milliseconds.
         limits: the tests of which we know when they pass.
         vague_tests: the other tests.
-        is_operand: whether a rule computes with the time, and stores or sends the result.
+        is_operand: whether the exact time matters: a rule tests it with `==`, or computes with it and stores or sends the result.
         labels: the rules that test the time.
     """
 
@@ -80,14 +81,16 @@ class ClockUse:
         deadlines: the deadlines, sorted by their places.
         copies: the insertions that copy a deadline, or copy a time into one.
         received: the places in messages from which a time gets into the deadline of a table.
-        cycles: by timer, the numbers of its firings that the rules can tell apart.
+        cycles: by timer, the numbers of its firings that the rules can tell apart. Each cycle fires independently.
+        is_rounded: whether a rule rounds the clock, as in `int(self.now)`.
         unclear: the sorted labels of the rules whose use of the time all this does not cover.
     """
 
     deadlines: dict[Place, Deadline] = Factory(dict)
     copies: list[Copy] = Factory(list)
     received: set[Place] = Factory(set)
-    cycles: dict[str, FiringCycle] = Factory(dict)
+    cycles: dict[str, list[FiringCycle]] = Factory(dict)
+    is_rounded: bool = False
     unclear: list[str] = Factory(list)
 
     @property
@@ -100,13 +103,14 @@ def clock_use(instance: Machine) -> ClockUse:
     """Return how the rules of an instance use the time."""
     program = instance.program
     has_timer = any(collection.kind == "periodic" for collection in program.collections)
-    if not has_timer and not reads(program, "now"):
+    reads_timer = has_timer and any(timer_columns_read(program, rule) for rule in program.rules)
+    if not reads_timer and not reads(program, "now"):
         return ClockUse()
     analysis = _Analysis(instance, ())
     use = analysis.run()
     if counters := analysis.counters - use.cycles.keys():
         use = _Analysis(instance, counters).run()
-        use.cycles |= dict.fromkeys(counters, FiringCycle(first=int(NOW_S), start=int(NOW_S)))
+        use.cycles |= {timer: [FiringCycle.always(int(NOW_S))] for timer in counters}
     return use
 
 
@@ -127,6 +131,9 @@ class _Analysis:
                 self._writers[summary.rule.head].append(summary)
         self._written = Memo(self._terms_written_to)
         self._origins = Memo(self._origins_of)
+        self._ages = Memo(self._ages_in)
+        self._timers: Memo[Place, set[str]] = Memo(lambda place: {origin.collection for origin in self._origins_in(place, "periodic")})
+        self._measured: set[tuple[Place, str]] = set()  # The places whose ages count as tested already, each with the rule.
         self._use = ClockUse()
         self._unclear: set[str] = set()
 
@@ -137,10 +144,17 @@ class _Analysis:
             for comparison in summary.comparisons:
                 self._read_comparison(comparison, summary.rule.label)
             self._read_firing_numbers(summary)
+        for timer, [cycle] in use.cycles.items():
+            if cycle.first == 1 < cycle.length and self._only_tests_multiples(timer, cycle.length):
+                # `b.no % 12 == 0` is a slower timer, which may also fire at any moment. So the states need not count up to 12.
+                use.cycles[timer] = [FiringCycle.always(cycle.length), FiringCycle.always(1)]
+        use.is_rounded = any(summary.rounds_clock for summary in self._summaries)
         use.deadlines = dict(sorted(use.deadlines.items()))
         for summary in self._summaries:
             self._check_stored_times(summary)
+        operands = self._operands()
         for place, deadline in use.deadlines.items():
+            deadline.is_operand |= place in operands
             self._check_deadline(place, deadline)
             use.received.update(origin for origin in self._received(place) if origin != place)
         copies = {copy for writers in self._writers.values() for summary in writers for copy in self._copies(summary)}
@@ -157,14 +171,14 @@ class _Analysis:
 
     def _origins_of(self, place: Place) -> set[Symbol]:
         """Return a place, and all symbols that flow into it."""
-        found: set[Symbol] = {place}
+        origins: set[Symbol] = {place}
         queue = [place]
         for current in queue:
             for term in self._written[current]:
                 # A rule that takes a nested tuple apart could make the paths longer without end.
-                queue += [source for source in term.places if source not in found and len(source.path) <= _MAX_PATH]
-                found |= term.symbols
-        return found
+                queue += [source for source in term.places if source not in origins and len(source.path) <= _MAX_PATH]
+                origins |= term.symbols
+        return origins
 
     def _origins_in(self, place: Place, kind: str) -> list[Place]:
         return [origin for origin in self._origins[place] if isinstance(origin, Place) and self._declared[origin.collection].kind == kind]
@@ -205,17 +219,20 @@ class _Analysis:
             if (term.weight(CLOCK) or CLOCK in term.blurred) and not is_name:
                 timed.append(term)
             for place in term.places:
-                for age in self._ages_in(place):
+                for age in () if (place, label) in self._measured else self._ages[place]:
                     self._add_test(age, "truth", label)
+                self._measured.add((place, label))
         # Some terms may be defaults, such as the 0 in `max(r.since, 0)`. So one term with a deadline is enough.
-        found = [self._add_test(term, relation, label) for term in timed]
-        if timed and (not any(found) or relation == "==" or any(PACKED in term.symbols for term in timed)):
+        have_deadlines = [self._add_test(term, relation, label) for term in timed]
+        # A function that we cannot follow may test any number of ages.
+        is_hidden = any(PACKED in term.symbols or CLOCK in term.blurred for term in timed)
+        if timed and (not any(have_deadlines) or relation == "==" or is_hidden):
             self._unclear.add(label)
 
     def _add_test(self, term: Sum, relation: Relation, label: str) -> bool:
         """Add a test of the clock to the deadlines in it. Return whether there is one."""
         # A node of another class may have written the time into a message.
-        places = [place for place in self._stamped(term) if not self._ages_in(place)] or [*filter(self._received, term.places)]
+        places = [place for place in self._stamped(term) if not self._ages[place]] or [*filter(self._received, term.places)]
         for place in places:
             deadline = self._use.deadlines.setdefault(place, Deadline())
             deadline.labels.add(label)
@@ -224,9 +241,11 @@ class _Analysis:
             if is_linear:
                 deadline.scale = -term.weight(CLOCK) / weight
             is_within_row = all(other.collection == place.collection for other in term.places)
-            if is_linear and is_within_row and not term.blurred and relation in (">", ">="):
+            if is_linear and is_within_row and not term.blurred and REMAINDER not in term.symbols and relation != "truth":
                 rest = Sum(term.weights - {(place, weight)})
-                deadline.limits.add(Limit(Sum().plus(rest, -1 / weight), is_inclusive=(relation == ">=") == (weight < 0)))
+                is_inclusive = relation == "==" or (relation == ">=") == (weight < 0)
+                deadline.limits.add(Limit(Sum().plus(rest, -1 / weight), is_inclusive))
+                deadline.is_operand |= relation == "=="
             else:
                 deadline.vague_tests.add(Sum().plus(term, -1 if weight > 0 else 1))
         return bool(places)
@@ -238,18 +257,30 @@ class _Analysis:
             for place in term.places:
                 is_plain = not term.blurred and term.symbols <= {place, ONE} and term.weight(place) and divisor % 1 == 0
                 if self._declared[place.collection].kind == "periodic" and is_plain:
-                    first, length, _ = self._use.cycles.get(place.collection, FiringCycle())
+                    [(first, length, _)] = self._use.cycles.get(place.collection, [FiringCycle()])
                     if divisor:
                         length = math.lcm(length, int(divisor))
                     elif math.isfinite(bound := -term.weight(ONE) / term.weight(place)):
                         first = max(first, math.ceil(bound) + 1)
-                    self._use.cycles[place.collection] = FiringCycle(first, length)
-                elif timers := {origin.collection for origin in self._origins_in(place, "periodic")}:
+                    self._use.cycles[place.collection] = [FiringCycle(first, length)]
+                elif timers := self._timers[place]:
                     self._unclear.add(summary.rule.label)
                     if len(term.places) > 1 and (place.collection in timers or self._follows_clock(place)):
                         self.counters |= timers
                 elif divisor and self._stamped(term):
                     self._unclear.add(summary.rule.label)
+
+    def _only_tests_multiples(self, timer: str, divisor: int) -> bool:
+        """Return whether the rules use remainders of a timer's number only to ask whether it is a multiple of `divisor`."""
+        number = Sum(frozenset({(Place(timer, (0,)), 1)}))
+        for summary in self._summaries:
+            if any(term.source == number.source for term, _ in summary.remainders):
+                tests = [term for _, terms in summary.comparisons for term in terms if REMAINDER in term.symbols]
+                is_kept = any(REMAINDER in term.symbols for column in summary.columns for term in leaves(column))
+                asks_for_zero = all(term.symbols <= {REMAINDER, ONE} and not term.weight(ONE) for term in tests)
+                if is_kept or not tests or not asks_for_zero or set(summary.remainders) != {(number, divisor)}:
+                    return False
+        return True
 
     def _check_stored_times(self, summary: RuleSummary) -> None:
         """Note a rule that compares stored times with each other. While the clock stands still, they do not show their order."""
@@ -267,11 +298,14 @@ class _Analysis:
 
     # -- writes
 
-    def _check_deadline(self, place: Place, deadline: Deadline) -> None:
-        """Find out whether rules compute with a deadline. Note its rules unless we know all its relevant ages."""
+    def _operands(self) -> set[Place]:
+        """Return the places with which a rule computes a value that it stores or sends."""
         columns = (column for writers in self._writers.values() for summary in writers for column in summary.columns)
-        terms = (term for column in columns for term in leaves(column) if place in term.symbols and PACKED not in term.symbols)
-        deadline.is_operand = any(term.source is None or term.weight(ONE) for term in terms)
+        terms = (term for column in columns for term in leaves(column) if PACKED not in term.symbols)
+        return {place for term in terms if term.source is None or term.weight(ONE) for place in term.places}
+
+    def _check_deadline(self, place: Place, deadline: Deadline) -> None:
+        """Note the rules that test a deadline, unless we know all its relevant ages."""
         stamps = [term for origin in self._origins[place] if isinstance(origin, Place) for term in self._written[origin]]
         has_other_unit = any(CLOCK in term.symbols and not math.isclose(term.weight(CLOCK), deadline.scale) for term in stamps)
         # `since <= self.now` is true from the start, so it needs no age of its own.

@@ -351,7 +351,8 @@ class ModelDescription:
         named = {stimulus.collection for stimulus in inputs if isinstance(stimulus, TimerFiring)}
         for name in instance.timetable.periods():
             if name not in named:
-                inputs.append(TimerFiring(-1 - len(inputs), node, name, None, use.cycles.get(name)))
+                for cycle in use.cycles.get(name) or (None,):
+                    inputs.append(TimerFiring(-1 - len(inputs), node, name, None, cycle))
         for name in _timed_collections(instance.program, use):
             if name not in named:
                 inputs.append(RowTimeout(-1 - len(inputs), node, name, times))

@@ -81,6 +81,11 @@ class FiringCycle(NamedTuple):
     length: int = 1
     start: int = 1
 
+    @classmethod
+    def always(cls, number: int) -> FiringCycle:
+        """Return the cycle in which all firings have one number."""
+        return cls(first=number, start=number)
+
     def after(self, number: int) -> int:
         """Return the number of the next firing."""
         return number + 1 if number + 1 < self.first + self.length else self.first

@@ -15,6 +15,7 @@ from itertools import pairwise, product
 from types import CodeType
 from typing import Literal, NamedTuple, TypeAlias
 
+from bloompy.base.signatures import signature_of
 from bloompy.base.thread_safe_parse import syntax_tree
 from bloompy.checker.description.time_terms import (
     CLOCK,
@@ -24,6 +25,7 @@ from bloompy.checker.description.time_terms import (
     Value,
     blend,
     constant,
+    exactly,
     item_of,
     leaves,
     one_of,
@@ -34,6 +36,11 @@ from bloompy.checker.description.time_terms import (
 _MAX_CALL_DEPTH = 4
 
 Relation: TypeAlias = Literal[">", ">=", "==", "truth"]
+
+_ORDERS: dict[type[ast.cmpop], Relation] = {ast.Lt: ">", ast.Gt: ">", ast.LtE: ">=", ast.GtE: ">="}
+
+REMAINDER = "remainder"
+"""The symbol for the result of one of `SymbolicPython.remainders`."""
 
 
 class Comparison(NamedTuple):
@@ -58,11 +65,13 @@ class SymbolicPython:
     Attributes:
         comparisons: the tests so far.
         remainders: each `x % n` so far with a constant `n`, as the pair of both.
+        rounds_clock: whether the code has rounded the clock so far.
     """
 
     def __init__(self) -> None:
         self.comparisons: list[Comparison] = []
         self.remainders: list[tuple[Sum, float]] = []
+        self.rounds_clock = False
         self._depth = 0
 
     def test(self, value: Value) -> None:
@@ -86,8 +95,8 @@ class SymbolicPython:
             case ast.Name(name):
                 return names.get(name, UNKNOWN)
             case ast.Attribute(owner, name):
-                found = self.evaluate(owner, names)
-                return _attribute(found.value, name) if isinstance(found, Known) else item_of(found, name)
+                operand = self.evaluate(owner, names)
+                return _attribute(operand.value, name) if isinstance(operand, Known) else item_of(operand, name)
             case ast.Subscript(owner, index) if not isinstance(index, ast.Slice):
                 first, *others = [term.number for term in sums(self.value(index, names))] or [None]
                 return item_of(self.value(owner, names), first if isinstance(first, int) and not others else None)
@@ -124,7 +133,7 @@ class SymbolicPython:
             return
         if isinstance(operator, ast.Lt | ast.LtE):
             left, right = right, left
-        relation: Relation = ">" if isinstance(operator, ast.Lt | ast.Gt) else ">=" if isinstance(operator, ast.LtE | ast.GtE) else "=="
+        relation = _ORDERS.get(type(operator), "==")
         self.comparisons.append(Comparison(relation, frozenset(a.plus(b, -1) for a, b in product(sums(left), sums(right)))))
 
     def _arithmetic(self, left: Value, operator: ast.operator, right: Value) -> Value:
@@ -140,8 +149,8 @@ class SymbolicPython:
                 return frozenset({Sum().plus(left, right.number if isinstance(operator, ast.Mult) else 1 / right.number)})
             case ast.Mod() if right.number and left.source is not None:
                 self.remainders.append((left, right.number))
-                return UNKNOWN
-        return blend([frozenset({left, right})])
+                return exactly(REMAINDER)
+        return _applied(type(operator), [frozenset({left}), frozenset({right})])
 
     def _call(self, call: ast.Call, names: Names) -> Value:
         callee = self.evaluate(call.func, names)
@@ -155,20 +164,23 @@ class SymbolicPython:
         if arguments and function is abs:
             return one_of([arguments[0], _negated(arguments[0])])
         if arguments and any(function is rounding for rounding in (float, int, round, math.floor, math.ceil)):
+            self.rounds_clock |= function is not float and any(CLOCK in term.symbols for term in sums(arguments[0]))
             # Rounding hardly changes a time. But it moves the moment at which an age reaches a limit.
             is_age = function is not float and any(CLOCK in term.symbols and term.places for term in sums(arguments[0]))
             return self._arithmetic(arguments[0], ast.Add(), UNKNOWN) if is_age else arguments[0]
         is_plain = not any(isinstance(argument, ast.Starred) for argument in call.args)
         result = self._result_of(function, arguments, keywords) if is_plain and callable(function) else None
-        return result or blend([*arguments, *keywords.values()])
+        return result or _applied(getattr(function, "__name__", ""), [*arguments, *keywords.values()])
 
     def _result_of(self, function: Callable[..., object], arguments: Sequence[Value], keywords: Mapping[str, Value]) -> Value | None:
         """Evaluate the body of a function. Return None if we cannot follow it."""
         plain = function.__func__ if inspect.ismethod(function) else function
         if self._depth == _MAX_CALL_DEPTH or not inspect.isfunction(plain) or (body := _body_of(plain.__code__)) is None:
             return None
+        if hasattr(plain, "__wrapped__"):  # Its signature is that of another function.
+            return None
         owner = [Known(function.__self__)] if inspect.ismethod(function) else []
-        signature = inspect.signature(plain, follow_wrapped=False)
+        signature = signature_of(plain)
         try:
             given = signature.bind(*owner, *arguments, **keywords).arguments
             outer = inspect.getclosurevars(plain)
@@ -196,15 +208,21 @@ class SymbolicPython:
                     self.test(self.value(test, names))
                     branch = dict(names)
                     results += self._run(body, branch) + self._run(otherwise, names)
-                    for name, found in branch.items():
-                        if names.setdefault(name, found) is not found:
-                            names[name] = one_of([symbolic(names[name]), symbolic(found)])
+                    for name, operand in branch.items():
+                        if names.setdefault(name, operand) is not operand:
+                            names[name] = one_of([symbolic(names[name]), symbolic(operand)])
         return results
 
 
-def symbolic(found: Value | Known) -> Value:
+def symbolic(operand: Value | Known) -> Value:
     """Return the symbolic value of a result of `SymbolicPython.evaluate`."""
-    return constant(found.value) if isinstance(found, Known) else found
+    return constant(operand.value) if isinstance(operand, Known) else operand
+
+
+def _applied(function: object, arguments: Sequence[Value]) -> Value:
+    """Return the result of a function that we cannot follow. Its mark keeps `2 ** r.n` apart from `5 ** r.n`."""
+    numbers = [sorted(weight for term in sums(argument) for _, weight in term.weights) for argument in arguments]
+    return blend(arguments, f"{function} {numbers}")
 
 
 def _negated(value: Value) -> Value:

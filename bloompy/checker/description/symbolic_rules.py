@@ -10,7 +10,20 @@ from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
 from bloompy.checker.description.symbolic_python import Comparison, Known, Names, SymbolicPython, symbolic
-from bloompy.checker.description.time_terms import CLOCK, PACKED, UNKNOWN, Place, Sum, Value, blend, exactly, item_of, one_of, tuple_of
+from bloompy.checker.description.time_terms import (
+    CLOCK,
+    OTHER,
+    PACKED,
+    UNKNOWN,
+    Place,
+    Sum,
+    Value,
+    blend,
+    exactly,
+    item_of,
+    one_of,
+    tuple_of,
+)
 from bloompy.engine.machine import Machine
 from bloompy.ir import nodes
 from bloompy.ir.ast_templates import own_variables, parsed
@@ -28,6 +41,7 @@ class RuleSummary(NamedTuple):
     columns: list[Value]
     comparisons: list[Comparison]
     remainders: list[tuple[Sum, float]]
+    rounds_clock: bool
 
 
 class SymbolicRules:
@@ -44,13 +58,17 @@ class SymbolicRules:
         evaluation = _Evaluation(self, rule)
         names = evaluation.bind(rule.query.body, {})
         columns = [evaluation.value(column, names) for column in rule.query.head]
-        return RuleSummary(rule, columns, evaluation.python.comparisons, evaluation.python.remainders)
+        return RuleSummary(rule, columns, evaluation.python.comparisons, evaluation.python.remainders, evaluation.python.rounds_clock)
 
     def row(self, name: str) -> Value:
         """Return the value of any row of a collection."""
+        return tuple_of((column or UNKNOWN for column in self.columns(name)), self.program.schemas[name].names)
+
+    def columns(self, name: str) -> list[Value]:
+        """Return the values of a collection's columns. They are empty if only callers fill it."""
         declared = self.program.by_name[name]
         if declared.kind == "expired":
-            return self.row(declared.of)
+            return self.columns(declared.of)
         if name not in self._columns:
             self._columns[name] = [exactly(Place(name, (index,))) for index in range(declared.schema.width)]
             if declared.kind == "periodic":
@@ -58,7 +76,7 @@ class SymbolicRules:
                 self._columns[name] = [exactly(CLOCK) if name in self._counters else number, exactly(CLOCK)]
             elif declared.kind not in LASTING_KINDS:
                 self._derive(name, declared.schema.width)
-        return tuple_of((column or UNKNOWN for column in self._columns[name]), declared.schema.names)
+        return self._columns[name]
 
     def _derive(self, name: str, width: int) -> None:
         """Find the columns of a scratch. A recursive rule sees what the rules before it have derived."""
@@ -81,7 +99,7 @@ class _Evaluation:
         names = dict(outer)
         for clause in body:
             match clause:
-                case nodes.Scan(target, collection):
+                case nodes.Scan(tuple() as target, collection):
                     _unpack(target, self._rules.row(collection), names)
                 case nodes.Iterate(target, source):
                     _unpack(target, item_of(self.value(source, names), None), names)
@@ -92,6 +110,8 @@ class _Evaluation:
     def value(self, node: nodes.Expression, names: Names) -> Value:
         """Return the symbolic value of an expression."""
         match node:
+            case nodes.Field(nodes.RowVariable(_, collection), _, index):
+                return self._rules.columns(collection)[index] or UNKNOWN
             case nodes.Field(row, _, index):
                 return item_of(self.value(row, names), index)
             case nodes.RowVariable(_, collection):
@@ -106,7 +126,9 @@ class _Evaluation:
                 return UNKNOWN
             case nodes.Aggregate(function, arguments):
                 values = [self.value(argument, names) for argument in arguments]
-                return values[0] if function in _CHOOSING_AGGREGATES else blend(values, PACKED) if values else UNKNOWN
+                if function in _CHOOSING_AGGREGATES:
+                    return values[0]
+                return blend(values, PACKED if values else OTHER)
         return symbolic(self._operand(node, names))
 
     def _operand(self, node: nodes.Expression, names: Names) -> Value | Known:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Iterator
+from functools import cached_property
 from typing import NamedTuple, TypeAlias
 
 from attrs import frozen
@@ -38,12 +39,12 @@ class Sum:
     weights: frozenset[tuple[Symbol, float]] = frozenset()
     blurred: frozenset[Symbol] = frozenset()
 
-    @property
+    @cached_property
     def symbols(self) -> frozenset[Symbol]:
         """All symbols on which the value depends. They include those whose weights have cancelled out."""
         return self.blurred.union(symbol for symbol, _ in self.weights)
 
-    @property
+    @cached_property
     def places(self) -> list[Place]:
         """The places among the symbols, sorted."""
         return sorted(symbol for symbol in self.symbols if isinstance(symbol, Place))

@@ -12,7 +12,7 @@ from typing import Any, TypeGuard
 
 from bloompy.base.human_readable_text import LONG_AGO_S, NOW_S
 from bloompy.checker.description.deadlines import Deadline, Limit
-from bloompy.checker.description.time_terms import CLOCK, Place
+from bloompy.checker.description.time_terms import CLOCK, ONE, Place
 from bloompy.engine.rows.tick_types import PlainRow
 
 _MARGIN_S = 2.0**-10
@@ -27,13 +27,13 @@ def earlier_times(deadline: Deadline, row: PlainRow, path: Sequence[int], now_s:
     time = value_at(row, path)
     if not is_number(time) or not abs(time / deadline.scale - now_s) < _RECENT_S:
         return []
-    found: set[float] = set()
+    past_limits: set[float] = set()
     for limit in deadline.limits:
         bound = _bound_for(limit, row, now_s)
         if math.isfinite(bound) and (time > bound if limit.is_inclusive else time >= bound):
             whole = math.floor(bound) if limit.is_inclusive else math.ceil(bound) - 1
-            found.add(whole if isinstance(time, int) else bound - _MARGIN_S * deadline.scale)
-    times = sorted(found, reverse=True)
+            past_limits.add(whole if isinstance(time, int) else bound - _MARGIN_S * deadline.scale)
+    times = sorted(past_limits, reverse=True)
     long_ago = type(time)(LONG_AGO_S * min(deadline.scale, 1))
     if deadline.vague_tests:
         return [*times, long_ago]
@@ -44,7 +44,7 @@ def _bound_for(limit: Limit, row: PlainRow, now_s: float) -> float:
     """Return the bound of a limit for a row, or NaN if the row lacks a number for it."""
     terms = []
     for symbol, weight in limit.bound.weights:
-        value = value_at(row, symbol.path) if isinstance(symbol, Place) else now_s if symbol == CLOCK else 1
+        value = value_at(row, symbol.path) if isinstance(symbol, Place) else {CLOCK: now_s, ONE: 1}.get(symbol)
         terms.append(weight * value if is_number(value) else math.nan)
     return sum(sorted(terms))  # The order of a set must not affect the rounding.
 

@@ -281,6 +281,8 @@ class NodeAutomaton:
             may_repeat = isinstance(self.inputs[-1 - no], ExternalInput) and self.limits.remaining(left, no)
             # A `when=` may be there to rule out two inputs together, as in "only if the node has not voted". A second search respects that.
             is_ruled_out = self._has_wider_batches and any(map(self.has_condition, (no, *inputs)))
+            if no in self.limits.cycles:  # A timer with several cycles still has only one row in a tick.
+                is_ruled_out |= any(self.inputs[-1 - other].collection == self.inputs[-1 - no].collection for other in inputs)
             if (no not in inputs or may_repeat) and not is_ruled_out:
                 beside.append(no)
         return beside
@@ -479,7 +481,8 @@ class NodeAutomaton:
         touched: set[Wait] = set()
         try:
             tally = machine.tally()
-            for batch, tick, sent_to_self in self._run_ticks(machine, before, stimuli, first_batch, before.time, is_atomic, choices, ended):
+            ticks = self._run_ticks(machine, before, stimuli, first_batch, before.time, is_atomic, choices, ended)
+            for batch, tick, sent_to_self in ticks:
                 batches.append(batch)
                 inbox = sent_to_self
                 if self._row_timeouts:
@@ -525,7 +528,7 @@ class NodeAutomaton:
             time = self.timers.after_ticks(time, machine, is_later_start=not before.up and (before.accepts or self._is_late))
         elif self.limits.cycles:
             time = self.limits.time_after(time, stimuli)
-        left = self.limits.after(before.left, stimuli + self._late_arrivals(before, ended) if ended else stimuli)
+        left = self.limits.after(before.left, stimuli + self._implied_timeouts(before, ended) if ended else stimuli)
         program_state = self.program_states.state_after(machine, before.program_state, batches, inbox, self._variant(inbox, left))
         local_no = self._intern(program_state, inbox, left, time, progress, unheard=before.unheard)
         if before.unheard:
@@ -540,33 +543,32 @@ class NodeAutomaton:
     def _endings(self, before: LocalState, stimuli: Stimuli) -> list[Endings]:
         """Return the choices of the timeouts that end in a step."""
         tables = [self._row_timeouts[no] for no in stimuli if no in self._row_timeouts]
-        allowed = self.open_timeouts(before)
-        messages = [(message.channel, message.row) for no in stimuli if no >= 0 and (message := self._messages[no]).channel in allowed]
-        return self.timeouts.endings(before.program_state, tables, messages)
+        messages = [(self._messages[no].channel, self._messages[no].row) for no in stimuli if no >= 0]
+        return self.timeouts.endings(before.program_state, tables, messages, self.open_timeouts(before))
 
     def open_timeouts(self, local: LocalState) -> dict[str, int]:
         """Return the collections whose rows may still time out, each with the number of its stimulus."""
         return {name: no for no, name in self._row_timeouts.items() if self.limits.remaining(local.left, no) != 0}
 
-    def _late_arrivals(self, before: LocalState, ended: Endings) -> Stimuli:
-        """Return the stimuli whose limits a step uses up, because messages arrive after their deadlines."""
-        return tuple({self.open_timeouts(before)[wait.table] for wait, _ in ended if self.has_channel(wait.table)})
+    def _implied_timeouts(self, before: LocalState, ended: Endings) -> Stimuli:
+        """Return the stimuli whose limits a step uses up without taking them: for a late message, or for a late restart."""
+        return tuple({self.open_timeouts(before)[wait.table] for wait, _ in ended if self.has_channel(wait.table) or not before.up})
 
     def _renewed(self, before: LocalState, step: TickTransition, batch: TickBatch, is_atomic: bool, touched: set[Wait]) -> frozenset[Wait]:
         """Return the `renewed` of a step that has written the rows of the timeouts `touched`.
 
-        A new time equals the old one, since the clock stands still. To tell them apart, we repeat the step a moment later.
+        A new time equals the old one, since the clock stands still. To tell them apart, we repeat the step at a slightly different time.
         """
         renewed = {wait for wait in touched if wait.column is None} | {wait for wait, time in step.ended if time is not None}
         after = self.local_states[step.local].program_state
         doubtful = [wait for wait in touched - renewed if wait in self.timeouts.waits(after, wait.table)]
         # Crashes have a limit, so a start is never part of a loop.
-        if doubtful and before.up:
+        for shift_s in self.timeouts.shifts_s(doubtful) if doubtful and before.up else ():
             machine = self.program_states.machine_in(before.program_state)
-            later = evolve(self.timeouts.a_moment_later(batch), step=machine.step + 1)
+            moved = evolve(self.timeouts.shifted(batch, shift_s), step=machine.step + 1)
             choices = SplitChoices(step.split_choices)
             with suppress(Exception):  # A step that fails at another time renews nothing.
-                list(self._run_ticks(machine, before, step.stimuli, later, before.time, is_atomic, choices, step.ended, is_later=True))
+                list(self._run_ticks(machine, before, step.stimuli, moved, before.time, is_atomic, choices, step.ended, is_later=True))
                 renewed.update(wait for wait in doubtful if self.timeouts.is_postponed(wait, machine, before.program_state))
                 self.program_states.take_back_stray(machine)
         return frozenset(renewed)

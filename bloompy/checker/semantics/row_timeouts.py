@@ -85,6 +85,11 @@ class RowTimeouts:
     def _soft(self) -> Collection[str]:
         return lifetimes_s(self._instance)
 
+    @cached_property
+    def has_timer(self) -> bool:
+        """Whether the node ticks from time to time by itself. A deadline alone does not wake it."""
+        return bool(self._instance.timetable.periods())
+
     # -- which timeouts can end
 
     def waits(self, state: ProgramState, table: str) -> list[Wait]:
@@ -98,18 +103,25 @@ class RowTimeouts:
         """Return whether a timeout of a table can end in the next tick."""
         return any(self._endings_of_row(table, key, row)[1:] for key, row in self._steady_rows(state, table).items())
 
-    def endings(self, state: ProgramState, tables: Sequence[str], messages: Sequence[tuple[str, PlainRow]]) -> list[Endings]:
-        """Return what may end in a tick: at least one timeout in each of these tables, and any deadlines in these messages."""
-        parts = [self._endings_of_row(channel, row, row) for channel, row in dict.fromkeys(messages)]
+    def endings(
+        self, state: ProgramState, tables: Sequence[str], messages: Sequence[tuple[str, PlainRow]], allowed: Collection[str]
+    ) -> list[Endings]:
+        """Return what may end in a tick: at least one timeout in each of these tables, and any deadlines in these messages.
+
+        The stored deadlines of a node that is down may also pass before its first tick. All this needs a collection in `allowed`.
+        """
+        parts = [self._endings_of_row(channel, row, row) for channel, row in dict.fromkeys(messages) if channel in allowed]
+        for table in allowed if state.origin is None else ():
+            parts += [self._endings_of_row(table, key, row, may_expire=False) for key, row in self._settled_rows(state, table).items()]
         for table in dict.fromkeys(tables):
             by_row = [self._endings_of_row(table, key, row) for key, row in self._steady_rows(state, table).items()]
             parts.append(_combinations(by_row)[1:])
         return _combinations(parts)
 
-    def _endings_of_row(self, name: str, key: Key, row: PlainRow) -> list[Endings]:
+    def _endings_of_row(self, name: str, key: Key, row: PlainRow, may_expire: bool = True) -> list[Endings]:
         """Return what may end in a row. The first option ends nothing. The deadlines of a row that expires no longer matter."""
         timeouts = list(self._timeouts_of(name, key, row))
-        expiries: list[Endings] = [((wait, None),) for wait, _ in timeouts if wait.column is None]
+        expiries: list[Endings] = [((wait, None),) for wait, _ in timeouts if wait.column is None and may_expire]
         return _combinations([[(), *(((wait, time),) for time in times)] for wait, times in timeouts]) + expiries
 
     def _timeouts_of(self, name: str, key: Key, row: PlainRow) -> Iterator[tuple[Wait, list[float]]]:
@@ -202,22 +214,29 @@ class RowTimeouts:
                 if wait.column is not None and (wait.key in pending.get(table, ()) or self._declared[table].schema.lattices):
                     yield wait
 
-    def a_moment_later(self, batch: TickBatch) -> TickBatch:
-        """Return the input of the same tick at a slightly later time."""
+    def shifts_s(self, waits: Collection[Wait]) -> list[float]:
+        """Return by how much to shift a step in time, to see whether it writes the clock into these deadlines."""
+        if not self.clock_use.is_rounded:
+            return [_MOMENT_S]
+        # A whole second later, deadlines could pass. But a maximum ignores an earlier time.
+        return [_MOMENT_S, 1 if all(self._declared[wait.table].schema.lattices for wait in waits) else -1]
+
+    def shifted(self, batch: TickBatch, shift_s: float) -> TickBatch:
+        """Return the input of the same tick at another time."""
         events = dict(batch.events)
         for name, rows in events.items():
             if self._declared[name].kind == "periodic":
-                events[name] = tuple((no + _MOMENT_S if no == NOW_S else no, time + _MOMENT_S) for no, time in rows)
-        return evolve(batch, now=batch.now + _MOMENT_S, events=events)
+                events[name] = tuple((no + shift_s if no == NOW_S else no, time + shift_s) for no, time in rows)
+        return evolve(batch, now=batch.now + shift_s, events=events)
 
     def is_postponed(self, wait: Wait, machine: Machine, before: ProgramState) -> bool:
-        """Return whether a deadline is later in a machine than in an earlier state."""
+        """Return whether a shifted step has given a deadline another time than it had in the state `before`."""
         change = cast(LookaheadEvaluator, machine.evaluator).waiting().get(wait.table, {}).get(wait.key)
         row = machine.evaluator.read(wait.table).get(wait.key) if change is None else change.after
         if row is None:
             return wait.column in self._declared[wait.table].schema.key_indexes
         time = value_at(row, wait.place.path)
-        return is_number(time) and time > value_at(self._settled_rows(before, wait.table)[wait.key], wait.place.path)
+        return is_number(time) and time != value_at(self._settled_rows(before, wait.table)[wait.key], wait.place.path)
 
 
 def with_aged_rows(batch: TickBatch, aged: AgedRows) -> TickBatch:

@@ -227,14 +227,28 @@ def test_shrinking_drops_inputs_and_the_report_explains_the_row():
 @pytest.mark.parametrize(("describe", "why"), [
     (lambda model: model.at_end("p", all_arrive), r"only @exhaustive can check at_end\('p'\)"),
     (lambda model: model.every_step("p", lambda before, after: True), "only @exhaustive can check every_step"),
-    (lambda model: model.eventually("p", all_arrive, within_s=1), "within_s of 'p'"),
-    (lambda model: model.leads_to(name="p", cause=all_arrive, effect=all_arrive, within_s=1), "within_s of 'p'"),
     (lambda model: model.always("p", lambda view: not view.sent("tell")), "view.sent"),
 ])
 def test_a_property_that_needs_all_states_is_refused_unless_it_is_skipped(describe, why):
     with pytest.raises(UsageError, match=f"(?s){why}.*skip="):
         random_faults(of_posts(describe))()
     random_faults(skip="p", allow="no properties", **CALM)(of_posts(describe))()
+
+
+@pytest.mark.parametrize("method", ["eventually", "leads_to"])
+@pytest.mark.parametrize("is_met", [False, True])
+def test_a_goal_with_within_s_gets_that_much_more_time(method, is_met):
+    def describe(model):
+        cause = [lambda view: True] if method == "leads_to" else []
+        model.timeouts()
+        getattr(model, method)("p", *cause, lambda view: is_met and all_arrive(view), within_s=7, allow="true at start" if not cause else ())
+
+    test = random_faults(**CALM)(of_posts(describe))
+    if is_met:
+        test()
+    else:
+        with pytest.raises(NoProgress, match="27 s"):
+            test()
 
 
 @pytest.mark.parametrize(("describe", "why"), [
