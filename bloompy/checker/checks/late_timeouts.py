@@ -33,7 +33,7 @@ def late_timeouts(automaton: NodeAutomaton, timing: Timing, states: Sequence[Loc
     periods = {timer: timing.nearest_steps(periods_s[timer]) for timer in used_timers(automaton)}
     use = automaton.timeouts.clock_use
     # A rule may wait for a later firing, as with `b.no > 30` or `b.no % 30 == 0`.
-    awaited = {timer: max(cycle.first, cycle.length) for timer, cycle in use.cycles.items()}
+    awaited = {timer: max(cycle.first, cycle.length) for timer, (cycle, *_) in use.cycles.items()}
     names = [timer for timer, period in periods.items() if period * awaited.get(timer, 1) > timing.until]
     expired = expired_tables(states)
     for table, seconds in lifetimes_s(automaton.instance).items():
