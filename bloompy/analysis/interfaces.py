@@ -6,7 +6,6 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from bloompy.analysis.dependencies import references
-from bloompy.analysis.generated_collections import MIRROR
 from bloompy.ir.nodes import Collection, Program
 
 
@@ -50,8 +49,7 @@ def abstract_modules(program: Program) -> Iterator[AbstractModule]:
     filled = {rule.head for rule in program.rules}
     interfaces: dict[str, list[Collection]] = {}
     for collection in program.collections:
-        # The mirror has no rules in a program that runs as if one node had all rows.
-        if collection.kind in ("input", "output") and "." in collection.name and collection.owner != MIRROR:
+        if collection.kind in ("input", "output") and "." in collection.name:
             interfaces.setdefault(_module_of(collection), []).append(collection)
     for module, collections in interfaces.items():
         inputs = [collection for collection in collections if collection.kind == "input"]

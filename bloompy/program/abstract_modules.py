@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from bloompy.analysis.interfaces import abstract_modules
 from bloompy.base.notebook_cells import file_for_warnings
+from bloompy.program.assembly import all_collections, unstaged_program
 from bloompy.program.class_cache import cached_per_class, modules_of
 from bloompy.user_code.ownership import is_our_file
 
@@ -19,6 +20,8 @@ def warn_of_abstract_modules(cls: type[ProgramClass]) -> None:
     """Warn when a class gets its first instance. The class alone is no mistake, because a subclass may choose the implementation."""
     spans = {name: module.span for name, module in modules_of(cls).items() if not is_our_file(module.span.file)}
     for module in abstract_modules(cls.program_ir) if spans else ():
+        if module not in abstract_modules(unstaged_program(cls, all_collections(cls))):
+            continue  # A stage has taken the rules out on purpose.
         if (span := spans.get(module.name.partition(".")[0])) is not None:
             text = f"in {cls.__name__}, {module.message}; {module.hint}"
             warnings.warn_explicit(text, SyntaxWarning, file_for_warnings(span.file), span.line)

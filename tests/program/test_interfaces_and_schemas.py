@@ -26,6 +26,7 @@ from bloompy.analysis.checking import check
 from bloompy.analysis.interfaces import abstract_modules
 from bloompy.errors import ArityError, DeclarationError
 from bloompy.sim import Simulation
+from bloompy.testing.centralized_evaluation import together
 
 
 class Protocol(Bloom):
@@ -181,6 +182,21 @@ def test_the_placeholder_in_a_log_adapter_gets_no_warning():
     from tests.boom.other_logs import OnBoomPaxos  # Compiling it takes a while.
 
     assert not [*abstract_modules(OnBoomPaxos.program_ir)]
+
+
+def test_a_stage_may_take_out_the_rules_of_a_module():
+    class Network(Bloom):
+        countdown = module(Countdown)
+        link = table("@src, dst")
+        back = scratch(link.schema)
+
+        @rule
+        def reverse(self):
+            self.back <= ((x.dst, x.src) for x in self.link)
+
+    with warnings.catch_warnings(action="error"):
+        together(Network)()
+    assert "abstract" not in [finding.kind for finding in check(Network).findings]
 
 
 LOG = """
