@@ -42,6 +42,20 @@ class _AllNodesUp(NamedTuple):
         return lambda view: all(view[address].up for address in view)
 
 
+class _Waits(NamedTuple):
+    """The condition that the timeout of the value 1 is running at "x", or that it is not."""
+
+    form: Form
+    is_running: bool
+
+    @property
+    def reads(self) -> tuple[str, ...]:
+        return (self.form.table,)
+
+    def predicate(self):
+        return lambda view: any(row.a == 1 and self.form.is_waiting(row) for row in view["x"][self.form.table]) == self.is_running
+
+
 class _Graph:
     """All states of a model, by number, with the steps between them.
 
@@ -60,7 +74,7 @@ class _Graph:
         numbers = {state: number for number, state in enumerate(self.states)}
         for number, state in enumerate(self.states):  # The list grows during the loop.
             steps = []
-            duties = {*self._clocks(), *(rows.of(state) if rows else ())}
+            duties = set(self._clocks())
             for action, after in space.successors(state):
                 if after not in numbers:
                     numbers[after] = len(self.states)
@@ -69,6 +83,8 @@ class _Graph:
                 done = self._duties_done(state, action)
                 duties |= done
                 steps.append((numbers[after], done | rows.done_by(action) if rows else done))
+            if rows and (duties or rows.form.wakes_node):
+                duties |= rows.of(state)
             self.done.append(steps)
             self.duties.append(duties)
 
@@ -178,7 +194,7 @@ def judge_liveness(scenario: Scenario, counts: Counter[str]) -> None:
         counts[f"{method} {'holds' if holds else 'fails'}"] += 1
         if not holds:
             check_replay(with_goal, with_goal.model(), search.counterexample)
-            if scenario.timing_out:
+            if scenario.timing_out and form_of(scenario.seed).wakes_node:
                 _check_renewals_are_shown(with_goal, search.counterexample)
             counts["counterexamples with a cycle"] += search.counterexample.loop < len(search.counterexample)
 
@@ -186,7 +202,11 @@ def judge_liveness(scenario: Scenario, counts: Counter[str]) -> None:
 def _goals(scenario: Scenario, graph: _Graph, random: Random) -> Iterator[Requirement]:
     goals = [("eventually", 1), ("leads_to", 2), ("eventually_always", 1)]
     if scenario.timing_out:
-        yield from TIMEOUTS_END
+        # The value 1 is touched for ever. It may then never reach `later` even if its deadline passes, so we look at the row itself.
+        form = form_of(scenario.seed)
+        if form.table is not None:
+            yield Requirement("leads_to", (_Waits(form, is_running=True), _Waits(form, is_running=False)))
+        yield TIMEOUTS_END[1]
         goals = [random.choice(goals)]
     for method, arity in goals:
         yield Requirement(method, tuple(_telling_condition(scenario, graph, random) for _ in range(arity)))

@@ -22,18 +22,21 @@ from bloompy.checker.search import liveness, move_tables, second_search
 from bloompy.checker.search.breadth_first import BreadthFirstSearch
 from bloompy.checker.search.loop_conditions import LoopConditions
 from bloompy.checker.search.mirror_check import MirrorCheck
-from bloompy.checker.semantics import node_automaton, program_states, state_space
+from bloompy.checker.semantics import node_automaton, program_states, row_timeouts, state_space
 from bloompy.checker.semantics.client_operations import ClientProgress
 from bloompy.checker.semantics.node_automaton import NodeAutomaton
 from bloompy.checker.semantics.node_timers import NodeTimers
 from bloompy.checker.semantics.program_states import ProgramStates
+from bloompy.checker.semantics.row_timeouts import RowTimeouts, Wait
 from bloompy.checker.semantics.state_space import StateSpace
 from bloompy.checker.semantics.timing import Timing
+from bloompy.engine.rows.tick_types import KeyChange
 from tests.checker.judge.client_histories import judge_histories
 from tests.checker.judge.counterexamples import judge_counterexample
 from tests.checker.judge.fair_cycles import judge_liveness
 from tests.checker.judge.invented_properties import judge_inventions
 from tests.checker.judge.soundness import judge_soundness
+from tests.checker.judge.timeout_inclusion import judge_inclusion
 from tests.checker.judge.variants import judge_variants
 from tests.random.codec_mistakes import CODEC_MISTAKES
 
@@ -46,6 +49,7 @@ class Mistake(NamedTuple):
     seed: int
     with_classes: bool = False
     with_clients: bool = False
+    with_timeouts: bool = False
 
 
 class Both(ExitStack):
@@ -196,5 +200,36 @@ MISTAKES_WITH_CLIENTS = {
         ("no client gives up", returning(NodeAutomaton, "timed_out", None), 14),
         ("an operation without a reply has failed", patch.object(ClientProgress, "given_up", _as_failed), 1),
         ("monitors vouch for every history", returning(MonitoredHistories, "unknown", set()), 2),
+    ]
+}
+
+
+def _with_whole_tables(renewed, automaton, before, *_):
+    return frozenset(other for wait in renewed for other in automaton.timeouts.waits(before.program_state, wait.table))
+
+
+def _with_expiries_put_off(refreshed, timeouts, machine):
+    dues = machine.timetable.dues()
+    return [*refreshed, *(Wait(table, key, None) for table in dues for key, due in dues[table].items() if due == row_timeouts._DUE_S)]
+
+
+def _without_waits(demands, *_):
+    return {demand for demand in demands if demand[0] != "wait"}
+
+
+_AGEING_AS_INPUT = Both(patch.object(row_timeouts, "Expiry", KeyChange), returning(NodeAutomaton, "_splits", False))
+
+MISTAKES_WITH_TIMEOUTS = {
+    name: Mistake(plant, judge, seed, with_timeouts=True)
+    for name, plant, judge, seed in [
+        ("fairness is by table", changing(NodeAutomaton, "_renewed", _with_whole_tables), judge_liveness, 0),
+        ("the renewal of a deadline is ignored", returning(RowTimeouts, "is_postponed", False), judge_liveness, 1),
+        ("the renewal of a soft row is ignored", returning(RowTimeouts, "refreshed", ()), judge_liveness, 2),
+        ("every upsert is a renewal", returning(RowTimeouts, "is_postponed", True), judge_liveness, 3),
+        ("an expiry that is put off is a renewal", changing(RowTimeouts, "refreshed", _with_expiries_put_off), judge_liveness, 192),
+        ("a timeout need never end", changing(Fairness, "demands", _without_waits), judge_liveness, 0),
+        ("an aged row conflicts with a pending upsert", _AGEING_AS_INPUT, judge_inclusion, 3),
+        ("only the first row times out", changing(RowTimeouts, "endings", lambda endings, *_: endings[:1]), judge_inclusion, 4),
+        ("a copy of a deadline stays young", returning(RowTimeouts, "_copies_of", ()), judge_inclusion, 31),
     ]
 }

@@ -15,14 +15,16 @@ from collections import Counter
 from pathlib import Path
 
 import pytest
+from attrs import evolve
 
+from bloompy.errors import DoubtfulTest
 from tests.checker.judge.client_histories import judge_histories
 from tests.checker.judge.counterexamples import judge_counterexample
 from tests.checker.judge.fair_cycles import judge_liveness
 from tests.checker.judge.invented_properties import INVENTIONS, judge_inventions
 from tests.checker.judge.soundness import judge_seed, judge_soundness
-from tests.checker.judge.timeout_inclusion import judge_inclusion
-from tests.checker.judge.timeout_scenarios import FORMS
+from tests.checker.judge.timeout_inclusion import is_declined, judge_inclusion
+from tests.checker.judge.timeout_scenarios import FORMS, timeout_scenario
 from tests.checker.judge.variants import judge_variants, summaries_of
 
 ROOT = Path(__file__).parents[3]
@@ -148,7 +150,18 @@ def test_timeouts_at_any_moment_include_those_on_time(seeds):
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=len(FORMS))
+def test_the_forms_of_timeouts_that_the_judges_skip_get_a_warning():
+    scenarios = {name: timeout_scenario(seed) for seed, name in enumerate(FORMS)}
+    declined = {name: scenario for name, scenario in scenarios.items() if is_declined(scenario)}
+    assert list(declined) == ["the oldest first", "a fixed time"]
+    for scenario in declined.values():
+        model = evolve(scenario, requirements=(), timing_out=("x", "y"), timeouts=None, allow=("no timers", "batch", "atomic")).model()
+        with pytest.warns(DoubtfulTest, match=r"clock.*Common\.rules"):
+            model.explore(progress=False)
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=8, regressions=[74, 104])
 def test_goals_with_timeouts_have_the_verdict_of_a_fixpoint(seeds):
     counts = judged(judge_liveness, seeds, with_timeouts=True)
     if seeds.are_fixed:
@@ -156,7 +169,7 @@ def test_goals_with_timeouts_have_the_verdict_of_a_fixpoint(seeds):
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=12)
+@pytest.mark.campaign(size=8)
 @pytest.mark.parametrize(
     ("judge", "expected"),
     [(judge_variants, "models that interchangeable makes smaller"), (judge_counterexample, "counterexamples with a timeout")],

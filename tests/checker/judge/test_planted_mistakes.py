@@ -6,13 +6,24 @@ from collections import Counter
 
 import pytest
 
-from tests.checker.judge.planted_mistakes import FORMER_MISTAKES, FURTHER_MISTAKES, MISTAKES_WITH_CLASSES, MISTAKES_WITH_CLIENTS, Mistake
+from tests.checker.judge.planted_mistakes import (
+    FORMER_MISTAKES,
+    FURTHER_MISTAKES,
+    MISTAKES_WITH_CLASSES,
+    MISTAKES_WITH_CLIENTS,
+    MISTAKES_WITH_TIMEOUTS,
+    Mistake,
+)
 from tests.checker.judge.soundness import Disagreement, judge_seed
 
-MISTAKES = FORMER_MISTAKES | FURTHER_MISTAKES | MISTAKES_WITH_CLASSES | MISTAKES_WITH_CLIENTS
+MISTAKES = FORMER_MISTAKES | FURTHER_MISTAKES | MISTAKES_WITH_CLASSES | MISTAKES_WITH_CLIENTS | MISTAKES_WITH_TIMEOUTS
 
 MAX_SEEDS = 2_000
 """A change of the random scenarios makes the known seeds useless. The test then tries this many further ones, and prints the new seed."""
+
+
+def judge(mistake: Mistake, seed: int) -> None:
+    judge_seed(mistake.judge, seed, Counter(), mistake.with_classes, with_clients=mistake.with_clients, with_timeouts=mistake.with_timeouts)
 
 
 def finding_seed(mistake: Mistake) -> int | None:
@@ -20,7 +31,7 @@ def finding_seed(mistake: Mistake) -> int | None:
     with mistake.plant:
         for seed in range(mistake.seed, mistake.seed + MAX_SEEDS):
             try:
-                judge_seed(mistake.judge, seed, Counter(), mistake.with_classes, with_clients=mistake.with_clients)
+                judge(mistake, seed)
             except Disagreement:
                 return seed
     return None
@@ -34,4 +45,4 @@ def test_a_planted_mistake_is_found(name):
     assert seed is not None
     print(f"{name}: seed {seed}")
     # Without the mistake, the judge must have no complaint about this scenario.
-    judge_seed(mistake.judge, seed, Counter(), mistake.with_classes, with_clients=mistake.with_clients)
+    judge(mistake, seed)

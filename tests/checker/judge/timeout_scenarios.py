@@ -31,17 +31,22 @@ class Form(NamedTuple):
     """A way to write a timeout.
 
     Attributes:
-        table: the table whose rows wait. The value is in its first column. Unless the table is soft, the time is in its second column.
+        table: the table whose rows wait, if there is one. Its columns are the value and, unless it is soft, the time.
         renews: whether a touch starts a waiting timeout again.
         never: the time that stands for "no deadline".
         end_s: turns the second column into a time that is in the past once the timeout has ended.
     """
 
-    table: str
+    table: str | None
     statements: list[str]
     renews: bool = True
     never: float | None = math.inf
     end_s: Callable[[Any], float] = float
+
+    @property
+    def wakes_node(self) -> bool:
+        """Whether the node ticks by itself when the time is up. If not, a run may rest before that."""
+        return self.table in SOFT_TABLES or any("self.beat" in statement for statement in self.statements)
 
     def is_waiting(self, row: tuple) -> bool:
         """Return whether a row has yet to time out. The clock of a model stays at `NOW_S`."""
@@ -97,7 +102,7 @@ FORMS = {
         "self.due <+- ((d.a, agg.max(d.at)) for d in self.dated)",
         CHECK,
     ]),
-    "a message in flight": Form("due", [
+    "a message in flight": Form(None, [
         "self.dated <~ ((self.peer, t.a, self.now + 1) for t in self.touch)",
         "self.kept <= (d.a for d in self.dated)",
         "self.over <= (d.a for d in self.dated if d.at <= self.now)",
@@ -121,7 +126,7 @@ FORMS = {
     "an aggregate": Form("due", [SET, "self.copied <= ((d.a, agg.min(d.at)) for d in self.due)", _over_if("d.at <= b.time", "copied")]),
     "the oldest first": Form("due", [SET, _over_if("d.at <= b.time and not any(e.at < d.at for e in self.due)"), DELETE]),
     "a check without a timer": Form("due", [SET_ONCE, "self.over <= (d.a for _ in self.touch for d in self.due if d.at <= self.now)"], False),
-    "a fixed time": Form("due", [_over_if("1 <= b.time < 3", "kept")]),
+    "a fixed time": Form(None, [_over_if("1 <= b.time < 3", "kept")]),
 }
 
 COMMON = [
