@@ -122,7 +122,9 @@ def random_faults(
         if describes_model(function):
             from bloompy.testing.playing.search import PlayedSearch
 
-            return with_search(function, PlayedSearch.of(options, skip=skipped, for_s=for_s or FOR_S, may_run_longer=for_s is None, **settings))
+            return with_search(
+                function, PlayedSearch.of(options, skip=skipped, for_s=for_s or FOR_S, may_run_longer=for_s is None, **settings)
+            )
         if skipped or for_s is not None:
             hint = "a test of a `sim` makes its own checks, and runs with sim.run(for_s=…)"
             raise UsageError(f"{'skip' if skipped else 'for_s'}= of @random_faults needs a test of a `model`", hint=hint)

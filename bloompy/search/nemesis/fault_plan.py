@@ -29,7 +29,7 @@ So a run can have more cutoffs than outages, as long as it keeps to the shares o
 
 OUTAGES: tuple[Kind, ...] = ("crash", "pause", "partition", "disk")
 
-Start: TypeAlias = Literal["alone", "together", "soon", "during", "after"]
+Start: TypeAlias = Literal["alone", "together", "soon", "during", "after", "settled"]
 """The moment from which the weights of ticks count towards a fault's threshold.
 
 - "alone": at the start of the run. The fault does not follow another fault.
@@ -37,15 +37,17 @@ Start: TypeAlias = Literal["alone", "together", "soon", "during", "after"]
 - "soon": as soon as the previous fault has begun.
 - "during": when the previous fault has lasted for a while.
 - "after": when the previous fault has ended.
+- "settled": never. The fault begins at the first tick that comes a little while after an input, or after the length of a usual run.
 """
 
-Role: TypeAlias = Literal["actor", "sender", "receiver", "busiest", "previous", "other", "any"]
+Role: TypeAlias = Literal["actor", "sender", "receiver", "busiest", "fed", "previous", "other", "any"]
 """Which node a fault hits.
 
 - "actor": the node whose tick triggers the fault.
 - "sender": the node from which the actor got its last frame.
 - "receiver": a node to which this tick sends.
 - "busiest": the node with the largest number of recent frames.
+- "fed": a node that has had input from the test.
 - "previous": the victim of the previous fault.
 - "other": any node except the victim of the previous fault.
 - "any": any node.

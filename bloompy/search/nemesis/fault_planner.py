@@ -53,7 +53,7 @@ _OVERTAKING_WAITS_S = {0.1: 2, 0.3: 1, 1.0: 1}
 _VARIATIONS_CHANCE = 0.4
 """The chance that a run after the catch-up runs varies which frames share a tick, and where an fsync falls."""
 
-_OUTLASTING_KINDS: dict[Kind, float] = {"partition": 6, "pause": 1.5, "crash": 1.5, "delay": 1, "duplicate": 1.5, "stall": 1}
+_OUTLASTING_KINDS: dict[Kind, float] = {"partition": 6, "pause": 2, "crash": 1.5, "delay": 1, "duplicate": 0.5, "stall": 1}
 """The shares of the kinds of faults that outlast a long timeout."""
 
 _SHORT_TIMEOUT_S = 1.0
@@ -155,8 +155,8 @@ class FaultPlanner:
         needs_overtime = first.length_from == "default" or (first.length_from == "test" and timeout_s > _FITTING_SHARE * first.exposed_s)
         return evolve(
             plan,
-            faults=tuple(planner.plan_outlasting(kinds, has_other_faults=random.random() < 0.4)),
-            outlast_s=round(outlast_s * (1 + (stretch - 1) * random.random()), 3),
+            faults=tuple(planner.plan_outlasting(kinds, has_late_inputs=spreads_inputs)),
+            outlast_s=round(outlast_s * min(stretch, 1 + random.random()), 3),
             overtime_s=math.ceil(outlast_s * stretch) if needs_overtime else 0.0,
             spreads_inputs=spreads_inputs,
             has_timetable=plan.has_timetable and not (spreads_inputs and random.random() < 0.4),

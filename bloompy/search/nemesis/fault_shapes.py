@@ -84,11 +84,20 @@ _RESTART_SPANS = {0.5: 1, 1.0: 2}
 _RESTART_LENGTHS: dict[Length, float] = {"short": 6, "any": 1, "long": 1}
 """Most clients are back at once. After a longer time, their leases and sessions have gone to others."""
 
-_OUTLASTING_COUNTS = {1: 3, 2: 4, 3: 2}
-"""The shares of the numbers of long faults in an outlasting run. Each is of another kind."""
+_FURTHER_OUTLASTING_CHANCES: dict[Kind, float] = {"duplicate": 0.6, "delay": 0.25}
+"""The chances that an outlasting run also has such a long fault, beside its first one."""
+
+_DISTURBED_OUTLASTING_CHANCE = 0.3
+"""The chance that it also has the faults of a scattered run."""
+
+_SETTLED_CHANCES = {True: 0.6, False: 0.2}
+"""The chance that its outage waits until a node holds something, such as a lease, with and without late inputs."""
+
+_SETTLED_ROLES: dict[Role, float] = {"fed": 3, "busiest": 1, "any": 0.5}
+"""The shares of the victims of such an outage."""
 
 _OUTLASTING_SPAN = 0.7
-"""The fraction of the run in which they begin. The weights expect the ticks that other faults cause, so a later one may never be due."""
+"""The fraction of the run in which its faults begin. The weights expect the ticks that other faults cause, so a later one may never be due."""
 
 _RELAY_STEPS = {2: 1.5, 3: 1, 8: 3.5}
 """The shares of the numbers of steps of a relay that may use cutoffs. A short relay leaves time for the consequences of its last step."""
@@ -217,18 +226,24 @@ class ShapePlanner:
                 outages.remove("crash")
         return self._with_jumps([*restarts, *self._plan_scattered(outages)], "alone") if has_other_faults else restarts
 
-    def plan_outlasting(self, kinds: Mapping[Kind, float], has_other_faults: bool) -> list[PlannedFault]:
-        """Plan a few faults that outlast a timeout. `kinds` has the shares of the kinds that may last so long."""
+    def plan_outlasting(self, kinds: Mapping[Kind, float], has_late_inputs: bool) -> list[PlannedFault]:
+        """Plan a few faults that outlast a timeout. `kinds` has the shares of the kinds that may last so long.
+
+        At most one is an outage, because the other nodes must be able to act on their timeouts.
+        """
         random = self._random
         outages = self.draw_outages()
-        faults = []
-        unused = dict(kinds)
-        for _ in range(min(pick(random, _OUTLASTING_COUNTS), len(kinds))):
-            kind = pick(random, unused)
-            del unused[kind]
-            if kind in outages:
-                outages.remove(kind)
-            faults.append(evolve(self._draw_fault(kind, "alone", _OUTLASTING_SPAN), length="timeout", end="on time"))
+        first_kind = pick(random, kinds)
+        if first_kind in outages:
+            outages.remove(first_kind)
+        further_kinds = [kind for kind, chance in _FURTHER_OUTLASTING_CHANCES.items() if kind in kinds and random.random() < chance]
+        faults = [
+            evolve(self._draw_fault(kind, "alone", _OUTLASTING_SPAN), length="timeout", end="on time")
+            for kind in (first_kind, *further_kinds)
+        ]
+        if first_kind in OUTAGES and random.random() < _SETTLED_CHANCES[has_late_inputs]:
+            faults[0] = evolve(faults[0], start="settled", role=pick(random, _SETTLED_ROLES), split="isolate")
+        has_other_faults = random.random() < _DISTURBED_OUTLASTING_CHANCE
         return self._with_jumps([*faults, *self._plan_scattered(outages)], "alone") if has_other_faults else faults
 
     # -- scattered runs

@@ -161,6 +161,8 @@ class TargetChooser:
                 wanted = self.receivers(actor, tick)
             case "busiest":
                 wanted = self._busiest([address for address in candidates if address != previous])
+            case "fed":
+                wanted = sorted(self._input_nodes)
             case "previous":
                 wanted = [previous or ""]
             case "other":

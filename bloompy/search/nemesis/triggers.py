@@ -50,6 +50,9 @@ _SURPLUS_FACTOR = 0.02
 _REACTION_FACTOR = 1.5
 """A fault that outlasts a timeout prefers ticks that react to an input or a message, because most timeouts begin there."""
 
+_SETTLING_S = 0.2
+"""After this time, the messages that an input has caused have usually been answered."""
+
 _MAX_DWELL_S = 1.8
 """The upper limit of a fault's *dwell time*. The dwell time is a random part of the fault's length.
 
@@ -130,6 +133,7 @@ class FaultTriggers:
         self.active: list[ActiveFault] = []
         self.are_idle = not self._pending
         self._ticks_by_kind: Counter[TickFeature | None] = Counter()  # Only an outlasting run counts these.
+        self._settled_s = start_s + plan.exposed_s  # When a fault with the start "settled" is due.
         needs_novelty = plan.branches or _has_recent_scale(plan.faults)
         self._recent_ticks = RecentTicks(plan.exposed_s) if needs_novelty else None
 
@@ -166,11 +170,13 @@ class FaultTriggers:
         hurry = 1 + _HURRY_SLOPE * (elapsed - _HURRY_FROM) if elapsed > _HURRY_FROM else 1
         if self._plan.outlast_s and self._is_surplus(signature):
             hurry = _SURPLUS_FACTOR
+        if signature.is_fed:
+            self._settled_s = now + _SETTLING_S
         for pending in self._pending:
             planned = pending.planned
             previous = pending.previous
-            if planned.victim is not None:
-                if _has_reached(node, planned):
+            if planned.victim is not None or planned.start == "settled":
+                if now >= self._settled_s if planned.victim is None else _has_reached(node, planned):
                     self._begin(pending, InjectionPoint(node, tick, signature), now)
                 continue
             if previous is None:

@@ -9,20 +9,31 @@ allows for so much time.
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Literal, TypeVar
+from collections.abc import Callable, Sequence
+from typing import Literal, Protocol, TypeVar
 
 from bloompy.errors import CallTimeout
 from bloompy.sim.schedule import DecisionLog
 
-if TYPE_CHECKING:
-    from bloompy.sim.core.manual_faults import Restart
-    from bloompy.sim.core.simulation import SimulationCore
-
-Sim = TypeVar("Sim", bound="SimulationCore")
-
 _RECOVERY_SHARE = 0.5
 """After the faults, the run goes on for this share of its overtime. The harm of a timeout often shows only at the next retry."""
+
+
+class _Run(Protocol):
+    """The parts of a simulation that its overtime needs."""
+
+    failure: BaseException | None
+
+    def run(self, *, for_s: float) -> None: ...
+
+    def calm(self, *, restart: Sequence[str] | None) -> None: ...
+
+    def raise_unseen_errors(self) -> None: ...
+
+    def _has_waiting_code(self) -> bool: ...
+
+
+Sim = TypeVar("Sim", bound=_Run)
 
 
 class _TestLeft(BaseException):
@@ -60,11 +71,11 @@ class Overtime:
         """For how long the run goes on after the faults, even if it has reached its goals."""
         return self.seconds * _RECOVERY_SHARE
 
-    def before_goal(self, sim: SimulationCore, within_s: float) -> float:
+    def before_goal(self, sim: _Run, within_s: float) -> float:
         """Use the overtime if a `must` would wait so long anyway. Return the time for the goal, which allows for a grown back-off."""
         return within_s + self.seconds if self.seconds <= within_s and self._use(sim) else within_s
 
-    def before_calm(self, sim: SimulationCore, restart: Restart | None) -> None:
+    def before_calm(self, sim: _Run, restart: Sequence[str] | None) -> None:
         """If the run has overtime left, finish the run, and leave the test."""
         if self._finish(sim, restart):
             raise _TestLeft
@@ -83,7 +94,7 @@ class Overtime:
 
         return longer_test if self.seconds else test
 
-    def _finish(self, sim: SimulationCore, restart: Restart | None) -> bool:
+    def _finish(self, sim: _Run, restart: Sequence[str] | None) -> bool:
         """Use the overtime, end the faults, and let the nodes recover. Return False if there is no overtime to use."""
         if not self._use(sim):
             return False
@@ -91,9 +102,11 @@ class Overtime:
         sim.run(for_s=self.recovery_s)
         return True
 
-    def _use(self, sim: SimulationCore) -> bool:
+    def _use(self, sim: _Run) -> bool:
         """Let the faults go on, unless code of the test would run meanwhile. Return whether time has passed."""
-        if not self.seconds or self._is_used or self.length_from != "test" or sim.is_calm or sim.failure or sim._has_waiting_code():
+        if not self.seconds or self._is_used or self.length_from != "test":
+            return False
+        if self._decisions.is_calm or sim.failure is not None or sim._has_waiting_code():
             return False
         self._is_used = True
         sim.run(for_s=self.seconds)

@@ -23,14 +23,16 @@ _BURST_SHARES = (0.001, 0.003, 0.01, 0.03, 0.1, 0.3)
 
 
 def _delays_s(seed: int, overtime_s: float) -> Iterator[float]:
-    """Yield a delay for each piece of work. The first piece has none, and most delayed pieces come together, so that they can overlap."""
-    yield 0.0
+    """Yield a delay for each piece of work. Most delayed pieces come together, so that they can overlap."""
     while not overtime_s:
         yield 0.0
     random = Random(f"{seed} overtime").random
-    late_s = overtime_s * (0.6 + 0.3 * random())
+    late_s = overtime_s * (0.7 + 0.25 * random())
+    # Even a model with two inputs must often have one before the timeout and one after it.
+    beginnings_s = (0.0, late_s), (0.0, late_s), (0.0,), (late_s, 0.0), (late_s, late_s)
+    yield from beginnings_s[int(random() * len(beginnings_s))]
     while True:
-        choices_s = 0.0, 0.0, overtime_s * random(), late_s, late_s, late_s
+        choices_s = 0.0, 0.0, overtime_s * random(), late_s, late_s
         yield choices_s[int(random() * len(choices_s))]
 
 

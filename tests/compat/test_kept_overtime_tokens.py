@@ -1,0 +1,28 @@
+"""Replay tokens with overtime give the runs that they gave when this kind of decision was new."""
+
+from functools import partial
+
+import pytest
+
+from bloompy.search.running import replay
+from bloompy.testing import random_faults
+from tests.search.nemesis.impatient_programs import WithAge
+from tests.search.nemesis.test_long_timeouts import driven, locking
+
+FOR_FAULTS = "bloompy1:eNqLNrTQiY5Wyi9LLSrJzE1V0olWSksszSkpVorVMbKIBXILEoEyJZn5eUA5A6CAgZ6BgZGOkbmeAVAyWQmsBEimJeYUp8YCAQAhrRjx"
+FOR_INPUTS = (
+    "bloompy1:eNoViksOgCAMBe_SdWP4BD1M0wUKCxYCwaLXt2wmmTePDodE0N48pNwZkKDUPuUBRh9YtUctUlrVZnRwm0G_KwhOWId"
+    "LKWNmXpJG_PRoGa0J3jLzD-BIHVs"
+)
+
+
+def test_a_kept_token_of_a_simulation_fails_at_the_same_time():
+    outcome = replay(partial(driven, program=WithAge), FOR_FAULTS)
+    assert outcome.failed
+    assert outcome.sim.now == pytest.approx(25.5)
+
+
+def test_a_kept_token_of_a_model_has_its_late_input_at_the_same_time():
+    outcome = replay(random_faults(locking), FOR_INPUTS)
+    assert outcome.failed
+    assert outcome.sim.now == pytest.approx(30.642)
