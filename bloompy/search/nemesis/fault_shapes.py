@@ -97,7 +97,7 @@ _SETTLED_ROLES: dict[Role, float] = {"fed": 3, "busiest": 1, "any": 0.5}
 """The shares of the victims of such an outage."""
 
 _OUTLASTING_SPAN = 0.7
-"""The fraction of the run in which its faults begin. The weights expect the ticks that other faults cause, so a later one may never be due."""
+"""The fraction of the run in which its faults begin. The weights expect the ticks that other faults cause, so a later one may not come."""
 
 _RELAY_STEPS = {2: 1.5, 3: 1, 8: 3.5}
 """The shares of the numbers of steps of a relay that may use cutoffs. A short relay leaves time for the consequences of its last step."""
