@@ -81,7 +81,7 @@ class ClockUse:
         deadlines: the deadlines, sorted by their places.
         copies: the insertions that copy a deadline, or copy a time into one.
         received: the places in messages from which a time gets into the deadline of a table.
-        cycles: by timer, the numbers of its firings that the rules can tell apart. Each cycle fires independently.
+        cycles: by timer, the numbers of its firings that the rules can tell apart. Each cycle fires by itself, and the slowest is first.
         is_rounded: whether a rule rounds the clock, as in `int(self.now)`.
         unclear: the sorted labels of the rules whose use of the time all this does not cover.
     """
