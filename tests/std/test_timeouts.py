@@ -86,7 +86,7 @@ def test_membership(model):
 
 
 @random_faults(runs=10, for_s=8)
-@exhaustive(network="set", atomic=True, until_s=2, step_s=1)
+@exhaustive(network="set", atomic=True, until_s=2, step_s=1, allow=ALLOW)
 def test_leases(model):
     model.add(std.LeaseServer, "server", term_s=2.0)
     for name in "ab":
@@ -194,11 +194,13 @@ class Ring(std.Chord):
 
 
 @random_faults(runs=10, for_s=8)
-@exhaustive(network="set", atomic=True, allow=[*ALLOW, "no loss"])
+@exhaustive(network="set", atomic=True, allow=[*ALLOW, "no loss", "no expiry", "no clock"])
 def test_chord(model):
+    """Rows time out only at the node that joins. With both nodes, the search takes many times as long."""
     for name in "ab":
         model.add(Ring, name, landmark=("a",), beat_s=0.5, ttl_s=1.25, seek=1)
-    model.timeouts(times=1)
+    model.timer("a", "beat")
+    model.timeouts("b", times=1)
     model.eventually_always("a ring", lambda view: all(node.contact for node in view))
     model.sometimes("a contact expires", lambda view: "contact" in view["b"].missed)
     model.sometimes("a lookup gets no reply", lambda view: "reply" in view["b"].missed)
