@@ -13,6 +13,7 @@ from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 from typing import Generic, TypeAlias, TypeVar
 
 from bloompy.checker.description.stimuli import ExternalInput, RowTimeout
+from bloompy.checker.semantics.row_timeouts import Wait
 from bloompy.checker.semantics.state import Action, State
 from bloompy.checker.semantics.state_space import StateSpace
 
@@ -59,7 +60,24 @@ class Fairness(Generic[S]):
             for action, target in self.steps_from(member):
                 if target in members:
                     unmet.difference_update(met_demands(action))
-        return not unmet
+        return not unmet or unmet == self.unnoticed_deadlines(unmet, members)
+
+    def unnoticed_deadlines(self, demands: set[Demand], members: Collection[S]) -> set[Demand]:
+        """Return those demands that are deadlines of a node which need not tick in any of these states, however busy the others are."""
+        unnoticed = set(filter(self._lets_node_sleep, demands))
+        for member in members:
+            if not unnoticed:
+                break
+            awake = {demand[1] for demand in self.demands(member) if not self._lets_node_sleep(demand)}
+            unnoticed = {demand for demand in unnoticed if demand[1] not in awake}
+        return unnoticed
+
+    def _lets_node_sleep(self, demand: Demand) -> bool:
+        """Return whether a demand is a deadline at a node without a timer."""
+        match demand:
+            case "wait", int(node), Wait(column=int()):
+                return not self._space.automata[node].timeouts.has_timer
+        return False
 
     def demands(self, member: S) -> set[Demand]:
         """Return what a state demands of a fair run."""
@@ -91,8 +109,7 @@ class Fairness(Generic[S]):
             for table in automaton.open_timeouts(local) if local.up else ():
                 for wait in automaton.timeouts.waits(local.program_state, table):
                     demands.add(("wait", automaton.number, wait))
-                    is_idle = is_idle and wait.column is not None and not automaton.timeouts.has_timer
-        return set() if is_idle else demands
+        return set() if is_idle and all(map(self._lets_node_sleep, demands)) else demands
 
     def _demand_for(self, action: Action, state: State) -> Demand | None:
         """Return the demand that a state makes because an action is possible in it. Return None if the action need never happen."""

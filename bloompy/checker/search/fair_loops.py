@@ -77,6 +77,7 @@ class FairLoops:
             members: the index of each state of the component, by its code.
         """
         unmet = self._lasting_demands(start)
+        unmet -= self._fairness.unnoticed_deadlines(unmet, members)
         loop: list[_CodeStep] = []
         current = start
 

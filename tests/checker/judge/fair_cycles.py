@@ -83,8 +83,9 @@ class _Graph:
                 done = self._duties_done(state, action)
                 duties |= done
                 steps.append((numbers[after], done | rows.done_by(action) if rows else done))
-            if rows and (duties or rows.form.wakes_node):
-                duties |= rows.of(state)
+            if rows:
+                awake = {duty[1] for duty in duties}
+                duties |= {duty for duty in rows.of(state) if rows.form.wakes_node or duty[1] in awake}
             self.done.append(steps)
             self.duties.append(duties)
 
