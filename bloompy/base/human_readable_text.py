@@ -16,15 +16,25 @@ LONG_AGO_S = 1_000_003_217
 _NEAR_NOW_S = {float: 86_400, int: 600}
 """A number this close to `NOW_S` counts as a time. An int must be closer, because it could also be a size or a hash."""
 
+_has_model_clock = False
+"""Whether this process has run a model with timeouts. Until then, and so on every server, all numbers are shown as they are."""
+
 
 def counted(count: int, noun: str, several: str = "") -> str:
     """Return a count with its noun, such as "1 event" or "2,000 events". Pass an irregular plural as `several`."""
     return f"{count:,} {noun if count == 1 else several or noun + 's'}"
 
 
+def start_model_clock() -> float:
+    """Return `NOW_S`. From now on, `model_time_text` recognizes the times of such a clock."""
+    global _has_model_clock
+    _has_model_clock = True
+    return NOW_S
+
+
 def model_time_text(value: object) -> str:
     """Return a text such as "long ago" or "now + 30" for a time of a model with timeouts, and "" for any other value."""
-    if type(value) is not int and type(value) is not float:
+    if not _has_model_clock or (type(value) is not int and type(value) is not float):
         return ""
     if value == LONG_AGO_S:
         return "long ago"

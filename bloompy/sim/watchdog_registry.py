@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Mapping
+from collections.abc import Mapping
 from typing import Protocol
 
 from bloompy.engine.rows.tick_types import PlainRow
@@ -39,7 +39,7 @@ class WatchdogRegistry:
 
     def __init__(self, pool: EvaluatorPool | None) -> None:
         self._pool = pool
-        self.watchdogs: dict[Hashable, Watchdog] = {}
+        self.watchdogs: dict[object, Watchdog] = {}
         self._shared: dict[Watchdog, InvariantSet] = {}  # those for invariants with `subclasses=True`
         self._nodes: dict[str, WatchedNode] = {}  # the nodes that have started, by address
         self._first_clusters: dict[type, str] = {}  # the first `LocalCluster` with each class, by its first address
@@ -61,7 +61,7 @@ class WatchdogRegistry:
             if sources := invariants.sources_in(type(node.program)):
                 _report_to(watchdog, node, sources)
 
-    def _key_of(self, node: WatchedNode, invariants: InvariantSet, cluster: str | None) -> Hashable:
+    def _key_of(self, node: WatchedNode, invariants: InvariantSet, cluster: str | None) -> object:
         """Return the key of the watchdog for some invariants of a node.
 
         For bloompy's own invariants, each `LocalCluster` gets its own, because the servers of two clusters need not agree on anything.

@@ -243,8 +243,14 @@ def test_an_aged_time_is_shown_as_long_ago(tmp_path):
         assert "long ago" in str(shown)
         assert str(LONG_AGO_S) not in str(shown)
         assert str(int(NOW_S)) not in str(shown)
+    assert "let its timeout end" in str(run.why()[0])
     for number in (-1e9, 1e9, 2e9, 2**31, 10**400, float("nan")):
         assert value_text(number) == repr(number)
+
+
+def test_a_process_without_such_a_model_shows_all_numbers_as_they_are(monkeypatch):
+    monkeypatch.setattr("bloompy.base.human_readable_text._has_model_clock", False)
+    assert [value_text(NOW_S), value_text(LONG_AGO_S)] == [repr(NOW_S), repr(LONG_AGO_S)]
 
 
 def test_an_error_tells_its_run_once():

@@ -195,7 +195,7 @@ class _Analysis:
         timed = [term for term in self._written[place] if CLOCK in term.symbols and PACKED not in term.symbols]
         if not all(map(self._stamped, timed)):  # The place itself holds a time.
             return []
-        return [term for term in timed if not math.fsum(map(term.weight, {CLOCK, *self._stamped(term)} - {place}))]
+        return [term for term in timed if not math.fsum([term.weight(CLOCK), *map(term.weight, set(self._stamped(term)) - {place})])]
 
     def _follows_clock(self, place: Place) -> bool:
         """Return whether a place gets the time at each firing of a timer, so that rules can read it in place of the clock."""

@@ -21,7 +21,7 @@ from bloompy.engine.provenance.answers import Fact, Message, Why, WhyNot
 from bloompy.engine.provenance.replay import Replay
 from bloompy.engine.provenance.why_graph_builder import graph
 from bloompy.engine.provenance.why_not import why_not
-from bloompy.engine.rows.tick_types import PlainRow
+from bloompy.engine.rows.tick_types import Expiry, PlainRow
 from bloompy.errors import BloomError, InvariantViolation
 from bloompy.failures.missed_messages import with_unread_message
 from bloompy.failures.poison_messages import explain_dead_letter, explain_untraced_fact
@@ -47,6 +47,12 @@ class ModelProvenance(CrossNodeProvenance):
     def program_of(self, node: str) -> Program:
         """Return the IR of a node's program."""
         return self._instances[node].program
+
+    def insert_site(self, fact: Fact) -> str:
+        """Return the cause of a row whose deadline the model has let pass, and "" for a row that came as an input."""
+        key = self.program_of(fact.node).schemas[fact.collection].key_of(fact.row)
+        changes = self.prover(fact.node, fact.incarnation).batch(fact.tick).changes
+        return "the model, which let its timeout end" if isinstance(changes.get(fact.collection, {}).get(key), Expiry) else ""
 
     def _replay(self, run: TracedIncarnation) -> Replay:
         instance = self._instances[run.node]

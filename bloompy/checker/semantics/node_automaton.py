@@ -21,7 +21,7 @@ from itertools import compress
 from attrs import evolve
 
 from bloompy.analysis.transient_collections import reads
-from bloompy.base.human_readable_text import NOW_S
+from bloompy.base.human_readable_text import start_model_clock
 from bloompy.checker.description.callback_errors import CallbackError, call_back
 from bloompy.checker.description.message_numbering import Undeliverable
 from bloompy.checker.description.model import ATOMIC, BATCH, NO_LOST_REQUESTS, REAL_TIMERS, ROW_ORDER, WHOLE_STEPS, ModelDescription
@@ -118,7 +118,8 @@ class NodeAutomaton:
         self.staged = frozenset(stimulus.collection for stimulus in self.inputs if not isinstance(stimulus, RowTimeout))
         self._row_timeouts = {stimulus.no: stimulus.collection for stimulus in self.inputs if isinstance(stimulus, RowTimeout)}
         # Times travel in messages, so all nodes need the same clock.
-        start_s = NOW_S if any(isinstance(stimulus, RowTimeout) for other in model.members for stimulus in other.inputs) else 0.0
+        has_timeouts = any(isinstance(stimulus, RowTimeout) for other in model.members for stimulus in other.inputs)
+        start_s = start_model_clock() if has_timeouts else 0.0
         self.timeouts = RowTimeouts(self.instance, list(self._row_timeouts.values()), start_s)
         self.limits = InputLimits(self.inputs, self.program, start_s)
         self.has_ordered_links = model.network == "fifo"
