@@ -56,7 +56,7 @@ _FIRST_OUTLASTING_RUN = 18
 
 _EARLY_OUTLASTING_GAP = 3
 _LATER_OUTLASTING_GAP = 9
-"""From then on, one of so many early runs is of that kind, and one of so many later runs."""
+"""From then on, one of so many early runs is of that kind, and one of so many later runs. The run after it may hold frames past a timeout."""
 
 _REPLANNING_GROWTH = 1.1
 """A batch gets new weights of ticks only if the number of runs has grown by this factor. The archive keeps the weights of its runs."""
@@ -202,8 +202,12 @@ class RunPlans:
             fault_plan = evolve(parent, branches=(*parent.branches, branch))
             return evolve(point.plan, options=self._options, untraced=totals.untraced, aim=fault_plan)
         fault_plan = evolve(planner.plan(seed, totals.never_injected), records_situations=self._keeps_archive)
-        if number >= _FIRST_OUTLASTING_RUN and number % (_EARLY_OUTLASTING_GAP if number < EARLY_RUNS else _LATER_OUTLASTING_GAP) == 0:
-            fault_plan = planner.as_outlasting(fault_plan, seed)
+        if number >= _FIRST_OUTLASTING_RUN:
+            turn = number % (_EARLY_OUTLASTING_GAP if number < EARLY_RUNS else _LATER_OUTLASTING_GAP)
+            if turn == 0:
+                fault_plan = planner.as_outlasting(fault_plan, seed)
+            elif turn == 1:
+                fault_plan = planner.as_holding(fault_plan, seed)
         plan = Plan(seed=seed, faults=self._mix, options=self._options, untraced=totals.untraced, aim=fault_plan)
         # PCT makes links slow, and then hardly any input can overtake a late frame in time.
         if number % 2 == 0 and not fault_plan.overtaking_wait_s:

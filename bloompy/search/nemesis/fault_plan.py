@@ -146,6 +146,7 @@ class FaultPlan:
         frames: how many frames the first run sent while faults were possible.
         fragile_clients: the addresses of the clients that earlier runs have found to be fragile (`restarted_clients.py`).
         outlast_s: in an outlasting run, a time that is somewhat longer than a timeout of the program. Otherwise 0.
+        hold_s: in a holding run, the time before which no waiting frame arrives. It is about as long as a timeout. Otherwise 0.
         overtime_s: how much longer than usual the faults go on (`bloompy/sim/core/overtime.py`).
         spreads_inputs: whether a model spreads its inputs over the overtime, too.
         records_situations: whether the run notes the situations that it reaches. That costs time, and only long campaigns need them.
@@ -164,6 +165,7 @@ class FaultPlan:
     frames: int = 0
     fragile_clients: list[str] = field(factory=list)
     outlast_s: float = 0.0
+    hold_s: float = 0.0
     overtime_s: float = 0.0
     spreads_inputs: bool = False
     records_situations: bool = False

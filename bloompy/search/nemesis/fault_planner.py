@@ -72,6 +72,18 @@ _SPREAD_INPUTS_CHANCE = 0.65
 _SPREAD_FACTOR = 1.5
 """Such a run has this much more overtime. Its faults take a part of that, so the late inputs come during them or after them."""
 
+_HOLD_FACTORS = {0.7: 1, 0.95: 2}
+"""The shares of the fractions of a timeout for which a frame is held at least. The timeout has often begun before the frame is sent."""
+
+_HOLDING_COMPANIONS = {"none": 5.5, "outlasting": 3, "usual": 1.5}
+"""The shares of the planned faults that a holding run has beside its held frames."""
+
+_HOLDING_KINDS: dict[Kind, float] = {"pause": 2, "stall": 2, "partition": 1, "crash": 0.5}
+"""The shares of the kinds of its outlasting faults. Most of them hold all frames of a node or link, and deliver them afterwards."""
+
+_HOLD_EVERYWHERE_CHANCE = 0.6
+"""The chance that it holds frames on all channels, and not only on a few."""
+
 _CATCH_UP_RUNS = 3
 """The number of catch-up runs, which follow the first run.
 
@@ -141,15 +153,52 @@ class FaultPlanner:
 
     def as_outlasting(self, plan: FaultPlan, seed: int) -> FaultPlan:
         """Turn a plan into one whose faults outlast a long timeout. Leave it as it is if there is none, or if the test forbids that."""
-        first = self._statistics.first
         timeouts_s = self._long_timeouts_s()
         if not timeouts_s or not (kinds := self._outlasting_kinds()):
             return plan
         planner = self._shape_planner(f"{seed} outlasting")
-        random = self._random
         # A fault that outlasts one timeout also outlasts all shorter ones.
-        timeout_s = pick(random, {timeout_s: timeout_s**1.5 for timeout_s in timeouts_s})
-        outlast_s = timeout_s * pick(random, _OUTLAST_FACTORS) + random.random()
+        timeout_s = pick(self._random, {timeout_s: timeout_s**1.5 for timeout_s in timeouts_s})
+        return self._outlasting(plan, planner, timeout_s, kinds)
+
+    def as_holding(self, plan: FaultPlan, seed: int) -> FaultPlan:
+        """Turn the plan for a model into one that holds frames until a timeout has ended, whether that is short or long.
+
+        An outage mostly loses frames, but many bugs need a frame that still arrives after a node has given up on it.
+        A test of a `sim` keeps its plan, because its inputs and assertions have their own times.
+        """
+        timeouts_s = self._reachable_timeouts_s()
+        allowed = self._outlasting_kinds()
+        if self._statistics.first.length_from == "test" or not (timeouts_s and "delay" in allowed and self._statistics.frames):
+            return plan
+        planner = self._shape_planner(f"{seed} holding")
+        random = self._random
+        timeout_s = pick(random, {timeout_s: timeout_s for timeout_s in timeouts_s})
+        kinds = {kind: share for kind, share in _HOLDING_KINDS.items() if kind in allowed}
+        outlasting = self._outlasting(plan, planner, timeout_s, kinds)
+        companions = {"none": (), "outlasting": outlasting.faults[:1], "usual": plan.faults}
+        if random.random() < _HOLD_EVERYWHERE_CHANCE:
+            shares = dict.fromkeys(self._statistics.frames, min(1.0, self._mix.delay * (1.5 + 1.5 * random.random())))
+        else:
+            shares = self._draw_focus(self._mix.delay)
+        return evolve(
+            outlasting,
+            faults=companions[pick(random, _HOLDING_COMPANIONS)],
+            background=evolve(plan.background, delay=0.0),
+            focus={**plan.focus, "delay": shares},
+            hold_s=timeout_s * pick(random, _HOLD_FACTORS),
+            overtaking_wait_s=plan.exposed_s + outlasting.overtime_s,
+        )
+
+    def _outlasting(self, plan: FaultPlan, planner: ShapePlanner, timeout_s: float, kinds: dict[Kind, float]) -> FaultPlan:
+        """Give a plan faults of these kinds that outlast a timeout, and the overtime that they need."""
+        first = self._statistics.first
+        random = self._random
+        outlast_s = timeout_s * pick(random, _OUTLAST_FACTORS) + random.random() * min(timeout_s, 1.0)
+        if first.length_from != "test":
+            # A node notices a deadline only at the next beat of a timer. The periods are among the shorter timeouts.
+            period_s = max((other_s for other_s in first.timeouts_s if other_s <= timeout_s / 2), default=0.0)
+            outlast_s = max(outlast_s, timeout_s + 1.1 * period_s)
         spreads_inputs = first.length_from == "default" and random.random() < _SPREAD_INPUTS_CHANCE
         stretch = _SPREAD_FACTOR if spreads_inputs else 1
         needs_overtime = first.length_from == "default" or (first.length_from == "test" and timeout_s > _FITTING_SHARE * first.exposed_s)
@@ -164,13 +213,17 @@ class FaultPlanner:
         )
 
     def _long_timeouts_s(self) -> list[float]:
-        """Return the timeouts that the usual faults seldom outlast, and that the times which the test has given leave room for."""
+        """Return the timeouts that the usual faults seldom outlast, and that a run can reach."""
+        shortest_s = max(_SHORT_TIMEOUT_S, _SHORT_TIMEOUT_SHARE * self._statistics.first.exposed_s)
+        return [timeout_s for timeout_s in self._reachable_timeouts_s() if timeout_s > shortest_s]
+
+    def _reachable_timeouts_s(self) -> list[float]:
+        """Return the timeouts that the times which the test has given leave room for."""
         first = self._statistics.first
         if self._mix.until_s is not None:
             return []
-        shortest_s = max(_SHORT_TIMEOUT_S, _SHORT_TIMEOUT_SHARE * first.exposed_s)
         longest_s = first.exposed_s if first.length_from == "for_s" else math.inf
-        return [timeout_s for timeout_s in first.timeouts_s if shortest_s < timeout_s < longest_s]
+        return [timeout_s for timeout_s in first.timeouts_s if timeout_s < longest_s]
 
     def _outlasting_kinds(self) -> dict[Kind, float]:
         """Return the shares of the kinds of faults that the test allows, and whose length it has not limited."""

@@ -3,6 +3,7 @@
 A fault hits the frames of one tick, or all frames of some links or a channel for a while, or a random share of a channel's frames.
 In some runs, a late frame waits only until other input has *overtaken* it. A race needs just that, and a delay of a random length
 seldom gives it: a short one lets nothing pass, and after a long one the receiver has given up on the frame.
+In a *holding* run, the frame first waits for a timeout. It then arrives just after a step of its receiver, such as a retry.
 This module works indirectly. The network makes a random decision for each frame, such as whether to drop it.
 This module *prescribes* these decisions: it fixes their outcome in advance.
 """
@@ -17,12 +18,19 @@ from bloompy.search.nemesis.fault_durations import FaultDurations
 from bloompy.search.nemesis.fault_plan import FaultPlan
 from bloompy.search.nemesis.outages import InjectedFault
 from bloompy.search.nemesis.targets import FrameSelector
+from bloompy.search.nemesis.tick_signatures import TickSignature
 from bloompy.sim.clock import Call, CallQueue
 from bloompy.sim.network import ArrivalCallback, Link, SimFrame
 from bloompy.sim.schedule import DecisionLog
 
 _RELEASE_CHANCE = 0.8
 """The chance that a frame that waits to be overtaken arrives after the next input of its receiver."""
+
+_HELD_RELEASE_CHANCE = 0.6
+"""The same in a holding run. The other frames are overtaken by the answer to the retry."""
+
+_BRIEF_HOLD_CHANCE = 0.35
+"""The chance that a held frame arrives soon after the timeout, even if its receiver does nothing."""
 
 
 class LateFrame(InjectedFault):
@@ -129,16 +137,20 @@ class FrameFaults:
         self.cutoffs: list[Cutoff] = []
         self._has_room = has_room
         self._overtaking_wait_s = plan.overtaking_wait_s
+        self._hold_s = plan.hold_s
+        self._outlast_s = plan.outlast_s
         self._waiting: dict[str, list[LateFrame]] = {}  # The frames that wait to be overtaken, by receiver.
 
-    def on_input(self, address: str) -> None:
-        """Note that a node has reacted to a message or to the test. Let some frames arrive that this input has overtaken."""
-        if not self._waiting.get(address):
+    def on_tick(self, address: str, signature: TickSignature) -> None:
+        """Let some waiting frames arrive if their receiver has reacted to an input. In a holding run, any tick that sends counts too."""
+        if not self._waiting.get(address) or not (signature.reacts or (self._hold_s and signature.sends)):
             return
         now = self._agenda.now
         shortest_s, _ = self._durations.range_of("delay")
+        shortest_s = max(shortest_s, self._hold_s)
+        chance = _HELD_RELEASE_CHANCE if self._hold_s else _RELEASE_CHANCE
         for late_frame in self._waiting[address]:
-            if late_frame.start_s + shortest_s <= now < late_frame.end_s and self._random.random() < _RELEASE_CHANCE:
+            if late_frame.start_s + shortest_s <= now < late_frame.end_s and self._random.random() < chance:
                 late_frame.end_by(now)
         self._waiting[address] = [late_frame for late_frame in self._waiting[address] if now < late_frame.end_s]
 
@@ -164,11 +176,16 @@ class FrameFaults:
             for kind, share in self._focus.get(channel, ()):
                 if self._random.random() < share:
                     if self._overtaking_wait_s and kind != "drop":
-                        late_frames = self.prescribe(kind, frame, link, self._durations.limit_delay(self._overtaking_wait_s, now))
+                        late_frames = self.prescribe(kind, frame, link, self._durations.limit_delay(self._draw_wait_s(), now))
                         self._waiting.setdefault(frame.destination, []).extend(late_frames)
                     else:
                         self.prescribe(kind, frame, link, self._durations.draw_for_frame(now))
                     return
+
+    def _draw_wait_s(self) -> float:
+        """Return how long a frame waits at most to be overtaken."""
+        is_brief = self._hold_s and self._random.random() < _BRIEF_HOLD_CHANCE
+        return self._outlast_s if is_brief else self._overtaking_wait_s
 
     def _cut_off(self, frame: SimFrame, link: Link) -> bool:
         """Lose or hold a frame if a cutoff separates its nodes, and the run has room for that. Return whether the frame was hit."""

@@ -258,8 +258,7 @@ class NemesisSimulation(Simulation):
                 self._take_branch(self._branches.pop(0))
         elif self._fault_plan.records_situations:
             self._situations.on_tick(node, *weights.kind_and_frequency(signature))
-        if signature.reacts:
-            self._frame_faults.on_input(node.address)
+        self._frame_faults.on_tick(node.address, signature)
         # The faults of a branch may need to know the ticks before it.
         if not self._triggers.are_idle or self._branches:
             self._triggers.on_tick(node, tick, signature, self.agenda.now)

@@ -29,6 +29,9 @@ LONGEST_TIMEOUT_S = 120.0
 _GUESSES_S = (5.0, 20.0, 60.0)
 """These stand in for a timeout whose length is not in the program, because it comes with an input."""
 
+_UNITS_PER_SECOND = (1_000_000, 1_000)
+"""A condition that has such a factor, or its inverse, measures time in microseconds or milliseconds."""
+
 _COMPARISON = re.compile(r"[<>]|[=!]=")
 _ARITHMETIC = re.compile(r"[_\d\s()+*/-]+|_0\.\w+|_0\[_1\]")
 """Matches the templates that call nothing, so they are safe to evaluate."""
@@ -79,6 +82,14 @@ def _is_our_server(host: SimHost) -> bool:
 def _numbers_in(values: Iterable[object]) -> frozenset[float]:
     """Return the positive numbers among some values."""
     return frozenset(value for value in values if isinstance(value, int | float) and not isinstance(value, bool) and 0 < value < 1e9)
+
+
+def _in_seconds(numbers: frozenset[float]) -> frozenset[float]:
+    """Convert the numbers that a condition compares with the clock. One that would become less than 10 ms is probably in seconds."""
+    for units in _UNITS_PER_SECOND:
+        if units in numbers or 1 / units in numbers:
+            return frozenset(number / units if number >= units / 100 else number for number in numbers)
+    return numbers
 
 
 class _Origins(NamedTuple):
@@ -142,7 +153,7 @@ class _TimeFlow:
         for test in tests:
             origins = self._origins(test, rule)
             if origins.has_clock:
-                waits_s |= origins.numbers or set(_GUESSES_S if origins.has_input and self._reads_clock(test) else ())
+                waits_s |= _in_seconds(origins.numbers) or set(_GUESSES_S if origins.has_input and self._reads_clock(test) else ())
             counted_s |= {round(count * step_s, 6) for count in origins.numbers for step_s in origins.steps_s}
         if rule.operator != "<-":
             self._fill_head(rule, [clause.collection for clause in clauses if isinstance(clause, nodes.Scan)], waits_s)
