@@ -56,7 +56,7 @@ _FIRST_OUTLASTING_RUN = 18
 
 _EARLY_OUTLASTING_GAP = 3
 _LATER_OUTLASTING_GAP = 9
-"""From then on, one of so many early runs is of that kind, and one of so many later runs. The run after it may hold frames past a timeout."""
+"""From then on, one of so many early runs is of that kind, and one of so many later runs. The next run may hold frames past a timeout."""
 
 _REPLANNING_GROWTH = 1.1
 """A batch gets new weights of ticks only if the number of runs has grown by this factor. The archive keeps the weights of its runs."""

@@ -32,6 +32,9 @@ _HELD_RELEASE_CHANCE = 0.6
 _BRIEF_HOLD_CHANCE = 0.35
 """The chance that a held frame arrives soon after the timeout, even if its receiver does nothing."""
 
+_USUAL_DELAY_S = 0.5
+"""A timeout of up to this length gets no brief holds, because the usual runs have many such delays."""
+
 
 class LateFrame(InjectedFault):
     """A delayed frame, or the second copy of a duplicated frame.
@@ -184,7 +187,7 @@ class FrameFaults:
 
     def _draw_wait_s(self) -> float:
         """Return how long a frame waits at most to be overtaken."""
-        is_brief = self._hold_s and self._random.random() < _BRIEF_HOLD_CHANCE
+        is_brief = self._hold_s > _USUAL_DELAY_S and self._random.random() < _BRIEF_HOLD_CHANCE
         return self._outlast_s if is_brief else self._overtaking_wait_s
 
     def _cut_off(self, frame: SimFrame, link: Link) -> bool:

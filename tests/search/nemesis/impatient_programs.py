@@ -94,6 +94,12 @@ class WithAge(Voter):
         self.late <= (v.tx for _ in self.beat for v in self.voted if self.now - v.since > PATIENCE_S)
 
 
+class WithMilliseconds(Voter):
+    @rule
+    def wait(self):
+        self.late <= (v.tx for _ in self.beat for v in self.voted if (self.now - v.since) * 1000 > 7000)
+
+
 class WithDeadline(Voter):
     round_trip = param(4)
     deadline = table("tx -> due")
@@ -123,6 +129,7 @@ class WithLengthFromInput(Voter):
 
 TIMEOUTS_S = {
     WithTimers: 5,
+    WithMilliseconds: 7,
     WithRetry: 24,
     WithLifetime: 60,
     WithSlowTimer: 15,
@@ -186,3 +193,30 @@ class Lock(Bloom):
     @invariant(scope="cluster")
     def one_holder(self):
         (a for a in self.holds for b in self.holds if a.who < b.who)
+
+
+class Caller(Bloom):
+    """Asks a second time after a timeout. Unless it is repaired, it takes the first answer for the second one."""
+
+    repaired = param(False)
+    timeout_s = param(1.0)
+    begin = interface.input("no")  # starts the first attempt
+    ask = channel("@to, no")  # an attempt
+    answer = channel("@to, no")  # the answer to an attempt
+    beat = periodic(timeout_s)  # time to give up on the first attempt
+    waiting = table("-> no, since")  # the open attempt
+    taken = table("asked, answered")  # which answer has closed which attempt
+
+    @rule
+    def call(self):
+        self.ask <~ (("c", b.no) for b in self.begin)
+        self.waiting <+- ((b.no, self.now) for b in self.begin)
+        self.answer <~ (("p", a.no) for a in self.ask)
+        for w in self.waiting:
+            if self.beat and w.no == 1 and self.now - w.since > self.timeout_s:
+                self.ask <~ ("c", 2)
+                self.waiting <+- (2, self.now)
+            for a in self.answer:
+                if a.no == w.no or not self.repaired:
+                    self.taken <= (w.no, a.no)
+                    self.waiting <- w

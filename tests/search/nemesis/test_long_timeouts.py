@@ -4,13 +4,13 @@ from functools import partial
 
 import pytest
 
-from bloompy.errors import InvariantViolation
+from bloompy.errors import ClusterViolation, InvariantViolation
 from bloompy.search.campaign import campaign
 from bloompy.search.nemesis.timeout_lengths import timeouts_s
 from bloompy.search.running import replay
 from bloompy.sim import Faults, Simulation
 from bloompy.testing import random_faults
-from tests.search.nemesis.impatient_programs import TIMEOUTS_S, Lock, Payments, Voter, WithAge, WithTimers
+from tests.search.nemesis.impatient_programs import TIMEOUTS_S, Caller, Lock, Payments, Voter, WithAge, WithTimers
 
 PROGRAMS = [Payments, *TIMEOUTS_S]
 
@@ -55,6 +55,21 @@ def test_the_default_test_of_a_model_finds_the_bug_and_passes_the_repair(seeds):
         with pytest.raises(InvariantViolation, match=r"all_agree|booked_once"):
             random_faults(given={"program": program}, processes=1)(described)()
         random_faults(given={"program": program, "repaired": True}, processes=1)(described)()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("timeout_s", [0.8, 40])
+def test_a_held_answer_arrives_between_a_retry_and_its_answer(timeout_s):
+    def calling(model, repaired):
+        for name in "cp":
+            model.add(Caller, name, timeout_s=timeout_s, repaired=repaired)
+        model.input("p", "begin", 1)
+        model.always("answers match", lambda view: all(t.asked == t.answered for t in view["p"].taken))
+
+    only_delays = Faults.mix(drop=0, duplicate=0, crashes=0, pauses=0, partitions=0)
+    with pytest.raises(ClusterViolation, match="answers match"):
+        random_faults(given={"repaired": False}, faults=only_delays, processes=1)(calling)()
+    random_faults(given={"repaired": True}, processes=1)(calling)()
 
 
 @pytest.mark.slow
