@@ -8,21 +8,26 @@ from pathlib import Path
 _LINK_TO_SOURCES = re.compile(r"\[([^\[\]]+)\]\(\.\./([^)#]+)[^)]*\)")
 """A Markdown link that leaves the folder of the notebooks: its text, and its path in the sources."""
 
+_COPIED_FILES = ("README.md", "*.ipynb", "*.csv", "*.txt", "exercises/*.py")
+"""Patterns for the files of the course. They leave out the caches of Python and Jupyter."""
+
 
 def copy_notebooks(folder: Path) -> dict[Path, bool]:
-    """Copy the notebooks and the data that they read. Return the path of each file, and whether this call has written it.
+    """Copy the notebooks, their data and the checks of their exercises. Return each path, and whether this call has written it.
 
     Raises:
         OSError: the folder or a file cannot be written.
     """
-    folder.mkdir(parents=True, exist_ok=True)
+    examples = _examples()
     is_written = {}
-    for source in sorted(_examples().iterdir()):
-        if source.suffix in (".ipynb", ".csv", ".txt"):
+    for pattern in _COPIED_FILES:
+        for source in sorted(examples.glob(pattern)):
             content = source.read_bytes()
-            if source.suffix == ".ipynb":
+            if source.suffix in (".ipynb", ".md"):
                 content = _LINK_TO_SOURCES.sub(_as_plain_text, content.decode()).encode()
-            is_written[folder / source.name] = _write_if_new(folder / source.name, content)
+            copy = folder / source.relative_to(examples)
+            copy.parent.mkdir(parents=True, exist_ok=True)
+            is_written[copy] = _write_if_new(copy, content)
     return is_written
 
 

@@ -1,5 +1,5 @@
 """Runs notebooks in IPython's own shell, as a kernel would, without one: `python -m tests.docs.notebook notebooks/02_testing.ipynb` keeps
-what is shown now. The tests compare it, but for cells with the tag "varies".
+what is shown now, and prints the CPU time of the slowest cell. The tests compare the outputs, but for cells with the tag "varies".
 """
 
 from __future__ import annotations
@@ -12,8 +12,11 @@ import os
 import re
 import subprocess
 import sys
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any, TypeAlias
+
+import psutil
 
 ROOT = Path(__file__).parents[2]
 
@@ -21,10 +24,16 @@ Output: TypeAlias = dict[str, Any]
 """What a cell shows, in the form of nbformat 4."""
 
 
-def outputs_of(path: Path) -> list[list[Output]]:
-    """What the code cells of a notebook show, run by a new Python."""
-    command = [sys.executable, "-m", "tests.docs.notebook", "--show", str(path)]
-    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, encoding="utf-8", timeout=300)
+def outputs_of(path: Path, then: Sequence[str] = ()) -> list[list[Output]]:
+    """What the code cells of a notebook show, run by a new Python. `then` has the sources of further cells."""
+    return [outputs for outputs, _ in _run_in_new_python(path, then)]
+
+
+def _run_in_new_python(path: Path, then: Sequence[str] = ()) -> list[tuple[list[Output], float]]:
+    """Return the outputs and the CPU seconds of each cell."""
+    sources = [*("".join(cell["source"]) for cell in code_cells(path)), *then]
+    command = [sys.executable, "-m", "tests.docs.notebook", "--show", str(path.parent)]
+    done = subprocess.run(command, input=json.dumps(sources), cwd=ROOT, capture_output=True, text=True, encoding="utf-8", timeout=300)
     assert done.returncode == 0, done.stderr
     return json.loads(done.stdout)  # type: ignore[no-any-return]
 
@@ -67,8 +76,8 @@ class _Cell:
         return found
 
 
-def _run(path: Path) -> list[list[Output]]:
-    """Run a notebook in this process."""
+def _run(folder: Path, sources: list[str]) -> Iterator[tuple[list[Output], float]]:
+    """Run cells in this process, and yield the outputs and the CPU seconds of each."""
     from IPython.core.compilerop import CachingCompiler
     from IPython.core.displayhook import DisplayHook
     from IPython.core.displaypub import DisplayPublisher
@@ -106,13 +115,23 @@ def _run(path: Path) -> list[list[Output]]:
         def _showtraceback(self, etype: type[BaseException], evalue: BaseException, stb: list[str]) -> None:
             shown.show({"ename": etype.__name__, "evalue": str(evalue), "output_type": "error", "traceback": _short(stb)})
 
-    os.chdir(path.parent)
-    shell, found = Shell.instance(displayhook_class=Results, display_pub_class=Displays), []
-    for cell in code_cells(path):
+    os.chdir(folder)
+    sys.path.insert(0, "")  # A kernel imports from the notebook's folder.
+    shell = Shell.instance(displayhook_class=Results, display_pub_class=Displays)
+    for source in sources:
+        before_s = _cpu_s()
         with contextlib.redirect_stdout(shown.printed):
-            shell.run_cell("".join(cell["source"]), store_history=True)
-        found.append(shown.end())
-    return found
+            shell.run_cell(source, store_history=True)
+        yield shown.end(), _cpu_s() - before_s
+
+
+def _cpu_s() -> float:
+    """Return the CPU time of this process and of its descendants, whether they still run or have been waited for."""
+    total_s = sum(os.times()[:4])
+    for child in psutil.Process().children(recursive=True):
+        with contextlib.suppress(psutil.Error):  # It has just ended.
+            total_s += sum(child.cpu_times()[:4])
+    return total_s
 
 
 def _data(kinds: dict[str, Any]) -> dict[str, Any]:
@@ -130,19 +149,21 @@ def _short(traceback: list[str]) -> list[str]:
 
 
 def main() -> None:
-    """Run the notebooks named, and keep what they show; with --show print it instead, as JSON."""
+    """Run the notebooks named, and keep what they show. `--show FOLDER` reads cells and prints their outputs, both as JSON."""
     if sys.argv[1] == "--show":
         gc.set_threshold(100_000)  # Most objects are parts of programs, which stay until the end.
-        print(json.dumps(_run(Path(sys.argv[2]))))
+        print(json.dumps(list(_run(Path(sys.argv[2]), json.load(sys.stdin)))))
         gc.freeze()  # At the exit, IPython and Python would scan all objects several times.
         return
     for path in map(Path, sys.argv[1:]):
         notebook = json.loads(path.read_text(encoding="utf-8"))
         cells = [cell for cell in notebook["cells"] if cell["cell_type"] == "code"]
-        for number, (cell, outputs) in enumerate(zip(cells, outputs_of(path.absolute()), strict=True), 1):
+        shown, cpu_s = zip(*_run_in_new_python(path.absolute()), strict=True)
+        for number, (cell, outputs) in enumerate(zip(cells, shown, strict=True), 1):
             cell |= {"execution_count": number, "outputs": outputs}
         text = json.dumps(notebook, indent=1, ensure_ascii=False, sort_keys=True) + "\n"
         path.write_text(text.replace(f" at {ROOT}/", " at "), encoding="utf-8")  # Tooltips say where a rule is in this checkout.
+        print(f"{path.name}: {sum(cpu_s):.1f} s of CPU; the slowest cell, [{cpu_s.index(max(cpu_s)) + 1}], takes {max(cpu_s):.1f} s")
 
 
 if __name__ == "__main__":

@@ -12,11 +12,18 @@ from bloompy.tools.commands import main
 SOURCES = Path(__file__).parents[2] / "notebooks"
 
 
+def files_in(folder: Path) -> set[Path]:
+    """Return the relative paths of all files, except those in caches."""
+    paths = (path.relative_to(folder) for path in folder.rglob("*") if path.is_file())
+    return {path for path in paths if not any(part.startswith((".", "__pycache__")) for part in path.parts)}
+
+
 def test_the_copies_have_the_same_code_and_no_dead_links(tmp_path: Path) -> None:
     folder = tmp_path / "new" / "my books"
     result = CliRunner().invoke(main, ["tour", "--notebooks", str(folder)])
     assert f"jupyter lab '{folder}'" in result.output
-    assert sorted(path.name for path in folder.iterdir()) == sorted(path.name for path in SOURCES.iterdir() if path.is_file())
+    assert files_in(folder) == files_in(SOURCES)
+    assert "](../" not in (folder / "README.md").read_text(encoding="utf-8")
     for path in folder.glob("*.ipynb"):
         copied, original = (json.loads(file.read_bytes())["cells"] for file in (path, SOURCES / path.name))
         assert [cell for cell in copied if cell["cell_type"] == "code"] == [cell for cell in original if cell["cell_type"] == "code"]

@@ -9,6 +9,7 @@ import pytest
 
 from bloompy import Bloom, table
 from tests.docs.notebook import Output, code_cells, outputs_of
+from tests.notebook.answers.answer import answers_for
 
 NOTEBOOKS = sorted((Path(__file__).parents[2] / "notebooks").glob("*.ipynb"))
 
@@ -32,11 +33,29 @@ def test_a_handle_shows_its_first_rows_and_no_html_of_theirs() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("path", [pytest.param(path, id=path.name, marks=[pytest.mark.slow] * (number > 0)) for number, path in enumerate(NOTEBOOKS)])
 def test_the_notebook_runs_and_shows_what_it_says(path: Path) -> None:
-    for cell, outputs in zip(code_cells(path), outputs_of(path), strict=True):
+    answers = answers_for(path)
+    # The answers run in the same shell, because they need the notebook's classes.
+    shown = iter(outputs_of(path, then=[source for answer in answers.values() for source in (answer.wrong, answer.solution)]))
+    for cell in code_cells(path):
+        outputs = next(shown)
+        if "exercise" in cell["metadata"].get("tags", ()):
+            assert text_of(outputs)[-1].startswith("Not solved yet.")
         if "varies" in cell["metadata"].get("tags", ()):  # it shows times, or what there was at some time
             assert not [one for one in outputs if one["output_type"] == "error"]
         else:
             assert text_of(outputs) == text_of(cell["outputs"])
+    for check, answer in answers.items():
+        on_wrong = text_of(next(shown))[-1]
+        on_solution = text_of(next(shown))[-1]
+        assert on_wrong.startswith("Not solved yet."), f"{check}: {on_wrong}"
+        assert answer.reported in on_wrong, f"{check}: {on_wrong}"
+        assert on_solution == "Solved.", f"{check}: {on_solution}"
+
+
+@pytest.mark.parametrize("path", NOTEBOOKS, ids=lambda path: path.name)
+def test_a_lesson_has_exercises_and_a_place_in_the_course(path: Path) -> None:
+    assert len(answers_for(path)) in (2, 3)
+    assert f"]({path.name})" in path.with_name("README.md").read_text(encoding="utf-8")
 
 
 def test_run_all_goes_on_after_a_cell_that_fails_on_purpose() -> None:

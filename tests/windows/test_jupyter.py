@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from bloompy.notebook.example_notebooks import copy_notebooks
 from tests.docs.notebook import code_cells
 from tests.notebook import test_notebooks
 
@@ -20,6 +21,7 @@ def test_a_notebook_shows_the_same(path: Path) -> None:
 def test_the_first_notebook_runs_in_a_kernel(tmp_path: Path) -> None:
     from jupyter_client.manager import run_kernel
 
+    copy_notebooks(tmp_path)
     with run_kernel(startup_timeout=600, cwd=str(tmp_path)) as kernel:
         for cell in code_cells(test_notebooks.NOTEBOOKS[0]):
             reply = kernel.execute("".join(cell["source"]), stop_on_error=False, reply=True, timeout=600)["content"]

@@ -1,0 +1,1 @@
+"""The checks of the exercises, in one module for each notebook. They contain no solutions."""
