@@ -48,6 +48,13 @@ class ExtensibleJobTracker(FcfsJobTracker, Supervised, Admission, Lifecycle, Cal
         UsageError: a keyword is malformed, or two classes declare one name differently. Python raises it when you define the class.
     """
 
+    # `help` of a subclass shows these members first.
+    __promised__ = """
+        arrival arrival_value job job_value late_input_writer active finished job_end over retired attempt live progress attempt_end
+        ended tracker idle client_call rejection postponed priority_of barred barred_for second_attempt job_to_kill attempt_to_kill
+        call_result call_error
+    """
+
     __kind__ = "JobTracker"
     __requests__ = REQUESTS | EXTENSION_REQUESTS
     __admission__ = evolve(FcfsJobTracker.__admission__, channels=tuple(__requests__))

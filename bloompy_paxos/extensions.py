@@ -16,6 +16,7 @@ from typing import Any, NamedTuple, TypeVar, cast
 import attrs
 
 from bloompy import Bloom
+from bloompy.base.computed_docs import written_doc
 from bloompy.ir.nodes import Clause, Condition, Const, Exists, Field, Member, Program, Python, RowVariable, Rule, Scan
 from bloompy.lang.rule_decorators import RuleMethod
 from bloompy.program.class_cache import cached_per_class
@@ -54,7 +55,12 @@ def _combined(program: type[Bloom], shape: type[Bloom]) -> type:
 
 def _namespace(program: type, recipe: tuple[Any, ...]) -> dict[str, Any]:
     """Return the attributes of a generated class that passes for `program`. `recipe` has the function that makes it, and its arguments."""
-    return {"__module__": program.__module__, "__qualname__": program.__qualname__, "__doc__": program.__doc__, "__generated__": recipe}
+    return {
+        "__module__": program.__module__,
+        "__qualname__": program.__qualname__,
+        "__doc__": written_doc(program),
+        "__generated__": recipe,
+    }
 
 
 def deployed(cls: type[P]) -> type[P]:

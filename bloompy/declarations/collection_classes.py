@@ -16,6 +16,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar, TypeVarTuple, cast, overload
 
+from bloompy.base.computed_docs import inherit_computed_doc
 from bloompy.base.human_readable_text import counted
 from bloompy.base.source_span import Span
 from bloompy.base.stable_repr import stable_repr
@@ -94,6 +95,10 @@ class Collection(Generic[R, *Ts]):
         self._host: CollectionHost | None = None
         # A `Flow` with `records=True` sets this flag. The collection can then have several equal rows, so a key is not unique.
         self._records = False
+
+    def __init_subclass__(cls) -> None:
+        super().__init_subclass__()
+        inherit_computed_doc(cls, Collection)  # See `bloompy/program/help_texts.py`.
 
     def __set_name__(self, owner: type, name: str) -> None:
         # If a class body assigns the same declaration to a second name, the first name stays.

@@ -9,6 +9,7 @@ from typing import Any, TypeVar, cast
 
 from attrs import frozen
 
+from bloompy.base.computed_docs import written_doc
 from bloompy.errors import UsageError
 from bloompy.program import Bloom
 
@@ -69,6 +70,6 @@ def group_class(prefix: str, base: type[P], shape: GroupShape, stage: Any, body:
     """Return a subclass with this shape, one more stage, and these attributes. It belongs to the module that called our caller."""
     module = sys._getframe(2).f_globals.get("__name__", "__main__")
     name = f"{prefix}{base.__name__}"
-    attributes = {"__module__": module, "__qualname__": name, "__doc__": base.__doc__, "__group__": shape, **body}
+    attributes = {"__module__": module, "__qualname__": name, "__doc__": written_doc(base), "__group__": shape, **body}
     attributes["__kind__"] = getattr(base, "__kind__", shape.program.__name__)
     return cast(type[P], types.new_class(name, (base,), {"stages": [stage]}, lambda namespace: namespace.update(attributes)))

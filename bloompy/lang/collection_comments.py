@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 from itertools import takewhile
 
 from bloompy.base.markup.value_format import cut, one_line
+from bloompy.base.source_span import Span
 from bloompy.ir.program import Collection
 from bloompy.lang.source_lookup import lines_of
 
@@ -22,12 +23,16 @@ def comment_of(collection: Collection) -> str:
 
     Return "" if there is none, or if the source is not available.
     """
-    span = collection.span
+    return comment_at(collection.span, collection.name)
+
+
+def comment_at(span: Span, full_name: str) -> str:
+    """Do the same as `comment_of`, given the place and the name of a declaration."""
     lines = lines_of(span.file) if span.line else []
     if not 0 < span.line <= span.end_line <= len(lines):
         return ""
     # A generated collection has the span of something else. And the file may have been edited since Python has read it.
-    name = collection.name.rpartition(".")[2]
+    name = full_name.rpartition(".")[2]
     if not re.match(rf"\s*{re.escape(name)}\s*[:=]", lines[span.line - 1]):
         return ""
     behind = lines[span.end_line - 1].encode()[span.end_column :].decode(errors="replace")

@@ -19,6 +19,8 @@ from collections.abc import Callable, Iterable
 from numbers import Real
 from typing import TYPE_CHECKING, Any, ClassVar, TypeAlias
 
+from attrs import evolve
+
 from bloompy.analysis.kept_templates import check_keeps_no_template
 from bloompy.analysis.on_demand_views import check_readers
 from bloompy.analysis.transient_collections import check_soft
@@ -54,6 +56,7 @@ from bloompy.program.class_body import (
     reserved_names,
 )
 from bloompy.program.flow_declarations import named_collections
+from bloompy.program.help_texts import add_help_to_collections, add_help_to_subclass
 from bloompy.program.impure_rules import warn_if_impure
 from bloompy.program.inheritance import DECLARATIONS, Declaration, check_mixins, merge_declarations
 from bloompy.program.instance_setup import ModuleHandle as ModuleHandle
@@ -87,6 +90,9 @@ def _catalog_of(program: nodes.Program) -> Relations:
 
 # `Program.catalog` needs this function. We install it from here, because importing it in `bloompy.ir` would create an import cycle.
 nodes.Program.catalog_of = _catalog_of
+
+# Likewise, `bloompy.declarations` cannot import the code that reads comments.
+add_help_to_collections()
 
 
 class Bloom:
@@ -187,6 +193,7 @@ class Bloom:
         except RuleError as error:
             # The error already points to the user's line. The frames of the compiler would only distract from it.
             raise error.with_traceback(None) from None
+        add_help_to_subclass(cls)
 
     @classmethod
     def _compile(cls) -> None:
@@ -363,7 +370,9 @@ class Bloom:
         with self._machine.lock:
             return explain(self._machine.evaluator.internals(), part)
 
-    def why(self, what: Any, row: Any = None, *, tick: int | None = None, limit: int | None = None, made: bool = False) -> Why:
+    def why(
+        self, what: Any, row: Any = None, *, tick: int | None = None, limit: int | None = None, made: bool = False, unfold: bool = False
+    ) -> Why:
         """Explain why a row exists, or existed. The answer shows which rules derived the row from which other rows, back through all ticks.
 
         The program must have been made with `provenance=True`. Name the row by its key, `p.why("best", ("a", "c"))`, or give the whole row,
@@ -375,6 +384,7 @@ class Bloom:
             tick: explain the row as it was at the end of this tick. The default is the last tick in which the row existed.
             limit: follow at most this many rows. The default is 1,000.
             made: also show generated rules and messages. bloompy generates them from each rule that spans several nodes.
+            unfold: show all steps. By default, a chain through bloompy's own classes is one line, and so are a table's earlier values.
 
         Returns:
             a tree that you can print, or display in a notebook.
@@ -389,9 +399,9 @@ class Bloom:
             prover = why_graph_builder.prover_of(machine)
             collection, row_or_key = why_graph_builder.resolve_question(machine, what, row)
             max_rows = why_graph_builder.DEFAULT_FACT_LIMIT if limit is None else limit
-            return why_graph_builder.why(prover, collection, row_or_key, tick, max_rows, made)
+            return evolve(why_graph_builder.why(prover, collection, row_or_key, tick, max_rows, made), unfold=unfold)
 
-    def why_not(self, what: Any, row: Any = None, *, tick: int | None = None) -> WhyNot:
+    def why_not(self, what: Any, row: Any = None, *, tick: int | None = None, unfold: bool = False) -> WhyNot:
         """Explain why a row is missing. For each rule that could derive the row, show which missing row or false condition prevented that.
 
         The program must have been made with `provenance=True`.
@@ -400,6 +410,7 @@ class Bloom:
             what: the full name of a collection, or a row that you read from one.
             row: the row, or its key. Write `...` for a value that does not matter.
             tick: explain why the row was missing at the end of this tick. By default, the last tick.
+            unfold: show all steps, as for `why`.
 
         Returns:
             an answer that you can print. It begins with the rule that came closest to deriving the row.
@@ -414,7 +425,7 @@ class Bloom:
         with machine.lock, why_graph_builder.forgetting_if_interrupted(machine):
             prover = why_graph_builder.prover_of(machine)
             collection, row_or_key = why_graph_builder.resolve_question(machine, what, row)
-            return explain_absence(prover, collection, row_or_key, tick)
+            return evolve(explain_absence(prover, collection, row_or_key, tick), unfold=unfold)
 
     @classmethod
     def dataflow(cls) -> Dataflow:
@@ -447,7 +458,7 @@ class Bloom:
         """Return an HTML table for each collection that has rows. Notebooks call this method."""
         from bloompy.program.collection_overview import overview_of
 
-        return overview_of(repr(self).strip("<>"), vars(self)).html()
+        return overview_of(repr(self).strip("<>"), vars(self), cls=type(self)).html()
 
 
 RESERVED = reserved_names(Bloom)

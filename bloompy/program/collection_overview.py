@@ -5,17 +5,21 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from attrs import evolve
+
 from bloompy.base.markup.overview import Excerpt, Overview
 from bloompy.declarations import Collection
 from bloompy.errors import NodeStopped, UsageError
+from bloompy.program.help_texts import promised_names, span_of
 from bloompy.program.instance_setup import ModuleHandle
 from bloompy.user_code.ownership import is_users_file
 
 
-def overview_of(title: str, attributes: Mapping[str, Any], remark: str = "") -> Overview:
-    """Return the overview of the collections among some attributes, and of those in their modules."""
+def overview_of(title: str, attributes: Mapping[str, Any], remark: str = "", cls: type = object) -> Overview:
+    """Return the overview of the collections among some attributes, and of those in their modules. `cls` is their program."""
+    promised = promised_names(cls)
     excerpts = []
-    for handle in sorted(_handles_in(attributes), key=_rank):
+    for handle in sorted(_handles_in(attributes), key=lambda handle: _rank(handle, promised)):
         try:
             rows = list(handle)
         except NodeStopped as error:
@@ -25,7 +29,10 @@ def overview_of(title: str, attributes: Mapping[str, Any], remark: str = "") -> 
         if rows or handle._name != "dead_letter":
             kind = handle.lattice.__name__ if handle.lattice else handle._kind
             columns = handle.schema.names[: handle.schema.shown]
-            excerpts.append(Excerpt.of(handle._name, f"durable {kind}" if handle.durable else kind, columns, rows))
+            excerpt = Excerpt.of(handle._name, f"durable {kind}" if handle.durable else kind, columns, rows)
+            # Otherwise the server's rows would hide what its subclass adds.
+            is_added_table = bool(promised) and handle._kind == "table" and is_users_file(span_of(handle).file)
+            excerpts.append(evolve(excerpt, is_always_shown=is_added_table))
     return Overview(title, excerpts, remark)
 
 
@@ -37,7 +44,7 @@ def _handles_in(attributes: Mapping[str, Any], is_module: bool = False) -> Itera
             yield value
 
 
-def _rank(handle: Collection[Any]) -> tuple[bool, ...]:
-    """Return a sort key: the user's collections before ours, tables before the rest, the program's own before those of modules."""
-    span = vars(handle).get("_span") or handle.span  # See `Collection.bind`.
-    return not is_users_file(span.file), handle._kind != "table", "." in handle._name, not handle.durable
+def _rank(handle: Collection[Any], promised: list[str]) -> tuple[bool, ...]:
+    """Return a sort key: the user's collections, then the promised ones. Tables come before the rest, and modules last."""
+    is_ours = not is_users_file(span_of(handle).file)
+    return is_ours, handle._name not in promised, handle._kind != "table", "." in handle._name, not handle.durable

@@ -338,7 +338,7 @@ class SimNode:
         from bloompy.program.collection_overview import overview_of
 
         remark = "" if self.up else "These were its last rows before it went down. Only durable rows can survive."
-        return overview_of(repr(self).strip("<>"), self._program_attributes(), remark)
+        return overview_of(repr(self).strip("<>"), self._program_attributes(), remark, type(self.program))
 
     def _program_attributes(self) -> Mapping[str, Any]:
         """Return the collections, modules and params that the node has as attributes, even while it is down."""

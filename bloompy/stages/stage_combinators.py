@@ -6,6 +6,7 @@ import types
 from functools import wraps
 from typing import TypeVar
 
+from bloompy.base.computed_docs import written_doc
 from bloompy.errors import StageError, UsageError
 from bloompy.ir.nodes import Program
 from bloompy.stages.pipeline import AnyStage, Staging, as_function, name_of
@@ -43,7 +44,7 @@ def staged(program: type[T], *stages: AnyStage) -> type[T]:
     name = "_".join([program.__name__, *map(name_of, stages)])
 
     def fill_namespace(namespace: dict[str, object]) -> None:
-        namespace |= {"__module__": program.__module__, "__qualname__": f"staged.<locals>.{name}", "__doc__": program.__doc__}
+        namespace |= {"__module__": program.__module__, "__qualname__": f"staged.<locals>.{name}", "__doc__": written_doc(program)}
 
     return types.new_class(name, (program,), {"stages": stages}, fill_namespace)
 

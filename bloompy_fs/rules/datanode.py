@@ -50,6 +50,8 @@ class DataNode(Reporting, PipelineMessages):
     `to_measure` with `measured`, and `to_recover` with `recovered`.
     """
 
+    __promised__ = "node host rack local usage namenode beat order"  # for `help`
+
     # `bloompy ui` lists a subclass among the DataNodes, too.
     __kind__ = "DataNode"
 

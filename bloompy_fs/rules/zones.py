@@ -37,6 +37,8 @@ class ZonedNameNode(NameNode):
                 self.confined <= ((p.fid, "europe") for p in self.fqpath if p.path == "/customers")
     """
 
+    __promised__ = "zone confined barred_node roomy"  # for `help`
+
     # This DataNode belongs to the zone with this name. A subclass fills this scratch.
     zone = scratch("name, node")
     # The chunks of this file, or of all files below this directory, must lie in this zone. A subclass fills this scratch.

@@ -95,6 +95,8 @@ class ExtensibleStore(ReplicatedKeyValueStore, stages=[with_reply_codes, with_sh
         ParameterError: if `batch_commands` is not 1.
     """
 
+    __promised__ = "stored to_put to_delete rejected changed to_propose"  # for `help`
+
     # The maximum number of commands in a slot that the rules of a subclass can see.
     batch_commands = param(1)
     # The rows of these scratches are changes of the state.

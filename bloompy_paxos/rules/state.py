@@ -82,6 +82,8 @@ class ReplicatedState(Snapshots, CommandClasses, Service, state=("answered", "se
         sweep_s: how often the leader looks for idle clients.
     """
 
+    __promised__ = "command query result fits"  # for `help`
+
     __server_protocol__ = REPLICATED_STATE
     __leader__ = "log.leader"
     __leading__ = "log.leading"

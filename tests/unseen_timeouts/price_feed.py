@@ -41,7 +41,7 @@ class Ticker(Messages):
     @rule
     def apply_first(self):
         for b in self.buffer:
-            if not any(other.seq < b.seq for other in self.buffer):
+            if not any(other.seq < b.seq for other in self.buffer):  # noqa: SIM102  # One condition would be hard to read.
                 if b.seq <= self.shown.seq + 1 or (self.poll and self.now * 1000 - b.arrived_ms >= GAP_TIMEOUT_MS):
                     self.shown <+- (b.seq, b.price)
                     self.applied <+ (b.seq,)

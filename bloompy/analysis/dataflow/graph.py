@@ -19,6 +19,7 @@ from bloompy.analysis.dataflow.graph_types import DataflowEdge, DataflowGraph, D
 from bloompy.analysis.dataflow.statements import compiled_statements, merged_arrows, vertex_of, written_side, written_statements
 from bloompy.analysis.generated_collections import SourceProgram
 from bloompy.analysis.order import Point, order
+from bloompy.base.computed_docs import written_doc
 from bloompy.base.markup import svg
 from bloompy.base.markup.html_markup import scrollable
 from bloompy.errors import UsageError
@@ -56,7 +57,7 @@ class Dataflow(DataflowGraph):
         statements = list(compiled_statements(program, vertices, marked))
         arrows = merged_arrows(statements)
         drawn = tuple(_drawn_vertices(program, vertices.values(), _ends(arrows)))
-        summaries = {base.__name__: _first_sentence(base.__doc__ or "") for base in classes}
+        summaries = {base.__name__: _first_sentence(written_doc(base) or "") for base in classes}
         return cls(program.name, drawn, arrows, written_statements(statements), summaries)
 
     def part(self, name: str | type) -> Dataflow:

@@ -32,6 +32,7 @@ class Excerpt:
         columns: the names of the columns, or none if they are unknown.
         rows: each row with its sign: "+" if it was inserted, "-" if it was deleted, and otherwise "".
         total: how many rows there are, including those that are left out.
+        is_always_shown: whether to show the columns even if there are no rows.
     """
 
     name: str
@@ -39,6 +40,7 @@ class Excerpt:
     columns: Sequence[str]
     rows: Sequence[tuple[str, tuple[Any, ...]]]
     total: int
+    is_always_shown: bool = False
 
     @classmethod
     def of(cls, name: str, note: str, columns: Sequence[str], rows: Sequence[Any]) -> Excerpt:
@@ -105,11 +107,12 @@ class Overview:
 
     def _with_rows(self) -> tuple[list[Excerpt], list[Excerpt]]:
         """Return the excerpts that have rows: those to show at once, and the others."""
-        filled = [excerpt for excerpt in self.excerpts if excerpt.total]
+        filled = [excerpt for excerpt in self.excerpts if excerpt.total or excerpt.is_always_shown]
         return filled[:_OPEN_TABLES], filled[_OPEN_TABLES:]
 
     def _empty_names(self) -> str:
-        return _listed("empty", [excerpt.name for excerpt in self.excerpts if not excerpt.total], _NAMED_EMPTY)
+        names = [excerpt.name for excerpt in self.excerpts if not excerpt.total and not excerpt.is_always_shown]
+        return _listed("empty", names, _NAMED_EMPTY)
 
 
 def _first_rows(sign: str, rows: Sequence[Any], count: int) -> list[tuple[str, tuple[Any, ...]]]:

@@ -56,6 +56,8 @@ class SharingNameNode(KeptFiles, KeptQuotas):
                 self.keep_as <= (row(s, target=f"{s.path}@{s.index}") for s in self.to_snapshot)
     """
 
+    __promised__ = "endangered keep_as remove_too kept_file"  # for `help`
+
     # The target of a kept file, and the other files of a chunk, could lie in another partition.
     NEEDS_ALL_FILES = True
 
