@@ -16,6 +16,7 @@ from bloompy.sim.node import SimNode
 from bloompy_paxos.command_classes import classes_of
 from bloompy_paxos.errors import RequestRefused
 from bloompy_paxos.kvs import ReplicatedKeyValueStore
+from bloompy_paxos.picture_filter import bookkeeping, without_idle_heartbeats
 from bloompy_paxos.protocol import Service
 from bloompy_paxos.request_history import RequestHistory
 from bloompy_paxos.value_boxes import Boxes
@@ -23,8 +24,6 @@ from bloompy_paxos.value_boxes import Boxes
 _REPLY_TIMEOUT_S = 0.5
 _STALE_PATIENCE_S = 2.0
 """A stale read prefers the leader, which has the newest state. It waits at most this long for an election."""
-_HEARTBEATS = ("log.heartbeat", "log.alive", "log.following", "log.peer", "log.unrest", "log.candidacy", "log._progress")
-"""The channels of heartbeats, and the tables that time them."""
 
 
 class SimulatedGroup:
@@ -134,15 +133,19 @@ class SimulatedGroup:
         return self._recorder.history()
 
     def picture(self, limit: int = 60, **options: Any) -> SpaceTime:
-        """Draw what happened since the last picture, without heartbeats and their timeouts. `without=()` shows those too.
+        """Draw what happened since the last picture.
+
+        The picture leaves out the tables of sessions and timeouts. It shows a heartbeat only if that confirms a read, or brings news.
+        `without=()` shows everything.
 
         Args:
             limit: the maximum number of moments in time to show.
             options: `fold`, `role`, `width` and the other options of `SpaceTime`.
         """
         trace = self.sim.trace
-        options = {"programs": trace.programs, "partitions": trace.partitions, "without": _HEARTBEATS} | options
-        picture = SpaceTime(trace.events[self._pictured :], earlier=trace.events[: self._pictured], limit=limit, **options)
+        events = trace.events[self._pictured :] if "without" in options else without_idle_heartbeats(trace, self._pictured)
+        options = {"programs": trace.programs, "partitions": trace.partitions, "without": bookkeeping(trace)} | options
+        picture = SpaceTime(events, earlier=trace.events[: self._pictured], limit=limit, **options)
         self._pictured = len(trace)
         return picture
 

@@ -65,6 +65,14 @@ def print_as_text(result: object, printer: Any, cycle: bool) -> None:
     printer.text(str(result))
 
 
+def html_if_long(result: object) -> str | None:
+    """Return `str(result)` in a box that scrolls, or None if the text is short. A class without HTML uses this as its `_repr_html_`."""
+    from bloompy.base.markup import height_limit, html_markup, result_cards  # Only notebooks need these imports.
+
+    lines = str(result).splitlines()
+    return html_markup.framed(result_cards.text_block(lines)) if height_limit.is_too_high(lines) else None
+
+
 def print_overview(result: Any, printer: Any, cycle: bool) -> None:
     """Let IPython show the text of `result._overview()`. Use it like `print_as_text`. An item of a list or dict keeps its short `repr`."""
     is_item = len(printer.stack) > 1

@@ -10,6 +10,9 @@ from bloompy.base.markup.row_layout import in_order
 from bloompy.errors import UsageError
 from bloompy.schema import Column, PlainRow
 
+_EXACT_IN_FLOAT = 2**53
+"""A float holds every integer up to this one."""
+
 
 def data_frame_of(columns: Sequence[Column], rows: Sequence[PlainRow]) -> Any:
     """Return a `pandas.DataFrame` with these columns and the sorted rows. Raise UsageError if pandas is not installed."""
@@ -23,6 +26,10 @@ def ordered_data_frame(columns: Sequence[Column], rows: Sequence[PlainRow]) -> A
     except ImportError:
         raise UsageError("to_pandas() needs pandas, which is not installed", hint="pip install pandas") from None
     frame = pandas.DataFrame(rows, columns=[column.name for column in columns])
+    for position, values in enumerate(zip(*rows, strict=True)):
+        # Beside None or a float, pandas turns integers into floats, which would round the large ones.
+        if frame.dtypes.iloc[position].kind in "fc" and any(isinstance(value, int) and abs(value) > _EXACT_IN_FLOAT for value in values):
+            frame.isetitem(position, pandas.Series(values, dtype=object))
     if rows:
         return frame
     # Without values, pandas cannot infer the types.

@@ -14,7 +14,7 @@ from itertools import pairwise
 from typing import Any, NamedTuple
 
 from bloompy.base.human_readable_text import counted, printable
-from bloompy.base.notebook_cells import cell_name, ipython_shell, place_text, shows_html
+from bloompy.base.notebook_cells import cell_name, html_if_long, ipython_shell, place_text, shows_html
 from bloompy.base.our_packages import OUR_PACKAGES
 from bloompy.errors.base import BloomError, RuleError
 from bloompy.errors.rule_notes import rule_lines, rule_note
@@ -31,6 +31,10 @@ _PLUMBING = ("IPython", "anyio", "uvloop")
 
 _MAX_FRAMES = 3
 """A short traceback has at most this many frames: the outermost one, and the innermost ones."""
+
+_START_LINES = 12
+_START_CHARACTERS = 300
+"""A very long error shows only this many lines, of this length. Its whole text follows in a box that scrolls."""
 
 
 class _Picture(NamedTuple):
@@ -104,15 +108,25 @@ def _show_short(shell: Any, error: BaseException) -> None:
     # `%tb` and `%debug` read these.
     vars(sys).update(last_type=type(error), last_value=error, last_exc=error, last_traceback=error.__traceback__)
     picture: _Picture | None = vars(error).get(_PICTURE) if shows_html() else None
-    lines = _lines(error, picture.replaces if picture else ())
+    lines = list(_lines(error, picture.replaces if picture else ()))
+    whole_text = "\n".join(line.text for line in lines)
+    whole_html = html_if_long(whole_text) if shows_html() else None
+    if whole_html:
+        lines = [*map(_start_of, lines[:_START_LINES]), _Line("… the whole error is below")]
     # Colours are hard to read on the red background that a notebook gives to errors, so we use only bold type.
     has_styles = str(shell.colors).lower() != "nocolor"
     texts = [f"\x1b[1m{line.text}\x1b[0m" if line.is_bold and has_styles else line.text for line in lines]
     shell._showtraceback(type(error), error, ["\n".join(texts)])
+    if whole_html:
+        shell.display_pub.publish({"text/html": whole_html, "text/plain": whole_text})
     if picture is not None:
         shell.display_pub.publish({"text/html": picture.html, "text/plain": "\n".join(picture.replaces).strip()})
     if shell.call_pdb:
         shell.debugger(force=True)
+
+
+def _start_of(line: _Line) -> _Line:
+    return line if len(line.text) <= _START_CHARACTERS else line._replace(text=f"{line.text[:_START_CHARACTERS]}…")
 
 
 def _is_expected(error: BaseException) -> bool:

@@ -9,21 +9,51 @@ from itertools import groupby
 
 from bloompy.base.markup.row_format import RowChange, rounded_text
 from bloompy.base.markup.value_format import cut, display_width, number
+from bloompy.pictures.log_entries import commands_in
 
 _TABLE = re.compile(r"([\w.]+)(?:\(|: [^:]* → )")
 _GAP = re.compile(r",(?!\))")
 _LESSER_GAP = re.compile(r" →|\||\w\(")
 _LINES_OF_A_ROW = 5
+_SHOWN_COMMANDS = 2
+_COMMAND_COLUMNS = 60
 _VALUE_START = 12
 _VALUE_END = 26
 """How many characters of a long value stay, at its start and at its end."""
 
 
 def brief_text(value: object) -> str:
-    """Format a value, and leave out the middle of a long one. Most of the room goes to its end, because that is where a log grows."""
+    """Format a value, and shorten a long one. A log entry keeps its commands, as in `(…, (put, x, 1))`."""
+    if commands := commands_in(value):
+        texts = [cut(rounded_text(command), _COMMAND_COLUMNS) for command in commands[:_SHOWN_COMMANDS]]
+        if others := len(commands) - len(texts):
+            texts.append(number(others, "more command"))
+        return f"(…, {', '.join(texts)})"
     text = rounded_text(value)
     if len(text) <= _VALUE_START + _VALUE_END + 6:
         return text
+    if type(value) is tuple:
+        if entries := [i for i, item in enumerate(value) if _has_entry(item)]:
+            return _with_only(value, entries[-1])
+        # In the entry of any other log, we take the longest tuple that begins with a word for the command.
+        worded = [i for i, item in enumerate(value) if type(item) is tuple and item and isinstance(item[0], str)]
+        if worded and type(value[0]) is not tuple:
+            return _with_only(value, 0, max(worded, key=lambda i: len(rounded_text(value[i]))))
+    return _without_middle(text)
+
+
+def _has_entry(value: object) -> bool:
+    return type(value) is tuple and (bool(commands_in(value)) or any(map(_has_entry, value)))
+
+
+def _with_only(items: tuple[object, ...], *indexes: int) -> str:
+    """Format some items of a tuple, with "…" for each stretch of the others."""
+    texts = (brief_text(item) if i in indexes else "…" for i, item in enumerate(items))
+    return f"({', '.join(text for text, _ in groupby(texts))})"
+
+
+def _without_middle(text: str) -> str:
+    """Leave out the middle of a long value. Most of the room goes to its end, because that is where a log grows."""
     # We cut between items if we can, because half a number would read as another number.
     start = re.sub(r"(?<=, )[^,]*$", "", text[:_VALUE_START])
     end = re.sub(r"^[^,]*(?=, )", "", text[-_VALUE_END:])

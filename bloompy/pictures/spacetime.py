@@ -92,13 +92,13 @@ class SpaceTime:
         """Return the diagram as a complete HTML page."""
         return page(caption, self.svg(), self.summary())
 
-    def text(self, width: int = 110, *, ascii: bool = False, note_lines: int = 6) -> str:
+    def text(self, width: int = 110, *, ascii: bool = False, note_lines: int | None = 6) -> str:
         """Return the diagram as text for a terminal.
 
         Args:
             width: how many columns the text can have.
             ascii: use only ASCII characters.
-            note_lines: how many lines the changed rows of one tick may take.
+            note_lines: how many lines the changed rows of one tick may take. With None, all rows and messages wrap, and none is cut.
         """
         lines = lines_of(self.story, choose(self.story, self._limit or SHOWN_LINES, self._focus, self._selected))
         return TextDiagram(self.story, lines, width, ascii, note_lines).text()

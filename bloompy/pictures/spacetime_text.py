@@ -5,13 +5,16 @@ The vertical line in a node's column is called its lifeline.
 
 from __future__ import annotations
 
+from itertools import zip_longest
 from textwrap import wrap
 
 from attrs import astuple, define, field, frozen
 
+from bloompy.base.markup.row_format import rounded_text
 from bloompy.base.markup.value_format import cut, display_width, one_line
 from bloompy.base.plain_text import PLAIN_FORMS, escaped_for_stdout, plain_text
-from bloompy.pictures.change_notes import change_lines
+from bloompy.pictures.change_notes import brief_text, change_lines, wrapped_row
+from bloompy.pictures.log_entries import commands_in
 from bloompy.pictures.spacetime_model import SHOWN_CHANGES, DiagramModel, MessageArrow
 from bloompy.pictures.spacetime_row_assignment import DiagramLine
 
@@ -56,7 +59,7 @@ class TextDiagram:
         lines: the lines to show.
         width: the maximal width in terminal columns.
         ascii: use only ASCII characters.
-        note_lines: how many lines the changed rows of one tick may take.
+        note_lines: how many lines the changed rows of one tick may take. With None, all rows and messages wrap, and none is cut.
 
     Attributes:
         characters: the characters to draw with.
@@ -69,7 +72,7 @@ class TextDiagram:
     lines: list[DiagramLine]
     width: int
     ascii: bool = False
-    note_lines: int = 1
+    note_lines: int | None = 1
     characters: LineCharacters = field(init=False)
     spacing: int = field(init=False)
     _down: set[str] = field(init=False, factory=set)
@@ -132,37 +135,46 @@ class TextDiagram:
         if line.gap is not None or line.pause_s:
             for node in self.story.lanes:
                 canvas.write(self._x(node), self.characters.gap)
-        if line.arrow is not None:
-            self._arrow(canvas, line)
+        label_start, label_lines = self._arrow(canvas, line) if line.arrow is not None else (0, [])
         if line.moment is not None and line.moment.node:
             self._mark(canvas, line)
         start = self._x(self.story.lanes[-1]) + 4 if self.story.lanes else _TIME_COLUMNS
         drawn = []
-        for note in self._wrapped_note(line, max(self.width - start, 8)):
+        for label, note in zip_longest(["", *label_lines], self._wrapped_note(line, max(self.width - start, 8)), fillvalue=""):
+            canvas.write(label_start, label)
             canvas.write(start, note)
             drawn.append(str(canvas))
             canvas = self._lifelines()
         return drawn
 
     def _wrapped_note(self, line: DiagramLine, columns: int) -> list[str]:
-        """Return a line's note as one or more lines of text. Only the changes of a tick take several."""
+        """Return a line's note as one or more lines of text."""
         note = self._note(line)
-        changes = [change.text() for change in line.changes]
+        changes = [change.text(_value_text) for change in line.changes]
         fits = display_width(note) <= columns and len(changes) <= SHOWN_CHANGES
+        if self.note_lines is None:
+            if not changes:
+                return wrap(note, columns)
+            return [part for change in changes for part in self._fitted(self._encodable(change), columns)]
         if fits or not changes or self.note_lines < 2:
             return [cut(note, columns)]
         return change_lines([self._encodable(change) for change in changes], columns, self.note_lines)
 
-    def _arrow(self, canvas: _TerminalLine, line: DiagramLine) -> None:
-        """Draw a line's arrow horizontally, with its label next to the receiver."""
+    def _fitted(self, text: str, columns: int) -> list[str]:
+        """Return a text cut to one line, or wrapped if nothing may be cut."""
+        return wrapped_row(text, columns, len(text) if self.note_lines is None else 1)
+
+    def _arrow(self, canvas: _TerminalLine, line: DiagramLine) -> tuple[int, list[str]]:
+        """Draw a line's arrow horizontally, with its label next to the receiver. Return the label's column, and its further lines."""
         arrow = line.arrow
         assert arrow is not None
         begin = self._x(arrow.source)
         end = self._x(arrow.target)
         label = self._encodable(self._label(arrow))
         if begin == end:
-            canvas.write(begin + 2, cut(f"{self.characters.left}{self.characters.dash} {label}", self.spacing - 3))
-            return
+            shown, *rest = self._fitted(f"{self.characters.left}{self.characters.dash} {label}", self.spacing - 3)
+            canvas.write(begin + 2, shown)
+            return begin + 2, rest
         toward = 1 if end > begin else -1
         stop = end - toward * (3 if arrow.fate in ("lost", "under way", "held") else 1)
         # A tick's number extends to the right of the lifeline, so an arrow from the right must stop before the number.
@@ -178,10 +190,11 @@ class TextDiagram:
             "arrived": self.characters.right if toward > 0 else self.characters.left,
         }
         canvas.write(stop, tip.get(arrow.fate, self.characters.more))
-        shown = cut(label, self.spacing - _ARROW_COLUMNS)
-        free = self.spacing - 5 - display_width(shown) - 2  # dashes that stay on both sides
+        shown, *rest = self._fitted(label, self.spacing - _ARROW_COLUMNS)
+        free = self.spacing - 5 - max(map(display_width, [shown, *rest])) - 2  # dashes that stay on both sides
         left = end - self.spacing + 2 if toward > 0 else max(end + 4, stop + 2)
         canvas.write(left + free // 2, f" {shown} ")
+        return left + free // 2 + 1, rest
 
     def _label(self, arrow: MessageArrow) -> str:
         """Return a message's label.
@@ -228,7 +241,8 @@ class TextDiagram:
 
     def _list(self) -> list[str]:
         """Return the diagram as a list of events, without lifelines."""
-        return [cut(self._encodable(entry), self.width) for line in self.lines for entry in self._list_entries(line)]
+        entries = [self._encodable(entry) for line in self.lines for entry in self._list_entries(line)]
+        return [part for entry in entries for part in self._fitted(entry, self.width)]
 
     def _note(self, line: DiagramLine) -> str:
         """Return a line's note. A leading "…" is not escaped, because the method `text` later replaces it by one ASCII character."""
@@ -250,6 +264,11 @@ class TextDiagram:
         elif line.note:
             entries.append(f"{time}  {line.note}")
         return entries
+
+
+def _value_text(value: object) -> str:
+    """Format a value whole, but a log entry as its commands."""
+    return brief_text(value) if commands_in(value) else rounded_text(value)
 
 
 class _TerminalLine:

@@ -44,7 +44,7 @@ from typing import Any, TypeAlias
 from attrs import field, frozen
 
 from bloompy.base.human_readable_text import counted, time_text
-from bloompy.base.notebook_cells import print_as_text
+from bloompy.base.notebook_cells import html_if_long, print_as_text
 from bloompy.errors import UsageError
 
 Point: TypeAlias = "tuple[str | int, ...]"
@@ -116,6 +116,7 @@ class Schedule:
         return len(self.decisions)
 
     _repr_pretty_ = print_as_text
+    _repr_html_ = html_if_long
 
     def __str__(self) -> str:
         return "\n".join(self.words()) or "no faults"

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from bloompy.base.human_readable_text import time_text
+from bloompy.base.markup.height_limit import limited
 from bloompy.base.markup.overview import Excerpt, Overview
 from bloompy.engine.rows.tick_overview import overview_of_tick
 from bloompy.recording.trace_events import Event
@@ -51,7 +52,7 @@ class ShownStep(int):
         printer.text("\n\n".join(overview.text() for overview in self._overviews()))
 
     def _repr_html_(self) -> str:
-        return "".join(overview.html() for overview in self._overviews())
+        return limited(*(overview.html() for overview in self._overviews()))
 
     def _overviews(self) -> Iterator[Overview]:
         # A tick already shows the messages that it sends.

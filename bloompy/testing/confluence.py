@@ -23,7 +23,7 @@ from bloompy.analysis.order import OrderAnalysis, order
 from bloompy.base.human_readable_text import counted, did_you_mean
 from bloompy.base.interrupts import stopping_point
 from bloompy.base.markup import result_cards
-from bloompy.base.notebook_cells import print_as_text
+from bloompy.base.notebook_cells import html_if_long, print_as_text
 from bloompy.base.progress_line import ProgressLine
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import UsageError
@@ -85,6 +85,7 @@ class Difference:
         return "\n".join(lines)
 
     _repr_pretty_ = print_as_text
+    _repr_html_ = html_if_long
 
     def _sections(self) -> Iterator[tuple[str, Mapping[Any, Any], Mapping[Any, Any]]]:
         """Yield a heading and the rows of both runs: first for the tables, then for the messages and outputs."""

@@ -39,7 +39,9 @@ def write_page(title: str, body: str) -> None:
     """Write an HTML page to standard output. `body` must be markup."""
     from html import escape
 
-    write_document(f"<!doctype html><meta charset='utf-8'><title>{escape(title)}</title>{body}")
+    from bloompy.base.markup.height_limit import unlimited
+
+    write_document(f"<!doctype html><meta charset='utf-8'><title>{escape(title)}</title>{unlimited(body)}")
 
 
 def write_table(rows: Sequence[Sequence[str]]) -> None:

@@ -242,23 +242,25 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
     def _keeps_records(self) -> bool:
         return any(collection.records for collection in machine_of(self).program.collections)
 
-    def why(self, what: Any, row: Any = None, *, tick: int | None = None, limit: int | None = None, made: bool = False) -> Why:
+    def why(
+        self, what: Any, row: Any = None, *, tick: int | None = None, limit: int | None = None, made: bool = False, unfold: bool = False
+    ) -> Why:
         """Explain why a row exists. This works after `tick()`, but not after `run()`, which records no provenance."""
         self._check_not_run()
         if self._keeps_records():
             from bloompy_mr.flows.records.provenance import why_record
 
-            return why_record(machine_of(self), what, row, tick, limit)
-        return super().why(what, row, tick=tick, limit=limit, made=made)
+            return evolve(why_record(machine_of(self), what, row, tick, limit), unfold=unfold)
+        return super().why(what, row, tick=tick, limit=limit, made=made, unfold=unfold)
 
-    def why_not(self, what: Any, row: Any = None, *, tick: int | None = None) -> WhyNot:
+    def why_not(self, what: Any, row: Any = None, *, tick: int | None = None, unfold: bool = False) -> WhyNot:
         """Explain why a row does not exist. This works after `tick()`, but not after `run()`."""
         self._check_not_run()
         if self._keeps_records():
             from bloompy_mr.flows.records.provenance import why_no_record
 
-            return why_no_record(machine_of(self), what, row, tick)
-        return super().why_not(what, row, tick=tick)
+            return evolve(why_no_record(machine_of(self), what, row, tick), unfold=unfold)
+        return super().why_not(what, row, tick=tick, unfold=unfold)
 
     def _check_not_run(self) -> None:
         """Raise UsageError after `run()`, which records no provenance."""
@@ -413,9 +415,11 @@ class Flow(Bloom, stages=[classmethod(_checked)]):
 
     def _repr_html_(self) -> str:
         """Return the HTML for notebooks. After `run()`, it shows each non-empty collection that the run has kept."""
+        from bloompy.base.markup.height_limit import limited  # Only notebooks need this import.
+
         if self._results is None:
             return super()._repr_html_()
-        return "".join(getattr(self, name)._repr_html_() for name in sorted(self._results.names) if len(getattr(self, name)))
+        return limited(*(getattr(self, name)._repr_html_() for name in sorted(self._results.names) if len(getattr(self, name))))
 
     def explain(  # type: ignore[override]  # With `part`, it returns the same as `Bloom.explain`.
         self, part: str | None = None, *, on: Client | None = None, small: int = SMALL_BYTES, split_bytes: int = SPLIT_BYTES

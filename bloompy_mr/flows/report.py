@@ -8,7 +8,7 @@ from functools import partial
 from attrs import define, field, frozen
 
 from bloompy.base.human_readable_text import counted
-from bloompy.base.notebook_cells import print_as_text
+from bloompy.base.notebook_cells import html_if_long, print_as_text
 from bloompy.ir.program import plain_name
 from bloompy_mr.flows.formats.reader import Bad
 
@@ -106,6 +106,7 @@ class Run:
         return "\n".join([*map(str, self.steps), *skipped, *self.losses, *self.advice, f"{self.seconds:.1f} s"])
 
     _repr_pretty_ = print_as_text
+    _repr_html_ = html_if_long
 
     @property
     def losses(self) -> list[str]:

@@ -8,6 +8,7 @@ from pathlib import Path
 from bloompy import Bloom, table
 from bloompy.analysis.checking import check
 from bloompy.base.markup import theme
+from bloompy.base.markup.height_limit import unlimited
 from bloompy.pictures.tables import tables_of
 from bloompy.testing.histories import History, Operation
 
@@ -35,7 +36,7 @@ def test_all_that_a_notebook_displays_is_in_one_frame() -> None:
     program.tick()
     shown = [program.item, tables_of(program), program.why("item", ("pear", 2)), program.why_not("item", ("fig", 1)), program.explain()]
     for one in [*shown, check(Stock), History([Operation("a", "read", status="info")])]:
-        html = one._repr_html_()
+        html = unlimited(one._repr_html_())
         assert html.startswith(f"<div class='bloompy mathjax_ignore tex2jax_ignore'><style>{theme.piece()}</style>")
         assert html.count("<style>") - html.count("<svg") <= 1
 

@@ -47,6 +47,20 @@ def test_the_rows_of_a_real_node_are_sorted(tmp_path: Path) -> None:
     assert asyncio.run(items()) == ["apple", "fig", "pear"]
 
 
+@pytest.mark.parametrize("large", [2**53 + 1, -(2**63) + 1, 2**64 - 1, 10**30 + 1])
+@pytest.mark.parametrize("other", [None, 0.5, -1])
+def test_large_integers_stay_exact(large: int, other: object) -> None:
+    class Numbers(Bloom):
+        number = table("name -> value")
+
+    sim = Simulation()
+    node = sim.add(Numbers, "a")
+    node.number.insert(("large", large), ("other", other))
+    sim.settle()
+    for frame in (node.number.to_pandas(), sim.trace.to_pandas("number")):
+        assert set(frame["value"]) == {large, other}
+
+
 def test_an_empty_table_keeps_its_columns_and_their_types() -> None:
     pytest.importorskip("pandas")
     frame = Shelf().stock.to_pandas()

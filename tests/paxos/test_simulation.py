@@ -27,7 +27,7 @@ def test_clients_go_on_without_the_leader() -> None:
     assert linearizable(group.history(), models.key_value())
     shown = group.picture().text()
     assert "crashes" in shown
-    assert "heartbeat" not in shown
+    assert shown.count("alive(") == 1  # the answer that confirms the read
     assert len(group.picture().text().splitlines()) == 1  # only names: nothing happened since the last one
 
 

@@ -81,6 +81,17 @@ def test_it_breaks_is_repaired_as_told_and_then_stands_crashes_too(monkeypatch: 
     assert "crashes" in last
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("columns", [80, 93, 200])
+def test_the_diagram_cuts_no_row(columns: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("COLUMNS", str(columns))
+    [diagram] = [paragraph for paragraph in tour().output.split("\n\n") if "│" in paragraph]
+    assert "…" not in re.sub("… .* later", "", diagram)
+    assert diagram.count("(") == diagram.count(")")
+    assert "partner=depot)" in diagram
+    assert max(map(len, diagram.splitlines())) <= columns
+
+
 def test_to_cancel_nothing_is_no_repair() -> None:
     own_copy(FILE.name)
     edit("self.cancelled <=", "# self.cancelled <=")

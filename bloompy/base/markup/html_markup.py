@@ -8,6 +8,7 @@ from html import escape
 from itertools import islice
 from typing import Any
 
+from bloompy.base.markup.height_limit import NO_FORMULAS, limited
 from bloompy.base.markup.theme import piece
 from bloompy.base.markup.value_format import cut, number, one_line, value_text
 
@@ -23,20 +24,21 @@ _TOOLTIP_FROM = 40
 _LEAST_SCALE = 0.8
 """A notebook may shrink a picture to this share of its width."""
 
-_NO_FORMULAS = "mathjax_ignore tex2jax_ignore"
-"""Without these classes, a notebook takes the text between two dollar signs for a formula. They are for MathJax 3 and MathJax 2."""
+_NO_PICTURE = "<p class='bloompy-no-picture'><i>To see this picture, run the cell, or trust the notebook.</i></p>"
+"""A notebook that is not trusted shows this. It would otherwise show all texts of the picture in one heap."""
 
 
 def framed(*parts: str) -> str:
-    """Wrap HTML fragments in an element that carries bloompy's styles, so that the fragments look right in any page."""
-    return f"<div class='bloompy {_NO_FORMULAS}'><style>{piece()}</style>{''.join(parts)}</div>"
+    """Wrap HTML fragments in a box of limited height that carries bloompy's styles, so that the fragments look right in any page."""
+    return limited(f"<div class='bloompy {NO_FORMULAS}'><style>{piece()}</style>{''.join(parts)}</div>")
 
 
 def scrollable(svg: str) -> str:
     """Wrap a picture for a notebook. In a narrow cell it shrinks only a little, and then scrolls, so that its text stays readable."""
     width = re.match(r"<svg[^>]* width=.(\d+)", svg)
     least_px = round(int(width[1]) * _LEAST_SCALE) if width else 0
-    return f'<div class="{_NO_FORMULAS}" style="overflow-x: auto"><div style="min-width: {least_px}px">{svg}</div></div>'
+    picture = f'<div style="min-width: {least_px}px">{svg}</div>'
+    return limited(_NO_PICTURE, f'<div class="bloompy-picture" style="display: none; overflow-x: auto">{picture}</div>')
 
 
 def safe(text: object) -> str:

@@ -72,7 +72,7 @@ def failure_text(broken: TrialFailed) -> str:
     """Return the text for a failed test: the faults, a diagram of the run, and the rule behind the last wrong row."""
     picture = broken.picture()
     width = min(shutil.get_terminal_size((100, 24)).columns, _MAX_WIDTH)
-    diagram = picture.text(width, note_lines=1)
+    diagram = picture.text(width, note_lines=None)
     return "\n".join([f"✗ {broken.what}.", _describe_faults(broken, picture), "", diagram, *_contradiction(broken)])
 
 
