@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from attrs import evolve
+
 from bloompy.engine.provenance import why_graph_builder
 from bloompy.engine.provenance.answer_json import answer_data
 from bloompy.engine.provenance.answers import Why, WhyNot
@@ -24,6 +26,9 @@ from bloompy.program import Bloom, machine_of
 from bloompy.recording.header import RecordingHeader
 from bloompy.recording.program_lookup import rule_changes_since
 from bloompy.recording.reader import RecordingFile, RecordingReader
+
+_FACT_LIMITS = {"data": why_graph_builder.DEFAULT_FACT_LIMIT, "text": 300}
+"""How many facts an answer of each form explains. A text is short, but its folded chains must reach the client's request."""
 
 _RECENT_TICKS = 200
 """The answer to `tables` shows the changes of this many ticks."""
@@ -145,7 +150,7 @@ def _answer_why(world: RecordedNodeWorld, warnings: list[str], question: str, ti
 
     The argument `collection` names the collection. The row is given either by the argument `key`, as a JSON list, or by the argument `row`,
     as text that a user typed. The argument `form` selects the result: "text" gives plain text, and "data" gives the result of
-    `answer_data`. The default is the JSON that the web page draws.
+    `answer_data`. The default is the JSON that the web page draws. With the argument `unfold`, a text shows all steps.
     """
     name = arguments.get("collection", "")
     form = arguments.get("form", "")
@@ -156,7 +161,7 @@ def _answer_why(world: RecordedNodeWorld, warnings: list[str], question: str, ti
         row = page_data.key_of_json(page_data.schema_in(program, name), arguments.get("key", "[]"))
     answer: Why | WhyNot
     if question == "why" or world.holds(name, row, tick):
-        answer = world.why(name, row, tick, why_graph_builder.DEFAULT_FACT_LIMIT if form == "data" else PAGE_FACTS)
+        answer = world.why(name, row, tick, _FACT_LIMITS.get(form, PAGE_FACTS))
     else:
         answer = world.why_not(name, row, tick)
     warnings = _with_limits(world, [*warnings, *world.mismatch_warnings(answer)])
@@ -167,7 +172,7 @@ def _answer_why(world: RecordedNodeWorld, warnings: list[str], question: str, ti
         return {**answer_data(answer), "notes": warnings}
     if isinstance(answer, Why) and form != "text":
         return {**to_wire(answer), "notes": warnings}
-    return {"text": str(answer), "notes": warnings}
+    return {"text": str(evolve(answer, unfold="unfold" in arguments)), "notes": warnings}
 
 
 def _with_limits(world: RecordedNodeWorld, warnings: list[str]) -> list[str]:

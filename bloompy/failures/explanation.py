@@ -13,6 +13,7 @@ from attrs import frozen
 
 from bloompy.engine.provenance.answer_rendering import why_not_text, why_text
 from bloompy.engine.provenance.answers import Why, WhyNot
+from bloompy.engine.provenance.folding import folded_why, folded_why_not
 from bloompy.errors import (
     BloomError,
     ClusterViolation,
@@ -120,10 +121,17 @@ def explanation_lines(cluster: CrossNodeProvenance, reason: FailureSubject, stal
     """Yield the indented lines of one explanation, with notes about missed messages and stale rows. A long explanation is cut off."""
     answer = reason.answer
     if isinstance(answer, Why):
-        head, *lines = why_text(with_missed_messages(cluster, answer)).splitlines()
+        why = folded_why(answer)
+        is_folded = why is not answer
+        head, *lines = why_text(with_missed_messages(cluster, why)).splitlines()
         lines = [head, f"  {stale_note}", *lines] if stale_note else [head, *lines]
     else:
-        lines = why_not_text(answer).splitlines()
+        why_not = folded_why_not(answer)
+        is_folded = why_not is not answer
+        lines = why_not_text(why_not).splitlines()
     yield from (f"  {line}" for line in lines[:_MAX_LINES])
     if len(lines) > _MAX_LINES:
         yield f"  … {len(lines) - _MAX_LINES} more lines: {reason.call}"
+    elif is_folded:
+        start, _, end = reason.call.rpartition(")")
+        yield f"  … all steps: {start}{'' if start.endswith('(') else ', '}unfold=True){end}"

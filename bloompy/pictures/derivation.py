@@ -12,6 +12,7 @@ met.
 from __future__ import annotations
 
 import heapq
+import re
 import textwrap
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
@@ -74,7 +75,10 @@ class DerivationPicture:
     """
 
     def __init__(self, why: Why, limit: int = SHOWN_FACTS) -> None:
-        self.why = why
+        from bloompy.engine.provenance.folding import folded_why
+
+        self._answer = why
+        self.why = why = folded_why(why)
         self._subject = one_line(why.with_server_names(why.root.label))
         self.shown = _nearest(why, limit)
         self.nodes = list(dict.fromkeys(sorted(fact.node for fact in self.shown)))
@@ -99,7 +103,7 @@ class DerivationPicture:
 
     def text(self) -> str:
         """Return the tree that `why` prints."""
-        return str(self.why)
+        return str(self._answer)
 
     def __str__(self) -> str:
         return self.text()
@@ -117,7 +121,9 @@ class DerivationPicture:
         lines = [("ink name", fact.label), ("ink", fact.comment), ("dim", fact.where + f", {time_text(fact.time)}")]
         derivations = self.why.derivations.get(fact, ())
         for i, derivation in enumerate(derivations[:_ALTERNATIVES]):
-            lines.append(("dim", ("or " if i else "") + derivation.summary))
+            # The request of a folded chain gets lines of its own, so that its values fit.
+            parts = re.split(r"(?<=,) (?=from [\w.]+\()|(?<=\),) (?=tick )", ("or " if i else "") + derivation.summary, maxsplit=2)
+            lines += [("dim", part) for part in parts]
             lines += [("wrong", absence.text) for absence in derivation.absences[:_ABSENCES]]
         if len(derivations) > _ALTERNATIVES:
             lines.append(("dim", f"and in {number(len(derivations) - _ALTERNATIVES, 'other way')}"))
@@ -318,7 +324,10 @@ class WhyNotPicture:
     @property
     def lines(self) -> list[TreeLine]:
         """The lines of the tree."""
-        lines = [evolve(line, shown=self.why_not.with_server_names(line.shown)) for line in _missing_row_lines(self.why_not, 0)]
+        from bloompy.engine.provenance.folding import folded_why_not
+
+        shown = folded_why_not(self.why_not)
+        lines = [evolve(line, shown=shown.with_server_names(line.shown)) for line in _missing_row_lines(shown, 0)]
         omitted = len(lines) - self.limit
         return lines if omitted <= 0 else [*lines[: self.limit], TreeLine(0, "dim", f"… {number(omitted, 'line')} left out")]
 
@@ -375,7 +384,7 @@ def _attempt_lines(attempt: Attempt, depth: int) -> Iterator[TreeLine]:
     """
     rule = attempt.rule
     tooltip = "\n".join(one_line(line) for line in rule.text.splitlines())
-    yield TreeLine(depth, "ink", one_line(", ".join(filter(None, (rule.label, rule.short_place, attempt.where)))), tooltip)
+    yield TreeLine(depth, "ink", one_line(attempt.title), tooltip)
     for step in attempt.steps:
         mark, style = ("✓", "dim") if step.met else ("✗", "wrong")
         line = f" (line {step.line})" if step.line else ""

@@ -11,6 +11,8 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from typing import Any
 
+from attrs import evolve
+
 from bloompy.engine.one_input_machine import OneInputMachine
 from bloompy.engine.provenance import why_graph_builder
 from bloompy.engine.provenance.answers import Derivation, Fact, Message, Why, WhyNot
@@ -37,6 +39,7 @@ def why(
     tick: int | None = None,
     limit: int = why_graph_builder.DEFAULT_FACT_LIMIT,
     made: bool = False,
+    unfold: bool = False,
 ) -> Why:
     """Explain why a node has, or had, a row. Return its derivation across ticks and nodes.
 
@@ -49,6 +52,7 @@ def why(
         tick: a tick of the node's latest incarnation, instead of a time.
         limit: how many rows to follow at most.
         made: True to also show the generated rules and messages. bloompy generates them when it splits a rule that spans several nodes.
+        unfold: show all steps. By default, a chain through bloompy's own classes is one line, and so are a table's earlier values.
 
     Raises:
         UsageError: the node did not have the row, or the run has no trace.
@@ -58,22 +62,24 @@ def why(
     if len(partitions) > 1:
         for partition in partitions:
             with suppress(UsageError):
-                return why(sim, partition, collection, row, time, limit=limit, made=made)
+                return why(sim, partition, collection, row, time, limit=limit, made=made, unfold=unfold)
         question = why_graph_builder.question_text(machine_of(sim[node].program), collection, row)
         raise UsageError(f"there is no {question} at any partition of {node}", hint="ask why_not")
     [node] = partitions
     if tick is None and time is None and (fact := cluster.latest_fact(node, collection, row)) is not None:
-        return why_graph_builder.graph(cluster.prover(node, fact.incarnation), fact, limit, made)
+        return evolve(why_graph_builder.graph(cluster.prover(node, fact.incarnation), fact, limit, made), unfold=unfold)
     run, step = cluster.moment(node, time, tick)
-    return why_graph_builder.why(cluster.prover(node, run.incarnation), collection, row, step, limit, made)
+    return evolve(why_graph_builder.why(cluster.prover(node, run.incarnation), collection, row, step, limit, made), unfold=unfold)
 
 
-def why_not(sim: VirtualCluster, node: str, collection: str, row: Any, time: float | None = None, *, tick: int | None = None) -> WhyNot:
+def why_not(
+    sim: VirtualCluster, node: str, collection: str, row: Any, time: float | None = None, *, tick: int | None = None, unfold: bool = False
+) -> WhyNot:
     """Explain why a node does not have a row: which rule came closest to deriving it, what that rule was missing, and what happened to
     messages.
 
     Args:
-        sim, node, collection: as for `why`.
+        sim, node, collection, unfold: as for `why`.
         row: the row, or its key. Write `...` for a value that does not matter.
         time, tick: the moment to explain, as for `why`. By default, the end of the run.
 
@@ -86,7 +92,8 @@ def why_not(sim: VirtualCluster, node: str, collection: str, row: Any, time: flo
         run, step = cluster.moment(partition, time, tick)
         answers.append(explain_absence(cluster.prover(partition, run.incarnation), collection, row, step, cluster))
     # If several partitions could have had the row, the one whose rules came closest has most to say.
-    return max(answers, key=lambda answer: max((attempt.reached for attempt in answer.attempts), default=0.0))
+    closest = max(answers, key=lambda answer: max((attempt.reached for attempt in answer.attempts), default=0.0))
+    return evolve(closest, unfold=unfold)
 
 
 def partitions_for(sim: VirtualCluster, address: str, collection: str, row: Any, tick: int | None = None) -> list[str]:

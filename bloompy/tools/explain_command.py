@@ -21,6 +21,7 @@ from bloompy.tools.output import as_click_error, json_option, prints_to_stderr, 
 @click.option("--rules", "only_rules", is_flag=True, help="Show the generated rules: a rule over several nodes becomes messages.")
 @click.option("--why", nargs=2, metavar="COLLECTION ROW", help="Of a node: explain why this row was there.")
 @click.option("--why-not", nargs=2, metavar="COLLECTION ROW", help="Of a node: explain why this row was missing.")
+@click.option("--unfold", is_flag=True, help="Show all steps, also those of bloompy's own classes and of earlier values.")
 @click.option("--table", metavar="COLLECTION", help="Of a node: print the rows of a table or view.")
 @click.option("--at", metavar="MOMENT", help="A tick, a time such as 14:03:10, or seconds before the end such as -5.  [default: the end]")
 @click.option("--program", type=ProgramTargetParam(), multiple=True, metavar="MODULE:CLASS", help="The class of yours that the node ran.")

@@ -29,6 +29,7 @@ class ExplainNodeOptions(NamedTuple):
     at: str | None = None
     program: str | None = None
     connect: str | None = None
+    unfold: bool = False
 
     def asked(self, as_json: bool) -> tuple[str, dict[str, str]] | None:
         """Return the query's name and arguments for `RecordingQueries.answer`, or None if the options ask no question."""
@@ -37,6 +38,8 @@ class ExplainNodeOptions(NamedTuple):
         arguments = {"at": self.at or "", "form": "data" if as_json else "text"}
         if collection_and_row := self.why or self.why_not:
             collection, row = collection_and_row
+            if self.unfold:
+                arguments["unfold"] = "yes"
             return "why" if self.why else "why_not", {**arguments, "collection": collection, "row": row}
         if self.table is not None:
             return "rows", {**arguments, "table": self.table}

@@ -28,6 +28,7 @@ _FORMATS = ["text", "html", "svg"]
 @click.option("--ticks", default=1, show_default=True, help="Run this many ticks, one per second.")
 @click.option("--tick", type=int, help="Ask about this tick instead of the last.")
 @click.option("--made", is_flag=True, help="For rules over several nodes: show the generated rules and their messages.")
+@click.option("--unfold", is_flag=True, help="Show all steps, also those of bloompy's own classes and of earlier values.")
 @click.option("--param", "parameters", nargs=2, multiple=True, metavar="NAME VALUE", help="Set a param of the program.")
 @click.option("--replay", "word", metavar="TOKEN", help="For a test: repeat the run of a failure report.")
 @click.option("--format", "shown_as", type=click.Choice(_FORMATS), default="text", help="Output format.")
@@ -39,6 +40,7 @@ def why(
     ticks: int,
     tick: int | None,
     made: bool,
+    unfold: bool,
     parameters: tuple[tuple[str, str], ...],
     word: str | None,
     shown_as: str,
@@ -52,6 +54,8 @@ def why(
 
     Write ROW as values separated by commas: a,c,3. It is enough to give the key columns. An underscore matches any value.
     """
+    from attrs import evolve
+
     from bloompy.program import Bloom
     from bloompy.tools.program_loader import load
 
@@ -66,6 +70,7 @@ def why(
                 raise click.UsageError(f"{target!r} is neither a program nor a test")
         except BloomError as error:
             raise as_click_error(error) from None
+    answer = evolve(answer, unfold=unfold)
     if as_json:
         from bloompy.engine.provenance.answer_json import answer_data
 

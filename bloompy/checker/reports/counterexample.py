@@ -110,7 +110,7 @@ class Counterexample:
 
         return PresentedRun(*self._parts()).report()
 
-    def why(self) -> list[Why | WhyNot]:
+    def why(self, *, unfold: bool = False) -> list[Why | WhyNot]:
         """Return the explanations of the rows behind the failure, or behind the `sometimes` of an example. A report shows the first two.
 
         The rows depend on what failed:
@@ -122,10 +122,12 @@ class Counterexample:
         - For other properties, they are the rows that decide the predicate in the last state. To find them, bloompy calls the predicate
           again with one row removed or added. If no single row changes the answer, it explains a key or collection that the predicate found
           empty, or else the newest rows that it read.
+
+        With `unfold`, the answers show all steps, also those of bloompy's own classes and of a table's earlier values.
         """
         from bloompy.checker.reports.counterexample_report import PresentedRun
 
-        return PresentedRun(*self._parts()).answers
+        return [evolve(answer, unfold=unfold) for answer in PresentedRun(*self._parts()).answers]
 
     def save(self, path: str | os.PathLike[str] = "run.html") -> Path:
         """Save the run as one HTML page that needs no server, and return its path. An existing file is replaced."""

@@ -6,7 +6,7 @@ this package replays the ticks, and then runs the rules backwards from the row i
 Begin with these modules:
 
 - `why_graph_builder` and `why_not` answer the two questions. The latter uses `attempt_steps`, `absence_reasons` and `impossible_rows`.
-- `answers` defines the results. `answer_rendering`, `answer_json` and `page_json` render them.
+- `answers` defines the results. `answer_rendering`, `answer_json` and `page_json` render them. `folding` shortens them for people.
 - `derivation_search` finds the derivations of one row. It uses `backward_query` to run a single rule backwards.
   `recursion_ranks` and `stepwise_recursion` keep the derivations of recursive rows free of cycles.
 - `replay` records and replays ticks, and `timeline` stores the ticks during which each row existed.

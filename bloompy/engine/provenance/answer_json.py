@@ -6,7 +6,7 @@ from typing import Any
 
 from attrs import asdict
 
-from bloompy.engine.provenance.answers import Derivation, Fact, Why, WhyNot
+from bloompy.engine.provenance.answers import Derivation, Fact, RuleText, Why, WhyNot
 
 
 def answer_data(answer: Why | WhyNot) -> dict[str, Any]:
@@ -16,11 +16,15 @@ def answer_data(answer: Why | WhyNot) -> dict[str, Any]:
     fact 0 is the row that was asked for. A `WhyNot` becomes `{"holds": false, "attempts": […], …}`.
     """
     if isinstance(answer, WhyNot):
-        # The attributes that `==` ignores are only for display.
-        return {"holds": False, **asdict(answer, filter=lambda attribute, _: bool(attribute.eq))}
+        return {"holds": False, **_compared_attributes(answer)}
     numbers = {fact: number for number, fact in enumerate(answer.facts)}
     derivations = [_derivation_data(derivation, numbers) for alternatives in answer.derivations.values() for derivation in alternatives]
     return {"holds": True, "facts": [_fact_data(fact) for fact in numbers], "derivations": derivations}
+
+
+def _compared_attributes(value: WhyNot | RuleText) -> dict[str, Any]:
+    """Return an object as a dict, without the attributes that `==` ignores. Those are only for display."""
+    return asdict(value, filter=lambda attribute, _: bool(attribute.eq))
 
 
 def _fact_data(fact: Fact) -> dict[str, Any]:
@@ -42,7 +46,7 @@ def _derivation_data(derivation: Derivation, numbers: dict[Fact, int]) -> dict[s
     return {
         "fact": numbers[derivation.fact],
         "how": derivation.how,
-        "rule": None if derivation.rule is None else asdict(derivation.rule),
+        "rule": None if derivation.rule is None else _compared_attributes(derivation.rule),
         "premises": [numbers[premise] for premise in derivation.premises],
         "absences": [absence.text for absence in derivation.absences],
         "bindings": dict(derivation.bindings),

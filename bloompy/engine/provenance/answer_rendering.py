@@ -12,7 +12,8 @@ from itertools import pairwise
 
 from bloompy.base.human_readable_text import printable, time_text
 from bloompy.base.markup import html_markup
-from bloompy.engine.provenance.answers import Absence, Attempt, Derivation, Fact, Why, WhyNot, value_text
+from bloompy.engine.provenance.answers import Absence, Derivation, Fact, Why, WhyNot, value_text
+from bloompy.engine.provenance.folding import FoldedDerivation, folded_why, folded_why_not
 from bloompy.lang.collection_comments import legend_lines
 
 _MAX_PREMISES = 12
@@ -31,7 +32,31 @@ _WALL_CLOCK = 1e8
 """A time of at least this many seconds is treated as a Unix timestamp. It is not shown, because it would mean nothing to a reader."""
 
 
-def legend(answer: Why | WhyNot) -> str:
+def answer_text(answer: Why | WhyNot) -> str:
+    """Return the folded text of an answer, with its legend."""
+    shown = _folded(answer)
+    text = why_text(shown) if isinstance(shown, Why) else why_not_text(shown)
+    hint = "" if shown is answer else "\n  To see all steps, add unfold=True, or --unfold in a shell."
+    return text + _legend(shown) + hint
+
+
+def answer_html(answer: Why | WhyNot) -> str:
+    """Return a folded answer as nested HTML lists. A click below them shows the whole answer."""
+    shown = _folded(answer)
+    whole = "" if shown is answer else f"<li><details><summary>Show all steps</summary><ul>{_item_html(answer)}</ul></details></li>"
+    return html_markup.framed(f"<ul class='why'>{_item_html(shown)}{whole}</ul>")
+
+
+def _folded(answer: Why | WhyNot) -> Why | WhyNot:
+    return folded_why(answer) if isinstance(answer, Why) else folded_why_not(answer)
+
+
+def _item_html(answer: Why | WhyNot) -> str:
+    """Return an answer as a list item. The first two levels of a `why` are expanded, and the closest rule of a `why_not`."""
+    return "".join(_WhyHtml(answer).item(answer.root, 0, None) if isinstance(answer, Why) else _why_not_html(answer))
+
+
+def _legend(answer: Why | WhyNot) -> str:
     """Return the lines to append to the text of an answer: the comments of the collections that are nearest to the question."""
     rows: Iterable[Fact | WhyNot] = answer.facts if isinstance(answer, Why) else answer.walk()
     return "".join(f"\n  # {line}" for line in legend_lines((row.collection, row.comment) for row in rows))
@@ -124,6 +149,8 @@ def _inline_reason(why: Why, fact: Fact) -> str:
     if alternatives is None or len(alternatives) != 1:
         return ""
     [derivation] = alternatives
+    if isinstance(derivation, FoldedDerivation):  # It quotes a request, so it needs a line of its own.
+        return ""
     if not derivation.premises and not derivation.absences and derivation.rule is None:
         return derivation_text(derivation)
     if derivation.how in ("stayed", "refreshed"):
@@ -149,11 +176,6 @@ def derivation_text(derivation: Derivation) -> str:
 
 
 # --- why, as HTML -----------------------------------------------------------------------------------------------
-
-
-def why_html(why: Why) -> str:
-    """Return an answer as nested HTML lists. The first two levels are expanded, and deeper ones are collapsed."""
-    return html_markup.framed(f"<ul class='why'>{''.join(_WhyHtml(why).item(why.root, 0, None))}</ul>")
 
 
 class _WhyHtml:
@@ -186,7 +208,8 @@ class _WhyHtml:
             yield f"<li>{heading(' (below)' if fact in self._unexplained else ' (above)')}</li>"
         else:
             del self._unexplained[fact]
-            yield f"<li><details{' open' if depth < 2 else ''}><summary>{heading()}</summary>"
+            is_open = depth < 2 or (depth == 2 and any(isinstance(way, FoldedDerivation) for way in self._why.derivations[fact]))
+            yield f"<li><details{' open' if is_open else ''}><summary>{heading()}</summary>"
             yield from self._derivations(fact, depth)
             yield "</details></li>"
 
@@ -194,7 +217,10 @@ class _WhyHtml:
         alternatives = self._why.derivations[fact]
         for number, derivation in enumerate(alternatives[:_MAX_ALTERNATIVES]):
             rule_source = derivation.rule.text if derivation.rule is not None else ""
-            yield html_markup.rule(rule_source, f"{'or ' if number else ''}{derivation_text(derivation)}")
+            if isinstance(derivation, FoldedDerivation):
+                yield html_markup.quiet(derivation.summary)
+            else:
+                yield html_markup.rule(rule_source, f"{'or ' if number else ''}{derivation_text(derivation)}")
             yield "<ul>"
             premises = _shown_premises(derivation)
             for previous, premise in pairwise((fact, *premises)):
@@ -234,7 +260,7 @@ def _why_not_lines(answer: WhyNot, indent: str) -> Iterator[str]:
     for number, attempt in enumerate(attempts):
         is_closest = number == 0 and attempt.is_possible
         prefix = "closest: " if is_closest and len(answer.attempts) > 1 else ""
-        yield f"{indent}  {prefix}{attempt_title(attempt)}"
+        yield f"{indent}  {prefix}{attempt.title}"
         if is_closest and not indent and "\n" in attempt.rule.text:
             # The steps use names that other lines assign, so the reader also needs these lines.
             yield from (f"    │ {line}" for line in attempt.rule.text.splitlines())
@@ -249,20 +275,6 @@ def _why_not_lines(answer: WhyNot, indent: str) -> Iterator[str]:
         yield f"{indent}  and {omitted:,} more rules"
 
 
-def attempt_title(attempt: Attempt) -> str:
-    """Return the name and source location of an attempt's rule.
-
-    If the rule was tried in another tick or on another node, the title includes that tick and node.
-    """
-    where = f", {attempt.where}" if attempt.where else ""
-    return f"{attempt.rule.label}, {attempt.rule.short_place}{where}"
-
-
-def why_not_html(answer: WhyNot) -> str:
-    """Return an answer as nested HTML lists. The rule that came closest to deriving the row is expanded, and the others are collapsed."""
-    return html_markup.framed(f"<ul class='why'>{''.join(_why_not_html(answer))}</ul>")
-
-
 def _why_not_html(answer: WhyNot) -> Iterator[str]:
     """Yield the HTML fragments of one list item, which holds the missing row, the general reasons and all attempts."""
     where = f"tick {answer.tick} of {answer.node}" if answer.tick else answer.node
@@ -272,7 +284,8 @@ def _why_not_html(answer: WhyNot) -> Iterator[str]:
     yield from (f"<li>{html_markup.safe(reason)}</li>" for reason in answer.reasons)
     for number, attempt in enumerate(answer.attempts):
         opened = "" if number else " open"
-        yield f"<li><details{opened}><summary>{html_markup.fact(attempt_title(attempt))}</summary>{html_markup.rule(attempt.rule.text)}<ul>"
+        yield f"<li><details{opened}><summary>{html_markup.fact(attempt.title)}</summary>"
+        yield f"{html_markup.rule(attempt.rule.text)}<ul>" if attempt.rule.text else "<ul>"
         for step in attempt.steps:
             mark = "<span>✓</span>" if step.met else "<span class='wrong'>✕</span>"
             yield f"<li>{mark} {html_markup.fact(step.text, step.said)}</li>"

@@ -91,6 +91,7 @@ class RuleText:
         text: the text of the statement.
         made: the names of the program rewrites that generated the rule, or "" if the user wrote it.
         source: for a generated rule, the user's statement from which it was generated.
+        is_ours: whether the rule belongs to one of bloompy's own classes.
     """
 
     label: str
@@ -98,11 +99,12 @@ class RuleText:
     text: str
     made: str = ""
     source: str = ""
+    is_ours: bool = field(default=False, eq=False, repr=False)
 
     @property
     def as_written(self) -> RuleText:
         """The user's rule from which this rule was generated. If this rule was not generated, the result is the rule itself."""
-        return RuleText(self.label, self.place, self.source) if self.made else self
+        return RuleText(self.label, self.place, self.source, is_ours=self.is_ours) if self.made else self
 
     @property
     def short_place(self) -> str:
@@ -125,6 +127,7 @@ class Fact:
         partial: whether this is an intermediate lattice value, which later merged with others into the final value.
         written_name: the name of the collection in the source, such as "large" for the temporary "method:large".
         comment: the comment of the collection's declaration, or "".
+        key: for a row of a table, the values of its key columns. Otherwise it is None.
     """
 
     node: str
@@ -137,6 +140,7 @@ class Fact:
     partial: bool = False
     written_name: str = field(default="", eq=False, repr=False)
     comment: str = field(default="", eq=False, repr=False)
+    key: tuple[Any, ...] | None = field(default=None, eq=False, repr=False)
 
     @property
     def label(self) -> str:
@@ -302,11 +306,13 @@ class Why:
         root: the row that you asked for.
         derivations: for each row, the different ways in which rules derived it. They contain no cycles.
         limit: the maximum number of rows that the search explains. Rows beyond this limit have no entry in `derivations`.
+        unfold: whether text, HTML and pictures show all steps. Otherwise a chain through bloompy's own classes is one line.
     """
 
     root: Fact
     derivations: Mapping[Fact, tuple[Derivation, ...]] = field(repr=False)
     limit: int = field(default=1_000, repr=False)
+    unfold: bool = field(default=False, eq=False)
 
     @property
     def facts(self) -> tuple[Fact, ...]:
@@ -343,17 +349,17 @@ class Why:
         return text
 
     def __str__(self) -> str:
-        from bloompy.engine.provenance.answer_rendering import legend, why_text
+        from bloompy.engine.provenance.answer_rendering import answer_text
 
-        return self.with_server_names(why_text(self) + legend(self))
+        return self.with_server_names(answer_text(self))
 
     def __repr__(self) -> str:
         return str(self)
 
     def _repr_html_(self) -> str:
-        from bloompy.engine.provenance.answer_rendering import why_html
+        from bloompy.engine.provenance.answer_rendering import answer_html
 
-        return why_html(self)
+        return answer_html(self)
 
 
 # --- why not ----------------------------------------------------------------------------------------------------
@@ -400,6 +406,11 @@ class Attempt:
     below: WhyNot | None = None
     is_possible: bool = field(default=True, eq=False)
 
+    @property
+    def title(self) -> str:
+        """The name and source location of the rule. If it was tried in another tick or on another node, the title says where."""
+        return ", ".join(filter(None, (self.rule.label, self.rule.short_place, self.where)))
+
 
 @frozen(repr=False)
 class WhyNot:
@@ -415,6 +426,7 @@ class WhyNot:
         attempts: for each rule that could derive the row, how close it came. The closest attempt is first.
         label: the pattern with the names of its columns, as the answer shows it.
         comment: the comment of the collection's declaration, or "".
+        unfold: whether text, HTML and pictures show all steps. Otherwise a chain through bloompy's own classes is one line.
     """
 
     node: str
@@ -425,6 +437,7 @@ class WhyNot:
     attempts: tuple[Attempt, ...] = ()
     label: str = field(default=Factory(lambda answer: answer.pattern, takes_self=True), eq=False)
     comment: str = field(default="", eq=False)
+    unfold: bool = field(default=False, eq=False)
 
     @property
     def nearest(self) -> Attempt | None:
@@ -443,17 +456,17 @@ class WhyNot:
         return text
 
     def __str__(self) -> str:
-        from bloompy.engine.provenance.answer_rendering import legend, why_not_text
+        from bloompy.engine.provenance.answer_rendering import answer_text
 
-        return self.with_server_names(why_not_text(self) + legend(self))
+        return self.with_server_names(answer_text(self))
 
     def __repr__(self) -> str:
         return str(self)
 
     def _repr_html_(self) -> str:
-        from bloompy.engine.provenance.answer_rendering import why_not_html
+        from bloompy.engine.provenance.answer_rendering import answer_html
 
-        return why_not_html(self)
+        return answer_html(self)
 
 
 # --- values -----------------------------------------------------------------------------------------------------

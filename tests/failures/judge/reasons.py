@@ -63,6 +63,7 @@ REASONS.without_claim(
     "…",
     rf"… and {COUNT} more",
     rf"… {COUNT} more lines: .*",
+    r"… all steps: .*unfold=True.*",
     r"… \(not traced further\)",
     rf"in {COUNT} other ways",
     rf"and {COUNT} (?:more rules|earlier ones|times? before that)",
@@ -122,6 +123,14 @@ def restored(record, above):
     start = record.beside(above.ticks[0], -above.ticks[0].step)
     earlier = [tick for tick in record.of("tick", node=start.node) if tick.no < start.no]
     return record.has(start, above.row) and above._replace(rule_ticks=tuple(reversed(earlier)))
+
+
+@REASONS(rf"(an earlier value, )?through (\w+(?:, \w+)*)(?: and \d+ more)?(?:, from (.*)|: there is no .*| \(not traced further\))?")
+def folded(record, above, is_earlier, classes, origin):
+    known = {rule.label.rpartition(".")[0] for program in record.programs.values() for rule in program.rules}
+    require(set(classes.split(", ")) <= known, "no node has such a class")
+    require(not is_earlier or record.collection(above.node, above.name).kind == "table", "it is not a table")
+    return (not origin or REASONS.judge(origin, record, above)) and above
 
 
 # --- why a row is missing
