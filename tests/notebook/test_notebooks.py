@@ -62,6 +62,9 @@ def test_run_all_goes_on_after_a_cell_that_fails_on_purpose() -> None:
     failing = [cell for path in NOTEBOOKS for cell in code_cells(path) if any(output["output_type"] == "error" for output in cell["outputs"])]
     assert failing
     assert all("raises-exception" in cell["metadata"].get("tags", ()) for cell in failing)  # JupyterLab and nbclient know this tag.
+    # The tag must not hide an accident that was saved in place of the intended error.
+    errors = {output.get("ename") for cell in failing for output in cell["outputs"]}
+    assert not errors & {"AttributeError", "ImportError", "IndexError", "NameError", "TypeError"}
 
 
 def text_of(outputs: list[Output]) -> list[str]:
@@ -74,4 +77,4 @@ def text_of(outputs: list[Output]) -> list[str]:
             shown.append("".join(output["traceback"]))
         else:
             shown.append("".join(output["data"].get("text/plain", [])))
-    return [re.sub(r"\b(runs?|evaluated) in [\d.e+-]+ s\b", r"\1 in … s", text) for text in shown]
+    return [re.sub(r"\b(runs? in|runs?,|evaluated in) [\d.e+-]+ s\b", r"\1 … s", text) for text in shown]
