@@ -215,7 +215,7 @@ def test_the_collection_that_a_class_declares_gives_the_leader():
     node.boss.insert("a")
     sim["b"].boss.insert("a")
     sim.settle()
-    assert "a: leader since 0 s" in texts(sim._repr_html_().partition('px">')[2].removesuffix("</div></div>"))
+    assert "a: leader since 0 s" in texts(sim._repr_html_().partition('px">')[2].partition("</div>")[0])
     assert "b: leader" not in words(sim)
 
 

@@ -9,6 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from bloompy import Bloom, lattice, rule, scratch, table
+from bloompy.base.markup.height_limit import unlimited
 from bloompy.pictures.tables import RowChange, Tables, difference, in_order, tables_of
 from tests.pictures.test_spacetime import WORDS
 
@@ -109,7 +110,7 @@ def test_no_value_becomes_markup_or_terminal_control(before: list[tuple[str, str
     one, other = (Tables(title, {"order": TableRows.of(schema, dict.fromkeys(rows))}) for rows in (before, after))
     found = difference(one, other)
     for html in (one.html(), found.html()):
-        root = ElementTree.fromstring(html)
+        root = ElementTree.fromstring(unlimited(html))
         assert {each.tag for each in root.iter()} <= {"div", "style", "p", "table", "caption", "thead", "tbody", "tr", "th", "td", "del"}
         assert not re.search("[\x00-\x1f\x7f-\x9f\u202e]", html)
     for text in (one.text(), found.text()):

@@ -20,13 +20,14 @@ _TEXT_LINES = 60
 _TEXT_COLUMNS = 100
 
 # Only the browser knows the height. So every box has the button, at a place that is outside of a box which is lower than the limit.
+# A page can have outputs with and without trust. `style~` selects only those that have kept their style sheet.
 _STYLE = (
     f".bloompy-box>label{{cursor:pointer;top:max(100% - {_BUTTON_PX}px,{_BUTTON_TOP_PX}px + ({_HEIGHT_PX}px - 100%)*99)!important}}"
-    '.bloompy-box>label::after{content:", or click to show all"}'
+    '.bloompy-box>style~label::after{content:", or click to show all"}'
     ".bloompy-box:has(>label :checked)>div{max-height:none!important}"
     ".bloompy-box>label:has(:checked){display:none}"
-    ".bloompy-box .bloompy-picture{display:block!important}"
-    ".bloompy-box .bloompy-no-picture{display:none}"
+    ".bloompy-box>style~div .bloompy-picture{display:block!important}"
+    ".bloompy-box>style~div .bloompy-no-picture{display:none}"
     "@media print{.bloompy-box>div{max-height:none!important}.bloompy-box>label{display:none}}"
 )
 _START = (
@@ -35,7 +36,7 @@ _START = (
 )
 _END = (
     f"</div><label style='position:absolute;top:{_BUTTON_TOP_PX}px;right:20px;padding:0 10px;font-size:13px;line-height:{_BUTTON_PX}px;"
-    f"color:{LIGHT['sheet']};background-color:{LIGHT['ask']}'><input type='checkbox' hidden>Scroll for more</label></div>"
+    f"color:{LIGHT['sheet']};background-color:{LIGHT['ask']}'><input type='checkbox' style='display:none'/>Scroll for more</label></div>"
 )
 
 
