@@ -52,7 +52,7 @@ def check_property(holds: Callable[[Any], bool]) -> None:
     """Check that a property accepts a correct shop, and rejects shops that invent orders."""
     for item in ("lamp", "sofa"):
         run = _failing_run(holds, item, recorded=(item,))
-        assert run is None, f"Your property rejects a correct protocol, in this run:\n{run}"
+        assert run is None, f"Your property rejects a correct protocol. It must return True at every moment, from the start.\n{run}"
     for recorded in (("sofa",), ("lamp", "sofa")):
         run = _failing_run(holds, "lamp", recorded)
         assert run is not None, f"The buyer placed only a lamp, and the shop received {list(recorded)}. Your property was still true."

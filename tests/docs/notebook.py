@@ -115,6 +115,7 @@ def _run(folder: Path, sources: list[str]) -> Iterator[tuple[list[Output], float
         def _showtraceback(self, etype: type[BaseException], evalue: BaseException, stb: list[str]) -> None:
             shown.show({"ename": etype.__name__, "evalue": str(evalue), "output_type": "error", "traceback": _short(stb)})
 
+    os.environ["COLUMNS"] = "110"  # Reports fit their diagrams to the terminal, and pytest may have another one.
     os.chdir(folder)
     sys.path.insert(0, "")  # A kernel imports from the notebook's folder.
     shell = Shell.instance(displayhook_class=Results, display_pub_class=Displays)
