@@ -5,15 +5,42 @@ from tests.notebook.answers.answer import Answer
 ANSWERS = {
     "check_crashes": Answer(
         solution="""\
-class Durable(Resending):
+class Durable(Bloom):
+    place = interface.input("item")
     placed = table("item", durable=True)
+    order = channel("@to, item")
     received = table("item", durable=True)
+    timer = periodic(1.0)
+
+    @rule
+    def trade(self):
+        for p in self.place:
+            self.placed <= (p.item,)
+        if self.timer:
+            for p in self.placed:
+                self.order <~ ("shop", p.item)
+        for o in self.order:
+            self.received <= (o.item,)
 
 check_crashes(Durable)
 """,
         wrong="""\
-class Durable(Resending):
+class Durable(Bloom):
+    place = interface.input("item")
     placed = table("item", durable=True)
+    order = channel("@to, item")
+    received = table("item")
+    timer = periodic(1.0)
+
+    @rule
+    def trade(self):
+        for p in self.place:
+            self.placed <= (p.item,)
+        if self.timer:
+            for p in self.placed:
+                self.order <~ ("shop", p.item)
+        for o in self.order:
+            self.received <= (o.item,)
 
 check_crashes(Durable)
 """,
