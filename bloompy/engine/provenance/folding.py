@@ -166,15 +166,22 @@ class _WhyFolder:
         """
         values = set(_plain_values(fact.row)) - self._addresses
 
+        def shared(other: Fact) -> set[str | bytes | int]:
+            way = self._input(other)
+            return set() if way and way.how == "timer" else values.intersection(_plain_values(other.row))
+
+        def rare_count(other: Fact) -> int:
+            return sum(not isinstance(value, int) or value >= _SMALL_NUMBER for value in shared(other))
+
         def rank(other: Fact) -> tuple[int, bool, float, int]:
             way = self._input(other)
-            shared = set() if way and way.how == "timer" else values.intersection(_plain_values(other.row))
-            rare = [value for value in shared if not isinstance(value, int) or value >= _SMALL_NUMBER]
             is_from_user = way is None or way.how == "inserted"
-            return len(rare), is_from_user and bool(shared), other.time, len(shared)
+            return rare_count(other), is_from_user and bool(shared(other)), other.time, len(shared(other))
 
-        untraced = next((other for other in inside if other not in self._why.derivations), None)
-        return max([*steps, *filter(self._input, inside)], key=rank, default=untraced)
+        untraced = max((other for other in inside if other not in self._why.derivations), key=rank, default=None)
+        origin = max([*steps, *filter(self._input, inside)], key=rank, default=untraced)
+        # If the row's values lead beyond the limit of the search, an input without any of them is not where they came from.
+        return untraced if origin and untraced and rare_count(untraced) and not rare_count(origin) else origin
 
     def _classes_text(self, inside: list[Fact]) -> str:
         return _through(rule for fact in inside for rule in self._own_rules(fact))

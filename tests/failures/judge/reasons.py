@@ -125,7 +125,7 @@ def restored(record, above):
     return record.has(start, above.row) and above._replace(rule_ticks=tuple(reversed(earlier)))
 
 
-@REASONS(rf"(an earlier value, )?through (\w+(?:, \w+)*)(?: and \d+ more)?(?:, from (.*)|: there is no .*| \(not traced further\))?")
+@REASONS(r"(an earlier value, )?through (\w+(?:, \w+)*)(?: and \d+ more)?(?:, from (.*)|: there is no .*| \(not traced further\))?")
 def folded(record, above, is_earlier, classes, origin):
     known = {rule.label.rpartition(".")[0] for program in record.programs.values() for rule in program.rules}
     require(set(classes.split(", ")) <= known, "no node has such a class")

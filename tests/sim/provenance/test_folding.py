@@ -79,7 +79,8 @@ def test_the_class_that_derived_the_row_is_not_folded():
 def test_why_not_keeps_the_lost_message():
     chat(sim := simulation(), later_drop=1.0)
     text = str(sim.why_not("b", "heard", "hello"))
-    assert "through ReliableDelivery" in text and "was lost" in text
+    assert "through ReliableDelivery" in text
+    assert "was lost" in text
     assert "through" not in str(sim.why_not("b", "heard", "hello", unfold=True))
 
 
