@@ -86,10 +86,19 @@ class Step:
             if event.node != self.node:
                 continue
             if event.kind == "send" and row in event.rows.get(name, ()):
-                return self.record.is_lost(event)
+                return all(map(self.record.is_lost, [event, *self._resends(name, row, event)]))
             if event.kind in ("crash", "stop") or (event.kind == "tick" and row in event.batch.events.get(name, ())):
                 return event.kind != "tick" and self.record.collection(self.node, name).kind == "channel"
         return False
+
+    def _resends(self, name, row, sent):
+        """Yield the later frames with which a run with groups repeats a message, although no tick has derived it again."""
+        has_groups = self.record.sim is not None and self.record.sim.groups
+        for event in self.record.events[sent.no + 1 :] if has_groups else ():
+            if event.node == self.node and event.kind == "tick" and row in event.tick.sent.get(name, ()):
+                return
+            if event.node == self.node and event.kind == "send" and row in event.rows.get(name, ()):
+                yield event
 
     def rows(self, ignores_stamps):
         """Return all that a repeat of this step must have in common with it. A replaced row does not count as deleted."""
