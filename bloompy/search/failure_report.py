@@ -55,6 +55,7 @@ class Report:
         page: the path of the HTML page that shows the run, or "" if there is none.
         note: a warning that the test may have checked too early, or "".
         final_state: the lines that list the last rows of all nodes. Only the run of a model has them.
+        arguments: the further arguments that a replay of the test needs, as text with a comma before each.
         call: the Python call that repeats the run, if no test function does.
         is_failure: False for a run that only shows an example. Its report has no section about faults.
         picture: the space-time diagram as HTML. It is drawn only in a notebook.
@@ -82,6 +83,7 @@ class Report:
     error: str = ""
     diagnosis: Diagnosis = field(factory=Diagnosis, repr=False)
     folded: str = ""
+    arguments: str = ""
 
     def __str__(self) -> str:
         return "\n".join(self._lines())
@@ -153,7 +155,7 @@ class Report:
         """The command or Python call that repeats the run."""
         if self.under_pytest:
             return f"pytest {in_shell_quotes(self.test)} --bloompy-replay={self.word}"
-        return self.call or f'bloompy.testing.replay({self.test}, "{self.word}")'
+        return self.call or f'bloompy.testing.replay({self.test}, "{self.word}"{self.arguments})'
 
 
 def _section(title: str, lines: Sequence[str]) -> list[str]:

@@ -153,6 +153,8 @@ class DecoratedTest:
         """Run the search of pytest's current item. If the item has none of ours, run all searches."""
         __tracebackhide__ = True
         session, name = _session_and_name(self.function)
+        if (arguments or named) and "model" in self._hidden and not session.under_pytest:
+            session = evolve(session, arguments=self._arguments_text(arguments, named))
         chosen = {label: search for label, search in self.searches.items() if search is session.search} or self.searches
         if session.replay is not None and len(self.searches) > 1:
             chosen = {label: search for label, search in chosen.items() if search.takes(session.replay)}
@@ -166,6 +168,12 @@ class DecoratedTest:
             except KeyboardInterrupt as interrupt:
                 interrupt.add_note(f"Interrupted after the search of @{search.decorator} had ended without a failure.")
                 raise
+
+    def _arguments_text(self, arguments: Sequence[Any], named: Mapping[str, Any]) -> str:
+        """Return the arguments of a call as `replay` takes them, such as ", program=Shop"."""
+        visible = [name for name in signature_of(self.function).parameters if name not in self._hidden]
+        values = {**dict(zip(visible, arguments, strict=False)), **named}
+        return "".join(f", {name}={getattr(value, '__name__', None) or repr(value)}" for name, value in values.items() if name != "self")
 
     def _saved_runs(self, session: Session, label: str) -> list[Regression]:
         """Return the runs that the regression file has for one search."""

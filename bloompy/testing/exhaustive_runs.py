@@ -154,6 +154,7 @@ class ExhaustiveRun:
                 report = evolve(counterexample.report(), origin=origin, test=self.name, call="", under_pytest=session.under_pytest)
             except Exception:  # This error has a note that says why there is no report.
                 return counterexample.as_error()
+            report = evolve(report, arguments=session.arguments)
             # The error lists the steps, so the diagram would tell the run a second time.
             report = evolve(report, diagram="", page=session.show_counterexample(counterexample, report))
         error = counterexample._own_error() or CounterexampleFound(counterexample.what, counterexample)

@@ -44,6 +44,7 @@ class Session:
         under_pytest: whether the plugin prints reports. Otherwise the report is added to the exception as a note.
         full_traceback: whether tracebacks keep bloompy's own frames.
         test: the file and the pytest id of the current test. With None, the decorator takes both from the test's function.
+        arguments: as in `Report`, for a test of a model that was called with arguments outside pytest.
         search: for a test with several decorators, the `Search` that the current item of pytest runs. With None, the test runs all.
         archive_path: returns the file in which the test's search keeps what it has learnt, or None if there is no place for it.
         progress: called repeatedly during a search, with an object whose `str` says how far the search has got.
@@ -66,6 +67,7 @@ class Session:
     under_pytest: bool = False
     full_traceback: bool = False
     test: tuple[Path, str] | None = None
+    arguments: str = ""
     search: object = None
     archive_path: Callable[[], Path | None] = lambda: None
     progress: Callable[[object], object] | None = None

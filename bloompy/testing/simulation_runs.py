@@ -197,6 +197,7 @@ def reported_error(
     shrinking = failure_report.shrinking_summary(shrunk) if shrunk is not None else ""
     with reporting(lambda: f"{outcome}\nIts replay token is {outcome.word}"):
         report = failure_report.report_of(outcome, origin, name, shrunk=shrinking, under_pytest=session.under_pytest, function=test)
+        report = evolve(report, arguments=session.arguments)
         report = evolve(report, note=failure_report.unfinished_fault_note(shrunk.before, outcome) if shrunk is not None else "")
         report = evolve(report, page=session.show(test, outcome, report, shrunk))
     setattr(error, failure_report.REPORT, report)

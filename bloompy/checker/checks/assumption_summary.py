@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from bloompy.base.human_readable_text import counted
 from bloompy.checker.checks.unmodeled_features import limited_timers
+from bloompy.checker.description.stimuli import TimerFiring
 from bloompy.checker.semantics.state_space import StateSpace
 
 
@@ -46,7 +47,13 @@ def _time(space: StateSpace) -> str:
             f"{counted(times, 'timeout')} in {name}" if name in tables else f"{counted(times, 'firing')} of {name}"
             for name, times in limited_timers(space).items()
         ]
-        time = "timeouts that end at any moment" if tables else "no passing of time"
+        has_timers = any(isinstance(stimulus, TimerFiring) for automaton in space.automata for stimulus in automaton.inputs)
+        if tables:
+            time = "timeouts that end at any moment"
+        elif has_timers and not firings:
+            time = "timers that fire at any moment, while the clock stands still"
+        else:
+            time = "no passing of time"
         return f"{time}, with at most {' and '.join(firings)} at a node" if firings else time
     end = "without end" if timing.until is None else f"until {timing.seconds(timing.until):g} s"
     if timing.skew is None:

@@ -133,7 +133,7 @@ class ManualFaults(RandomChoices):
             should_restart = not has_disk_error if restart is None else node.address in restart
             if not node.up and should_restart:
                 node.begin()
-        self.note_fault("the faults end")
+        self.notes.fault("the faults end", "")
 
     def _before_calm(self, restart: Restart | None) -> None:
         """Do what a subclass must do before the faults end."""
