@@ -194,6 +194,7 @@ def check_short_answers(sim, servers, collection, pattern, words):
     for text in map(str, filter(None, answers)):
         assert len(text.splitlines()) <= 25, text
         assert all(word in text for word in words), text
+        assert "blue" not in text, "a later request did not begin the chain"
 
 
 @pytest.mark.campaign(size=2)

@@ -173,10 +173,12 @@ class _WhyFolder:
         def rare_count(other: Fact) -> int:
             return sum(not isinstance(value, int) or value >= _SMALL_NUMBER for value in shared(other))
 
-        def rank(other: Fact) -> tuple[int, bool, float, int]:
+        def rank(other: Fact) -> tuple[int, bool, bool, float, int]:
             way = self._input(other)
             is_from_user = way is None or way.how == "inserted"
-            return rare_count(other), is_from_user and bool(shared(other)), other.time, len(shared(other))
+            # A follower may learn of a decision with the next request. So a request that another line has named beats a later one.
+            is_named = other in self._quoted and rare_count(other) > 0
+            return rare_count(other), is_named, is_from_user and bool(shared(other)), other.time, len(shared(other))
 
         untraced = max((other for other in inside if other not in self._why.derivations), key=rank, default=None)
         origin = max([*steps, *filter(self._input, inside)], key=rank, default=untraced)
