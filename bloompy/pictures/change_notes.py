@@ -25,7 +25,7 @@ _VALUE_END = 26
 def brief_text(value: object) -> str:
     """Format a value, and shorten a long one. A log entry keeps its commands, as in `(…, (put, x, 1))`."""
     if commands := commands_in(value):
-        texts = [cut(rounded_text(command), _COMMAND_COLUMNS) for command in commands[:_SHOWN_COMMANDS]]
+        texts = [_command_text(command) for command in commands[:_SHOWN_COMMANDS]]
         if others := len(commands) - len(texts):
             texts.append(number(others, "more command"))
         return f"(…, {', '.join(texts)})"
@@ -40,6 +40,12 @@ def brief_text(value: object) -> str:
         if worded and type(value[0]) is not tuple:
             return _with_only(value, 0, max(worded, key=lambda i: len(rounded_text(value[i]))))
     return _without_middle(text)
+
+
+def _command_text(command: object) -> str:
+    """Format a command. A group logs the effects of a tick as bytes, whose start would tell the reader nothing."""
+    text = rounded_text(command)
+    return number(len(command), "byte") if isinstance(command, bytes) and len(text) > _COMMAND_COLUMNS else cut(text, _COMMAND_COLUMNS)
 
 
 def _has_entry(value: object) -> bool:
