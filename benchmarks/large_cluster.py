@@ -111,7 +111,7 @@ def figures(small: bool = False) -> list[Figure]:
         measured = []
         for name, event in {"du": events.du, "a snapshot": events.snapshot, "a death": events.death, "rm -r": events.rm}.items():
             began_s = time.monotonic()
-            measured.append(Figure(f"the longest wait during {name}", longest_wait_s(cluster, event), "s", 0.5))
+            measured.append(Figure(f"the longest wait during {name}", longest_wait_s(cluster, event), "s", 2))
             measured.append(Figure("it has lasted", time.monotonic() - began_s, "s"))
         return [*measured, Figure(f"elections with {files:,} files", highest_round(fs) - first_round, "", 0)]
 

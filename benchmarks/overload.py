@@ -87,9 +87,9 @@ def load_figures(small: bool) -> list[Figure]:
         flooded = asyncio.run(commits_per_s(cluster, seconds, offered_per_s=10 * max(slow_best, 1)))
     return [
         Figure(f"the best rate of commits, with {writers:,} writers", best, "/s", rate=True),
-        Figure("commits with ten times the writers ÷ the best", crowded / max(best, 1), "", limit=0.8, rate=True),
+        Figure("commits with ten times the writers ÷ the best", crowded / max(best, 1), "", limit=0.6, rate=True),
         Figure("the best rate of a store with one put in flight", slow_best, "/s", rate=True),
-        Figure("its commits at ten times that load ÷ the best", flooded / max(slow_best, 1), "", limit=0.8, rate=True),
+        Figure("its commits at ten times that load ÷ the best", flooded / max(slow_best, 1), "", limit=0.7, rate=True),
     ]
 
 

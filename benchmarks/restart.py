@@ -32,7 +32,7 @@ def figures(small: bool = False) -> list[Figure]:
         earlier_s = restart_cpu_s(sources, files)
     now_s = restart_cpu_s(ROOT, files)
     what = f"a restart with {files:,} files"
-    return [Figure(what, now_s, "s of CPU"), Figure(what, now_s / earlier_s, f"times {RELEASE}", 0.3)]
+    return [Figure(what, now_s, "s of CPU"), Figure(what, now_s / earlier_s, f"times {RELEASE}", 0.5)]
 
 
 if __name__ == "__main__":

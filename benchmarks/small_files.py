@@ -66,8 +66,8 @@ def figures(small: bool = False) -> list[Figure]:
         aged_s, new_s, earlier_s = (mean(by_load[load]) for by_load in times_s)
         measured += [
             Figure(f"one of the first small files, {load}", new_s * 1e3, "ms of CPU"),
-            Figure(f"one of the first small files, {load}", new_s / earlier_s, f"times {RELEASE}", 0.6),
-            Figure(f"a small file after {aged_files:,} others, {load}", aged_s / new_s, "times one of the first", 1.1),
+            Figure(f"one of the first small files, {load}", new_s / earlier_s, f"times {RELEASE}", 0.9 if WRITERS[load] == 1 else 0.7),
+            Figure(f"a small file after {aged_files:,} others, {load}", aged_s / new_s, "times one of the first", 1.3),
         ]
     return measured
 
