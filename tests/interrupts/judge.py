@@ -1,6 +1,9 @@
 """Interrupts a script at a random moment, lets it go on, and compares the result with that of an undisturbed run.
 
 `python -m tests.interrupts.judge 0 1000` tries these seeds, and counts the runs that differ. Names of scripts may follow.
+A new method that changes a simulation needs `@uninterrupted`, and a line in `scripts.py`.
+`python -m tests.interrupts.searches 0 1000` does the same with searches.
+A new search runs in a `ProgressLine`, and gets a line in `SEARCHES`.
 """
 
 from __future__ import annotations

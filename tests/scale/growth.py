@@ -1,4 +1,8 @@
-"""Judges whether ticks grow with the state. Work is counted in rows, as for `Simulation(row_cost_s=…)`, so no timing decides a test."""
+"""Judges whether ticks grow with the state. Work is counted in rows, as for `Simulation(row_cost_s=…)`, so no timing decides a test.
+
+This folder runs every operation and event of our servers at two sizes, ten times apart, and fails if the largest tick handles more rows.
+It finds a new operation of the NameNode by its declaration. Do long work in pages (`docs/evaluation.md`), one in each tick.
+"""
 
 from collections.abc import Callable, Mapping
 

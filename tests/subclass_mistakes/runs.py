@@ -1,6 +1,9 @@
 """One run of the judge: several clients send good and bad requests to a subclass with a mistake, while its servers restart.
 
 `python -m tests.subclass_mistakes.runs 0 300` counts the mistakes that harm more than their own requests. More arguments choose systems.
+
+This folder plants a user's mistakes into a subclass of each system, in each shape. Only the bad requests may fail, also across restarts
+with a mended class. Add a new kind to `mistakes.txt`.
 """
 
 from __future__ import annotations

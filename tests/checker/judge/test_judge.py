@@ -4,6 +4,10 @@ It runs random programs with the driver of real nodes, under random options of a
 in the complete search, and each counterexample must replay.
 
 With `-s`, each campaign prints how much it has compared.
+
+`plain_search.py` beside this folder, a plain loop over whole states, judges the fast search.
+`client_histories.py` compares the histories of clients. For a new kind of property, add a function to `invented_properties.py`.
+Timed models judge `model.timeouts()` (`timeout_inclusion.py`). Add a new way to write a deadline to `timeout_scenarios.py`.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 The judge runs no rules. So of a named rule, it checks only that the rule has a statement for that collection. It cannot check the rows of
 temporaries, the values of variables, or a change that no tick has applied. `tests/engine/test_provenance.py` tests the derivations.
+
+A new sentence needs a form in `forms.py`, and a new column for times a name in `TIME_COLUMNS`.
+`python -m tests.bugs.reports FOLDER` writes the reports of all realistic bugs, and counts their false lines.
 """
 
 from __future__ import annotations

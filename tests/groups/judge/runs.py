@@ -6,6 +6,11 @@
 - a request that a view, its key or an invariant cannot bear fails, and changes nothing;
 - each call takes effect once, and `ask` sees all calls that were answered before;
 - in the end, all replicas have caught up, and a restore from any of their disks gives the node's rows.
+
+The judge must find each mistake in `planted_mistakes.py`. If you mend a bug of the replicas, plant it.
+`call_runs.py` judges calls: several at once, with equal keys, late replies, large rows, slow links and outdated addresses.
+`reply_runs.py` judges calls without a number, at servers that it draws from the barriers, rounds, brokers and callbacks of
+`reply_parts.txt`. `python -m tests.groups.judge.reply_runs 0 1000` counts wrong replies and warnings.
 """
 
 from __future__ import annotations

@@ -9,4 +9,8 @@ The reference evaluator cannot see a wrong translation, because it reads the com
 - `outlining.py` moves statements into helper methods, for the compiler alone.
 - `idioms.txt` has edge cases, each with its verdict.
 - `set_orders.py` draws expressions that could show the order of a set from `set_forms.txt`, and judges them under two hash seeds.
+
+Add a new form of the language to `forms.txt`, and its edge cases to `idioms.txt`. `python -m tests.lang.judge 0 10000` prints a tally,
+and shrinks the failures.
+With `--helpers`, the compiler gets each method with some statements moved into helpers.
 """
