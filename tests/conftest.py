@@ -28,6 +28,7 @@ pytest_plugins = [
     "tests.garbage_collection",
     "tests.pooled_simulations",
     "tests.scheduling",
+    "tests.shares",
 ]
 
 # Tests send these to processes that they start. A shell has what it starts in the background ignore them, as nohup does, and all that that

@@ -22,6 +22,7 @@ jobs:
       fail-fast: false
       matrix:
         os: [ubuntu-latest, macos-latest]
+        share: [1/4, 2/4, 3/4, 4/4]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 120
     steps:
@@ -39,7 +40,7 @@ jobs:
         with:
           node-version: 22
       # The runner's user is not root, so the end of the log lists the tests that were left out.
-      - run: .ci/run
+      - run: .ci/run --share ${{ matrix.share }}
 
   # .ci/wine runs the same tests under Wine. tests/windows/selection.py lists them.
   windows:
