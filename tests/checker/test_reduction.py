@@ -185,6 +185,7 @@ def first_search(one: Model, reduce: bool, max_states: int | None = None) -> Any
     return (search.checker.missed(), ends) if search.complete else None, states
 
 
+@pytest.mark.filterwarnings("ignore:two rows of told in one tick both see the old last:SyntaxWarning")
 @pytest.mark.parametrize("name", HIDDEN_ORDERS)
 def test_an_order_that_matters_is_kept(name: str) -> None:
     options, inputs, rules = HIDDEN_ORDERS[name]

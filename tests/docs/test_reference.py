@@ -6,6 +6,7 @@ import ast
 import json
 import re
 from collections.abc import Iterator
+from contextlib import nullcontext
 from functools import cache
 from importlib import import_module
 from types import ModuleType
@@ -131,7 +132,9 @@ def test_an_error_says_what_it_means_and_what_to_do(error: type[BloomError]) -> 
 
 @pytest.mark.parametrize("error", [error for error in CODES.values() if example_of(error)], ids=lambda error: error.code)
 def test_the_example_of_an_error_raises_it(error: type[BloomError]) -> None:
-    assert type(raised_by(example_of(error))) is error
+    is_announced = error.code == "BLM619"  # The definition of the class already warns of this mistake.
+    with pytest.warns(SyntaxWarning, match="this changes replicated state") if is_announced else nullcontext():
+        assert type(raised_by(example_of(error))) is error
 
 
 # --- warnings ---------------------------------------------------------------------------------------------------

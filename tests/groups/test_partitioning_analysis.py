@@ -21,6 +21,9 @@ from bloompy.tools.commands import main
 from bloompy.values.partition_hash import PartitionKey
 from tests.groups.test_partitions_agree import LAYOUT, ME, difference
 
+# The shop counts its orders in the simplest way, because only the keys of its rows matter here.
+pytestmark = pytest.mark.filterwarnings("ignore:two rows of order in one tick both see the old stock:SyntaxWarning")
+
 IMPORTS = "from bloompy import *\nfrom bloompy.stages import traced\n"
 SHOP = """
 beat = periodic(1.0)
