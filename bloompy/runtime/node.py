@@ -1,8 +1,7 @@
 """`Node`, which runs a program on the network.
 
-The `Driver` in `driver.py` runs the ticks. A `Node` opens the transport and the store, connects them to a `Driver`, and closes them at
-the end. It also starts the optional observers (recorder, monitor, explainer). Its base class in `node_lifecycle.py` decides when, and in
-which thread, all that happens.
+The `Driver` in `driver.py` runs the ticks. A `Node` connects it to a transport, to the store in `node_store.py`, and to the observers in
+`node_observers.py`. Its base class in `node_lifecycle.py` decides when, and in which thread, all these open and close.
 """
 
 from __future__ import annotations
@@ -21,21 +20,17 @@ from bloompy.analysis.transient_collections import reads
 from bloompy.base.failed_checks import noting_callback_error
 from bloompy.base.human_readable_text import counted
 from bloompy.base.limits import Limits
-from bloompy.base.throttled_failure_log import only_watches
 from bloompy.engine.machine import Machine
 from bloompy.engine.rows.next_state_errors import is_from_next_state
-from bloompy.errors import AuthenticationError, InvariantViolation, StoreError, TransportError, UsageError
+from bloompy.errors import AuthenticationError, TransportError, UsageError
 from bloompy.errors.rule_notes import rule_note
-from bloompy.explainer.child_process_proxy import Explainer
 from bloompy.explainer.observer_protocol import PROGRAM as QUESTIONS
 from bloompy.explainer.observer_protocol import IntrospectionReceiver
 from bloompy.groups.addresses import layout_of, normalized
 from bloompy.interfaces import Receiver, Store, Transport
 from bloompy.program import Bloom, machine_of
 from bloompy.program.start_params import draw_start_params
-from bloompy.recording.file_ring import recording_directory_of
 from bloompy.recording.recorder import Recorder
-from bloompy.recording.redaction import redactor_for
 from bloompy.runtime.asyncio_clock import LoopClock
 from bloompy.runtime.batch_option import Batching, limits_for_batching, warn_of_shared_ticks
 from bloompy.runtime.counters import Counters
@@ -43,20 +38,15 @@ from bloompy.runtime.driver import Driver
 from bloompy.runtime.failed_starts import add_stored_row_hint, stored_row_lines
 from bloompy.runtime.module_inputs import watch_module_inputs
 from bloompy.runtime.node_lifecycle import NodeLifecycle
+from bloompy.runtime.node_observers import NodeObservers, recording_beside
 from bloompy.runtime.node_requests import ask_node, call_node, checked_messages, send_from_node, sharing_option
+from bloompy.runtime.node_store import NodeStore
 from bloompy.runtime.observing.health import Health
-from bloompy.runtime.observing.incident_triggers import IncidentTriggers, make_room
-from bloompy.runtime.observing.introspection import Introspection
 from bloompy.runtime.observing.self_monitor import SelfMonitor
 from bloompy.runtime.observing.server_info import ServerInfo
 from bloompy.runtime.observing.tick_rates import Pace
 from bloompy.runtime.reply_matching import IDLE_TIMERS
 from bloompy.runtime.stdin_reader import start_reading, stdio_inputs
-from bloompy.schema import PlainRow
-from bloompy.stores.changed_migrations import check_start
-from bloompy.stores.durable_table_schemas import tables_of
-from bloompy.stores.members.member_store import open_member_store
-from bloompy.stores.rehearsal import open_checked
 from bloompy.transports.client_transport import ClientTransport, SenderTransport, new_return_key
 from bloompy.transports.credentials import GivenTLS, Secret
 from bloompy.transports.descriptor_budget import BUDGET, LOOP_DESCRIPTORS, NODE_DESCRIPTORS
@@ -169,22 +159,19 @@ class Node(NodeLifecycle, Generic[P]):
                 self._new_transport = lambda previous: SenderTransport(secret=secret, tls=tls, limits=self._limits, return_key=key)
             transport = self._new_transport("")
         self._transport: Transport = transport
-        self._store: Store | None = _store_from_argument(store)
+        self._storage = NodeStore(program, store)
         warn_of_shared_ticks(program, batch)
         watch_module_inputs(program)
         draw_start_params(program, has_store=store is not None)
         self.about = ServerInfo(name, may_change_port=listen is not None and listen.endswith(":0"))
-        self.about.keeps(self._store)
+        self.about.keeps(self.store)
         self.peer_reports = PeerReports(lambda: self.state == "running" and not self.about.shortage())
         self._on_hang_up: Callable[[str], object] = lambda address: None
         self.on_new_transport: list[Callable[[], object]] = []  # A restart calls these, so that they can install their hooks again.
         self.on_new_driver: list[Callable[[Driver], object]] = []  # Each start calls these before its first tick.
         self.before_open: list[Callable[[], Awaitable[None]]] = []  # Each start awaits these before it opens the port and the store.
         self.before_close: list[Callable[[], object]] = []  # Each stop calls these first.
-        self._recording = recording or _recording_beside(self._store)  # a directory; None means a temporary one
-        self._recorder: Recorder | None = None
-        self._alarms: IncidentTriggers | None = None
-        self._explainer: Explainer | None = None
+        self._observers = NodeObservers(program, self.counters, self.about, self._limits, recording or recording_beside(self.store))
         self._needs_explainer = bool(self._limits.recorded_bytes) and (listen is not None or transport is not None)
         self._codec = FrameCodec(self._machine.program, int(self._limits.frame_rows))
         self._users = users
@@ -194,10 +181,6 @@ class Node(NodeLifecycle, Generic[P]):
         self._wake_scheduled = False  # another thread has scheduled `_wake`, which has not run yet
         self._reads_stdin = False
         self._checks_of_start: list[Callable[[], Health]] = []  # the health checks that the latest start has added
-        self._has_restored = False  # the program has the rows of the store
-        self._store_stamp: tuple[int, int] | None = None  # as the node has left the store's file
-        self._closed_at_step = 0  # the last tick before the node closed the store
-        self._store_is_open = False  # the store is open, and must be closed
         self._address = ""
 
     def __repr__(self) -> str:
@@ -224,7 +207,7 @@ class Node(NodeLifecycle, Generic[P]):
     @property
     def store(self) -> Store | None:
         """The store that holds the node's durable tables, or None."""
-        return self._store
+        return self._storage.store
 
     @property
     def transport(self) -> Transport:
@@ -237,7 +220,7 @@ class Node(NodeLifecycle, Generic[P]):
 
         Its `directory` has the files. The recorder is None before the start, or if recording is off.
         """
-        return self._recorder
+        return self._observers.recorder
 
     @property
     def address(self) -> str:
@@ -368,13 +351,7 @@ class Node(NodeLifecycle, Generic[P]):
         return "its transport is closed" if self._new_transport is None else ""
 
     def _obstacle_to_restart(self) -> str:
-        if obstacle := self._lasting_obstacle():
-            return obstacle
-        if self._has_restored and self._store_stamp != _stamp_of(self._store):
-            return "its store has changed since it stopped"
-        if self._has_restored and self._machine.step != self._closed_at_step:
-            return "its program has ticked since it stopped, and the store does not have these ticks"
-        return ""
+        return self._lasting_obstacle() or self._storage.obstacle_to_restart()
 
     def _renew(self) -> None:
         assert self._new_transport is not None
@@ -393,13 +370,11 @@ class Node(NodeLifecycle, Generic[P]):
 
         `serves` means that the process exists only to run this node.
         """
-        if self._needs_explainer and self._explainer is None:
-            self._explainer = Explainer(self.program, serves)
+        if self._needs_explainer:
+            self._observers.begin_explainer(serves)
 
     def _end_explainer(self) -> None:
-        explainer, self._explainer = self._explainer, None
-        if explainer is not None:
-            explainer.close()
+        self._observers.end_explainer()
 
     async def _open(self) -> None:
         """Open the transport and the store, create the driver and its observers, and schedule the first tick."""
@@ -413,37 +388,34 @@ class Node(NodeLifecycle, Generic[P]):
         self._address = await self._transport.open()
         if machine.me == _UNNAMED and self._gives_its_address():
             machine.move(self._address)
-        if self._recording is not None:
-            make_room(self._recording, self._limits)
+        self._observers.make_room()
         group = self._group_start
         if group is not None:
             group.join(self._address, self._limits)
         if self._on_invariant == "log":
-            machine.evaluator.on_violation = self._log_violation
+            machine.evaluator.on_violation = self._observers.log_violation
         check_messages_in_ticks(machine)
-        if group is not None or hasattr(self._store, "path"):  # A store in memory takes any value.
+        if group is not None or hasattr(self.store, "path"):  # A store in memory takes any value.
             check_stored_rows_ahead(machine)
         if group is None and isinstance(self._transport, TcpTransport):
-            watch_for_lost_stores(self.program, self._transport, self._starts_empty())
+            watch_for_lost_stores(self.program, self._transport, self._storage.starts_empty())
             compare_global_params(self.program, self._transport)
         try:
-            self._open_store()
+            self._storage.open(group, self._adopt)
         except Exception as error:  # A rehearsal runs the user's rules.
             add_stored_row_hint(error, machine.program)
             raise
         clock = LoopClock(machine.clock)
         limits = self._limits
         if limits.recorded_bytes:
-            self._begin_recorder(clock)
+            self._observers.begin_recorder(clock, self._transport)
         if group is None:
             self._driver = Driver(
-                machine, self._codec, clock, self._transport, self._store, limits, self.counters, self._fail, self._recorder
+                machine, self._codec, clock, self._transport, self.store, limits, self.counters, self._fail, self.recorder
             )
         else:
             codec = FrameCodec(group.channels, int(limits.frame_rows))
-            self._driver = group.create_driver(
-                codec, clock, self._transport, self._store, limits, self.counters, self._fail, self._recorder
-            )
+            self._driver = group.create_driver(codec, clock, self._transport, self.store, limits, self.counters, self._fail, self.recorder)
             group.describe(self.about, self.counters, self._driver)
             if group.replica is not None:
                 group.replica.compare_logs(self.peer_reports, self.about)
@@ -454,7 +426,7 @@ class Node(NodeLifecycle, Generic[P]):
         self._driver.hurries_calls = group is None
         self._driver.results.run_callback = self._callbacks.run
         machine.on_stage = self._on_staged
-        introspection = Introspection(self.program, self.counters, self._begin_monitor(self._driver), self._recorder, self._explainer)
+        introspection = self._observers.introspection(self._begin_monitor(self._driver))
         receiver: Receiver = IntrospectionReceiver(
             self._driver, self._transport, lambda: FrameCodec(QUESTIONS, _MAX_QUESTIONS_PER_FRAME), introspection.answer
         )
@@ -472,38 +444,17 @@ class Node(NodeLifecycle, Generic[P]):
         self._opening_ends()
         self._driver.wake()
 
-    def _starts_empty(self) -> bool:
-        """Return whether the node certainly has nothing from an earlier run. Call this before the store opens, which creates its file."""
-        if self._machine.step:
-            return False
-        path = getattr(self._store, "path", None)
-        return self._store is None or (isinstance(path, str | os.PathLike) and not os.path.exists(path))
-
     def _gives_its_address(self) -> bool:
         """Return whether a program without an address gets that of this node."""
         if not isinstance(self._transport, SenderTransport):
             return bool(self._address)
         # A return address is another one in each process. So the program keeps its name if earlier rows may have it, or no rule needs it.
-        return self._store is None and not self._machine.step and reads(self._machine.program, "me")
-
-    @only_watches
-    def _begin_recorder(self, clock: LoopClock) -> None:
-        name = self.about.called(type(self.program), self._machine.member)
-        self._recorder = Recorder(self.program, self._recording, self._limits, clock, self._transport, name)
+        return self.store is None and not self._machine.step and reads(self._machine.program, "me")
 
     def _begin_monitor(self, driver: Driver) -> SelfMonitor:
-        """Create and start the node's monitor, and connect it to the driver, the recorder and the transport."""
+        """Start the node's monitor, and give it the hang-ups and the health checks of the transport."""
         earlier_checks = len(self.about.checks)
-        monitor = driver.runner.monitor = SelfMonitor(type(self.program), self._machine, self.counters, self.about)
-        monitor.redactor = redactor_for(type(self.program), getattr(self._transport, "secret", None))
-        driver.results.replies = monitor.requests.replies
-        if self._recorder is not None:
-            monitor.event_detector.on_leadership_change = self._recorder.led
-        if self._recorder is not None and self._recording is not None:
-            self._alarms = IncidentTriggers(self._recorder, LoopClock(self._machine.clock), self._limits.recorded_bytes)
-            self._recorder.on_failure = self._alarms.failed
-            monitor.event_detector.on_leader = self._alarms.follows
-        monitor.start(LoopClock(self._machine.clock))
+        monitor = self._observers.begin_monitor(driver, self._transport)
         if isinstance(self._transport, TcpTransport):
             self.about.checks.append(partial(self._room_for_clients, self._transport))
             previous_callback = self._transport.on_hang_up
@@ -534,39 +485,6 @@ class Node(NodeLifecycle, Generic[P]):
         lack = transport.door.lack(descriptors=2) if self.counters.refused["overloaded"] else ""
         return Health(True, lack and f"it turns new clients away, since {lack}")
 
-    def _open_store(self) -> None:
-        """Open the store, and load the durable tables from it. Warn if there are durable tables but no store, or the reverse."""
-        group = self._group_start
-        tables = tables_of(type(self.program))
-        if self._store is None:
-            if group is not None:
-                group.check_peers(has_store=False)
-                group.restore({})
-            if tables and getattr(self.program, "__needs_store__", True):
-                _LOG.warning("%s: %s would be durable, but the node has no store", self.program.me, ", ".join(tables))
-            return
-        if self._has_restored:
-            # The node continues after `stop`, and the program still has all rows. A store must be loaded before it can be written.
-            self._store.open(tables)
-            self._store_is_open = True
-            self._store.load()
-            return
-        if not tables:
-            _LOG.warning("%s: the store stays empty: no table of %s is durable", self.program.me, type(self.program).__qualname__)
-        if tables and self._machine.step:
-            raise UsageError("a program that has ticked cannot take its durable tables from a store", hint="give the node a new instance")
-        if group is None:
-            open_checked(self._store, tables, partial(self._accept_rows, self._store))
-            self._store_is_open = True
-            self._has_restored = True
-        else:
-            open_member_store(self._store, group, self._adopt)
-            self._store_is_open = True
-
-    def _accept_rows(self, store: Store, rows: dict[str, list[PlainRow]]) -> None:
-        check_start(self.program, store, rows)
-        self._machine.restore(rows)
-
     # -- closing
 
     async def _close(self) -> None:
@@ -582,32 +500,18 @@ class Node(NodeLifecycle, Generic[P]):
                 self._driver.runner.monitor.stop()
             self._driver.fail_callers(self._not_running_error())
         self._machine.on_stage = self._machine.intercept = None
-        if self._alarms is not None:
-            self._alarms.stop()
-        self._end_explainer()
-        if self._recorder is not None:
-            self._recorder.close(self._error)
+        self._observers.stop(self._error)
         try:
             await self._transport.close()
         finally:
-            if self._store is not None and self._store_is_open:
-                self._store_is_open = False
-                self._store.close()
-                self._store_stamp = _stamp_of(self._store)
-                self._closed_at_step = self._machine.step
-        if self._alarms is not None:
-            await self._alarms.close(self._error)
-
-    def _log_violation(self, violation: InvariantViolation) -> None:
-        _LOG.error("%s", violation)
-        if self._alarms is not None:
-            self._alarms.failed(violation)
+            self._storage.close()
+        await self._observers.close(self._error)
 
     def _fail(self, error: BaseException) -> None:
         """Record the error that ended the node, and wake up all callers that wait for the node. The driver calls this."""
         machine = self._machine
         # A replica may have the row only in its log, and meet it again a few ticks after its start.
-        if self._store is not None and (not machine.step or is_from_next_state(error)) and self._has_stored_rows():
+        if self.store is not None and (not machine.step or is_from_next_state(error)) and self._storage.has_rows():
             add_stored_row_hint(error, machine.program)
         rule = rule_note(error)
         details = "\n".join([rule and f", {rule}", *stored_row_lines(error)])
@@ -617,12 +521,6 @@ class Node(NodeLifecycle, Generic[P]):
             self._driver.stopped = True  # The error may come from the second driver of a replica.
             self._driver.fail_callers(self._not_running_error())
         self._announce_failure()
-
-    def _has_stored_rows(self) -> bool:
-        """Return whether a durable table has rows. After a failure of the store, we cannot tell."""
-        with suppress(StoreError):
-            return any(map(self._machine.count, tables_of(type(self.program))))
-        return False
 
     # -- other threads
 
@@ -687,32 +585,3 @@ def _tcp_transport(listen: str | None, secret: Secret, tls: GivenTLS, limits: Li
     if listen is not None and listen.endswith(":0") and previous and not is_named:
         listen = listen.removesuffix("0") + previous.rpartition(":")[2]
     return TcpTransport(listen, secret=secret, tls=tls, limits=limits, address=None if address == _UNNAMED else address)
-
-
-def _stamp_of(store: Store | None) -> tuple[int, int] | None:
-    """Return the size of a store's file and the time of its last change, or None if it has no file."""
-    path = getattr(store, "path", None)
-    if not isinstance(path, str | os.PathLike):
-        return None
-    try:
-        status = os.stat(path)
-    except (OSError, ValueError):
-        return None
-    return status.st_size, status.st_mtime_ns
-
-
-def _store_from_argument(argument: Any) -> Store | None:
-    """Return the store for the `store=` argument of a node. Anything but None or a `Store` is taken as a path."""
-    is_store = all(callable(getattr(argument, name, None)) for name in ("open", "load", "write", "sync", "close"))
-    if argument is None or is_store:
-        store: Store | None = argument
-        return store
-    from bloompy.stores.embedded import EmbeddedStore  # imported late, so that nodes without a store start faster
-
-    return EmbeddedStore(argument)
-
-
-def _recording_beside(store: Store | None) -> os.PathLike[str] | None:
-    """Return the default directory of the recording, beside the store's file. Return None if the store is not a file."""
-    path = getattr(store, "path", None)
-    return recording_directory_of(path) if isinstance(path, str | os.PathLike) else None

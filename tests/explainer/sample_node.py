@@ -54,8 +54,8 @@ async def asking(address: str) -> AsyncIterator[Ask]:
 
 
 def process_of(node: Node[Any]) -> ProcessHandle | None:
-    assert node._explainer is not None
-    return node._explainer.process
+    assert node._observers.explainer is not None
+    return node._observers.explainer.process
 
 
 def exists(pid: int) -> bool:

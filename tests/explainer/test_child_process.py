@@ -121,7 +121,7 @@ class Script(Bloom):
 program = Script(scale=lambda n: 7 * n)
 program.number.insert((6,))
 with Node(program, "127.0.0.1:0", store=sys.argv[1]) as node:
-    print(node.address, node._explainer.process.pid, flush=True)
+    print(node.address, node._observers.explainer.process.pid, flush=True)
     while True:
         try:
             input()

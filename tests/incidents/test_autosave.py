@@ -65,9 +65,9 @@ def test_a_starved_machine_only_delays_the_file(tmp_path: Path, monkeypatch: pyt
     with Node(Trader(clock=lambda: time.time() + ahead_s[0]), "127.0.0.1:0", recording=tmp_path) as shop:
         poison(shop, 1)
         if trouble == "no processor time":
-            wait_for(lambda: shop._alarms._savers, "the process")
-            ahead_s[0], looked = 100.0, shop._alarms._timers["invariant"]
-            wait_for(lambda: shop._alarms._timers["invariant"] is not looked, "the node to look at it again")
+            wait_for(lambda: shop._observers.alarms._savers, "the process")
+            ahead_s[0], looked = 100.0, shop._observers.alarms._timers["invariant"]
+            wait_for(lambda: shop._observers.alarms._timers["invariant"] is not looked, "the node to look at it again")
             savers[0].send_signal(signal.SIGCONT)
         wait_for(lambda: saved_incidents(tmp_path), "the file")
     assert len(savers) == (1 if trouble == "no processor time" else 2)
@@ -144,7 +144,7 @@ def test_a_node_without_a_directory_leaves_nothing(tmp_path: Path, monkeypatch: 
     monkeypatch.setattr(incident_triggers, "AFTER_S", 0.0)
     with Node(Trader(), "127.0.0.1:0") as shop:
         poison(shop, 1)
-        assert shop._alarms is None
+        assert shop._observers.alarms is None
     assert os.listdir(tmp_path) == []
 
 

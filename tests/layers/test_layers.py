@@ -200,7 +200,8 @@ def test_what_runs_a_node_and_what_carries_its_messages_meet_in_three_files_only
     for module, path in modules().items():
         own = next((part for part in parts[:2] if within(module, part)), None)
         if own is not None and module not in meeting:
-            assert not [name for name, _, _ in imported(path) if name.startswith(parts) and not within(name, own)], module
+            allowed = (f"{own}.", "bloompy.stores.") if module == "bloompy.runtime.node_store" else f"{own}."
+            assert not [name for name, _, _ in imported(path) if name.startswith(parts) and not f"{name}.".startswith(allowed)], module
 
 
 def import_graph(files: dict[str, Path]) -> dict[str, set[str]]:

@@ -104,6 +104,7 @@ REAL_WORLD = {"time", "random", "os", "socket", "threading", "asyncio", "secrets
 REAL_WORLD |= {"signal", "selectors"}
 ALLOWED = {
     "runtime/node.py", "runtime/node_lifecycle.py", "runtime/asyncio_clock.py", "runtime/stdin_reader.py", "runtime/clients/blocking_client.py", "runtime/clients/peer.py",  # production's side
+    "runtime/node_store.py", "runtime/node_observers.py",  # the same
     "runtime/reply_matching.py", "runtime/clients/session.py", "runtime/clients/route_query.py", "runtime/clients/blocking_wrappers.py",  # clients
     "runtime/observing/introspection.py", "runtime/observing/replay_provenance.py",  # and whoever watches that
     "runtime/observing/server_info.py", "runtime/observing/usage_history.py", "runtime/observing/self_monitor.py", "runtime/observing/incident_triggers.py",  # what only a live node measures of itself

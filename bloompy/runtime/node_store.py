@@ -1,0 +1,125 @@
+"""`NodeStore`, which opens the store of a `Node`, gives its rows to the program, and closes it."""
+
+from __future__ import annotations
+
+import logging
+import os
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from bloompy.errors import StoreError, UsageError
+from bloompy.interfaces import Store
+from bloompy.program import Bloom, machine_of
+from bloompy.schema import PlainRow
+from bloompy.stores.changed_migrations import check_start
+from bloompy.stores.durable_table_schemas import tables_of
+from bloompy.stores.members.member_store import open_member_store
+from bloompy.stores.rehearsal import open_checked
+
+if TYPE_CHECKING:
+    from bloompy.runtime.member_start import MemberStart
+
+_LOG = logging.getLogger("bloompy.node")
+
+
+class NodeStore:
+    """The store of one node, through all its starts and stops.
+
+    Args:
+        program: the node's program.
+        store: as for `Node`.
+    """
+
+    def __init__(self, program: Bloom, store: str | os.PathLike[str] | Store | None) -> None:
+        self.store = _store_from_argument(store)
+        self._program = program
+        self._machine = machine_of(program)
+        self._has_restored = False  # the program has the rows of the store
+        self._stamp: tuple[int, int] | None = None  # as the node has left the store's file
+        self._closed_at_step = 0  # the last tick before the node closed the store
+        self._is_open = False  # the store is open, and must be closed
+
+    def starts_empty(self) -> bool:
+        """Return whether the node certainly has nothing from an earlier run. Call this before the store opens, which creates its file."""
+        if self._machine.step:
+            return False
+        path = getattr(self.store, "path", None)
+        return self.store is None or (isinstance(path, str | os.PathLike) and not os.path.exists(path))
+
+    def open(self, group: MemberStart | None, adopt: bool) -> None:
+        """Open the store, and load the durable tables from it. Warn if there are durable tables but no store, or the reverse."""
+        tables = tables_of(type(self._program))
+        if self.store is None:
+            if group is not None:
+                group.check_peers(has_store=False)
+                group.restore({})
+            if tables and getattr(self._program, "__needs_store__", True):
+                _LOG.warning("%s: %s would be durable, but the node has no store", self._program.me, ", ".join(tables))
+            return
+        if self._has_restored:
+            # The node continues after `stop`, and the program still has all rows. A store must be loaded before it can be written.
+            self.store.open(tables)
+            self._is_open = True
+            self.store.load()
+            return
+        if not tables:
+            _LOG.warning("%s: the store stays empty: no table of %s is durable", self._program.me, type(self._program).__qualname__)
+        if tables and self._machine.step:
+            raise UsageError("a program that has ticked cannot take its durable tables from a store", hint="give the node a new instance")
+        if group is None:
+            open_checked(self.store, tables, partial(self._accept_rows, self.store))
+            self._is_open = True
+            self._has_restored = True
+        else:
+            open_member_store(self.store, group, adopt)
+            self._is_open = True
+
+    def _accept_rows(self, store: Store, rows: dict[str, list[PlainRow]]) -> None:
+        check_start(self._program, store, rows)
+        self._machine.restore(rows)
+
+    def close(self) -> None:
+        """Close the store if it is open, and remember how the node has left it."""
+        if self.store is not None and self._is_open:
+            self._is_open = False
+            self.store.close()
+            self._stamp = _stamp_of(self.store)
+            self._closed_at_step = self._machine.step
+
+    def obstacle_to_restart(self) -> str:
+        """Return why the program and the store no longer have the same rows, or "" if they do."""
+        if self._has_restored and self._stamp != _stamp_of(self.store):
+            return "its store has changed since it stopped"
+        if self._has_restored and self._machine.step != self._closed_at_step:
+            return "its program has ticked since it stopped, and the store does not have these ticks"
+        return ""
+
+    def has_rows(self) -> bool:
+        """Return whether a durable table has rows. After a failure of the store, we cannot tell."""
+        with suppress(StoreError):
+            return any(map(self._machine.count, tables_of(type(self._program))))
+        return False
+
+
+def _stamp_of(store: Store | None) -> tuple[int, int] | None:
+    """Return the size of a store's file and the time of its last change, or None if it has no file."""
+    path = getattr(store, "path", None)
+    if not isinstance(path, str | os.PathLike):
+        return None
+    try:
+        status = os.stat(path)
+    except (OSError, ValueError):
+        return None
+    return status.st_size, status.st_mtime_ns
+
+
+def _store_from_argument(argument: Any) -> Store | None:
+    """Return the store for the `store=` argument of a node. Anything but None or a `Store` is taken as a path."""
+    is_store = all(callable(getattr(argument, name, None)) for name in ("open", "load", "write", "sync", "close"))
+    if argument is None or is_store:
+        store: Store | None = argument
+        return store
+    from bloompy.stores.embedded import EmbeddedStore  # imported late, so that nodes without a store start faster
+
+    return EmbeddedStore(argument)
