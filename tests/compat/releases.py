@@ -8,11 +8,33 @@ import os
 import subprocess
 import sys
 import tarfile
+from collections.abc import Sequence
 from pathlib import Path
+from typing import TypeVar
 
 import pytest
 
+Kind = TypeVar("Kind")
+
 ROOT = Path(__file__).parents[2]
+
+VERSIONS = {"681e0285": "0.1.0", "b20e3aaa": "0.2.0", "91beeea6": "0.2.0", "50eee616": "0.3.0", "115a4db4": "0.4.0"}
+"""The releases that can be upgraded while they serve, the oldest first."""
+
+
+def upgrades_from(oldest: str, kinds: Sequence[Kind]) -> list[tuple[str, Kind]]:
+    """Pair each release from `oldest` on with each kind of upgrade, for `seeds.cases`.
+
+    The oldest and the last release come first. So a campaign of size 2 tries them with the first kind, and one of size 4 with two kinds.
+    """
+    first, *between, last = releases_from(oldest)
+    return [(release, kind) for releases in ([first, last], between) for kind in kinds for release in releases]
+
+
+def releases_from(oldest: str) -> list[str]:
+    """Return a release and all later ones."""
+    releases = list(VERSIONS)
+    return releases[releases.index(oldest) :]
 
 
 def sources_of(release: str, tmp_path_factory: pytest.TempPathFactory) -> Path:

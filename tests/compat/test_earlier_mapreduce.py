@@ -18,7 +18,7 @@ from bloompy_mr.jobs import jobfile
 from bloompy_mr.node import jobtracker_node
 from bloompy_mr.policies import make_jobtracker
 from tests.compat.kept_places import SECRET as KEPT_SECRET
-from tests.compat.releases import ROOT, sources_of
+from tests.compat.releases import ROOT, releases_from, sources_of
 from tests.compat.test_earlier_nodes import earlier, running  # noqa: F401 - a fixture
 from tests.compat.test_kept_stores import STORES, unpacked
 from tests.mr.common import counts_of, until
@@ -102,11 +102,16 @@ def test_an_earlier_jobtracker_is_refused(earlier):  # noqa: F811
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("release", ["b20e3aaa", "91beeea6", "50eee616", "115a4db4"])
-def test_all_kinds_of_jobs_of_the_previous_version_run(release, tmp_path, tmp_path_factory):
+@pytest.mark.campaign(size=2)
+def test_all_kinds_of_jobs_of_the_previous_version_run(tmp_path_factory, seeds):
     """Workers load all jobs from 0.2.0 on, also flows. These name inner modules, and lack later fields."""
-    sources = sources_of(release, tmp_path_factory)
+    oldest, *between, last = releases_from("b20e3aaa")
+    for release in seeds.cases([oldest, last, *between]):
+        check_all_kinds_of_jobs(sources_of(release, tmp_path_factory), tmp_path_factory.mktemp("jobs"))
+
+
+def check_all_kinds_of_jobs(sources, directory):
     environment = {**os.environ, "PYTHONPATH": f"{sources}{os.pathsep}{ROOT}"}
     with jobtracker() as node, TaskTracker(node.address, secret=SECRET):
-        subprocess.run([sys.executable, "-m", "tests.compat.jobs_of_each_kind", node.address], check=True, cwd=tmp_path, env=environment)
+        subprocess.run([sys.executable, "-m", "tests.compat.jobs_of_each_kind", node.address], check=True, cwd=directory, env=environment)
         assert {"streaming", "Count"} <= {job.name.split(",")[0].split()[0] for job in node.program.job}

@@ -1,6 +1,6 @@
 """The members of groups of a real earlier release are replaced one at a time, while clients call. No call may fail, or count twice.
 
-Run it with `-m slow -s --seeds 0:5` to upgrade each kind of group, and to see the number of calls and the longest pause.
+Run it with `-m slow -s --seeds 0:10` to upgrade each kind of group, and to see the number of calls and the longest pause.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from bloompy.groups.addresses import group_address
 from bloompy.tools.serving.launchers import free_addresses
 from tests.compat.counting_groups import KEEP, Messages
 from tests.compat.load import SECRET
-from tests.compat.releases import ROOT, sources_of
+from tests.compat.releases import ROOT, sources_of, upgrades_from
 from tests.compat.test_rolling_upgrade import PATIENCE_S, Servers, poll, under_load, version_of
 from tests.groups.served_groups import status_of
 from tests.mr.common import counts_of
@@ -134,12 +134,11 @@ UPGRADES = {
 }
 
 
-@pytest.mark.campaign(size=2)
-@pytest.mark.parametrize("release", ["50eee616", "115a4db4"])
-def test_no_call_fails_or_counts_twice(release, tmp_path_factory, monkeypatch, seeds):
+@pytest.mark.campaign(size=4)
+def test_no_call_fails_or_counts_twice(tmp_path_factory, monkeypatch, seeds):
     monkeypatch.setenv("BLOOMPY_RECORDED_BYTES", "0")  # Otherwise the many elections would save incidents.
-    old = sources_of(release, tmp_path_factory)
-    for name in seeds.cases(list(UPGRADES)):
-        print(f"\nThe upgrade of {name}")
+    for release, name in seeds.cases(upgrades_from("50eee616", list(UPGRADES))):
+        print(f"\nThe upgrade of {name} from {release}")
+        old = sources_of(release, tmp_path_factory)
         with closing(Servers(tmp_path_factory.mktemp("servers"))) as servers:
             UPGRADES[name](servers, old)

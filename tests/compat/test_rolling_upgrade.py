@@ -4,7 +4,7 @@ The tests upgrade three replicas, and three NameNodes with four DataNodes. A cli
 One log stays open from the beginning to the end.
 Both versions lead in turn, each gets snapshots from the other, and one replica goes back once. No acknowledged write may be lost.
 
-Run it with `-m slow -s --seeds 0:3` to see how many writes were acknowledged, and the longest pause.
+Run it with `-m slow -s --seeds 0:6` to see how many writes were acknowledged, and the longest pause.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ from bloompy_fs.replicated import ReplicatedNameNode
 from bloompy_paxos import Client as Keys
 from bloompy_paxos.commands import leader_of
 from tests.compat.load import SECRET
-from tests.compat.releases import ROOT, running, sources_of
+from tests.compat.releases import ROOT, VERSIONS, running, sources_of, upgrades_from
 from tests.compat.restarts import Restartable
 from tests.fs.subclasses.helpers import bury, epitaph_of, wait_for_graveyard
 
@@ -51,13 +51,6 @@ MODULES = {
     "mr": ["bloompy_mr.commands", "bloompy_mr.node", "bloompy_mr.policies", "bloompy_paxos.replication.classes"],
 }
 """Modules that the servers of each system need in every release that has that system."""
-VERSIONS = {"681e0285": "0.1.0", "b20e3aaa": "0.2.0", "91beeea6": "0.2.0", "50eee616": "0.3.0", "115a4db4": "0.4.0"}
-"""The releases that can be upgraded while they serve."""
-
-
-@pytest.fixture(scope="module", params=list(VERSIONS))
-def old(request, tmp_path_factory):
-    return sources_of(request.param, tmp_path_factory)
 
 
 def version_of(old):
@@ -127,12 +120,6 @@ class Servers:
     def close(self):
         for process in self._loaded.values():
             process.close()
-
-
-@pytest.fixture
-def servers(tmp_path):
-    with closing(Servers(tmp_path)) as running_servers:
-        yield running_servers
 
 
 def poll(condition, what, interval_s=0.1):
@@ -323,10 +310,11 @@ UPGRADES = {
 }
 
 
-@pytest.mark.campaign(size=1)
-def test_a_rolling_upgrade_loses_nothing(old, tmp_path_factory, seeds):
-    for name in seeds.cases(list(UPGRADES)):
-        print(f"\nThe upgrade of {name}")
+@pytest.mark.campaign(size=2)
+def test_a_rolling_upgrade_loses_nothing(tmp_path_factory, seeds):
+    for release, name in seeds.cases(upgrades_from("681e0285", list(UPGRADES))):
+        print(f"\nThe upgrade of {name} from {release}")
+        old = sources_of(release, tmp_path_factory)
         with closing(Servers(tmp_path_factory.mktemp("servers"))) as servers:
             UPGRADES[name](servers, old)
 
@@ -348,26 +336,25 @@ def check_upgrade_with_a_class(servers, old, count):
         assert all(files.exists(f"/{number}") for number in range(count))
 
 
-@pytest.mark.campaign(size=1)
-@pytest.mark.parametrize("old", ["91beeea6", "50eee616"], indirect=True)
-def test_namenodes_of_an_earlier_release_take_a_class_as_they_are_upgraded(old, tmp_path_factory, seeds):
-    for count in seeds.cases([1, 3]):
+@pytest.mark.campaign(size=2)
+def test_namenodes_of_an_earlier_release_take_a_class_as_they_are_upgraded(tmp_path_factory, seeds):
+    for release, count in seeds.cases(upgrades_from("91beeea6", [1, 3])):
+        old = sources_of(release, tmp_path_factory)
         with closing(Servers(tmp_path_factory.mktemp("servers"))) as servers:
             check_upgrade_with_a_class(servers, old, count)
 
 
-@pytest.mark.parametrize("release", ["2ff4188", "3c82df5"])
-def test_a_namenode_does_not_join_those_that_are_too_old_and_leaves_its_store_alone(servers, tmp_path, tmp_path_factory, release):
-    sources, members = sources_of(release, tmp_path_factory), free_addresses(3)
+def check_refusal_to_join(servers, sources):
+    members = free_addresses(3)
     start_namenodes(servers, sources, members)
     with Files(",".join(members), SECRET, timeout_s=PATIENCE_S) as files:
         files.mkdir("/before")
     servers.stop(members[0])
-    before = {path: path.read_bytes() for path in tmp_path.glob(f"{members[0]}.db*")}
+    before = {path: path.read_bytes() for path in servers.directory.glob(f"{members[0]}.db*")}
     servers.start(members[0], ROOT)
     assert servers.processes.pop(members[0]).wait(PATIENCE_S) == 1
     assert f"has an early bloompy 0.1.0, which cannot be in one group with bloompy {version()}" in servers.log_of(members[0]).read_text()
-    assert {path: path.read_bytes() for path in tmp_path.glob(f"{members[0]}.db*")} == before
+    assert {path: path.read_bytes() for path in servers.directory.glob(f"{members[0]}.db*")} == before
 
     # With all of them stopped, the upgrade works.
     for address in members[1:]:
@@ -376,3 +363,10 @@ def test_a_namenode_does_not_join_those_that_are_too_old_and_leaves_its_store_al
         servers.start(address, ROOT)
     with Files(",".join(members), SECRET, timeout_s=PATIENCE_S) as files:
         assert files.exists("/before")
+
+
+@pytest.mark.campaign(size=1)
+def test_a_namenode_does_not_join_those_that_are_too_old_and_leaves_its_store_alone(tmp_path_factory, seeds):
+    for release in seeds.cases(["3c82df5", "2ff4188"]):
+        with closing(Servers(tmp_path_factory.mktemp("servers"))) as servers:
+            check_refusal_to_join(servers, sources_of(release, tmp_path_factory))
