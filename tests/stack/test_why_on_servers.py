@@ -31,7 +31,7 @@ class Tags(bloompy_fs.NameNode):
 
     @rule
     def tagging(self):
-        self.tag < +((self.found[t.path].fid, t.word) for t in self.to_tag if t in self.allowed)
+        self.tag <+ ((self.found[t.path].fid, t.word) for t in self.to_tag if t in self.allowed)  # fmt: skip
 
 
 class SmallNames(BoomNameNode):

@@ -171,7 +171,7 @@ class _WhyFolder:
             return set() if way and way.how == "timer" else values.intersection(_plain_values(other.row))
 
         def rare_count(other: Fact) -> int:
-            return sum(not isinstance(value, int) or value >= _SMALL_NUMBER for value in shared(other))
+            return sum(map(_is_rare, shared(other)))
 
         def rank(other: Fact) -> tuple[int, bool, bool, float, int]:
             way = self._input(other)
@@ -198,6 +198,20 @@ class _WhyFolder:
         label = f"{origin.collection}(…)" if origin in self._quoted else origin.label
         self._quoted.add(origin)
         return f", from {label}, {origin.where}: {way.summary}"
+
+
+def carrying_values_of(root: Fact, facts: Iterable[Fact]) -> Iterator[Fact]:
+    """Yield the facts that have a rare value of `root`. A text also counts inside bytes, because a log entry is encoded."""
+    values = set(filter(_is_rare, _plain_values(root.row))) - {root.node}
+    encoded = [value.encode(errors="replace") for value in values if isinstance(value, str)]
+    for fact in facts:
+        own_values = list(_plain_values(fact.row))
+        if values.intersection(own_values) or any(text in value for value in own_values if isinstance(value, bytes) for text in encoded):
+            yield fact
+
+
+def _is_rare(value: str | bytes | int) -> bool:
+    return not isinstance(value, int) or value >= _SMALL_NUMBER
 
 
 def _slot(fact: Fact) -> _Place:

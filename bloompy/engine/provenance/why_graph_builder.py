@@ -16,12 +16,16 @@ from typing import Any
 from bloompy.engine.machine import Machine
 from bloompy.engine.provenance.answers import Derivation, Fact, Message, Why, value_text
 from bloompy.engine.provenance.derivation_search import Prover
+from bloompy.engine.provenance.folding import carrying_values_of
 from bloompy.engine.provenance.multi_node_rules import LatestDerivations
 from bloompy.engine.provenance.replay import BatchRecorder, Replay
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import UsageError
 from bloompy.ir.program import shown_name
 from bloompy.schema import Row, Schema
+
+_LARGE_LIMIT = 200
+"""A search for fewer facts is meant to show the nearest ones."""
 
 DEFAULT_FACT_LIMIT = 1_000
 """By default, an answer explains at most this many facts."""
@@ -174,19 +178,27 @@ def why(
 def graph(prover: Prover, root: Fact, limit: int = DEFAULT_FACT_LIMIT, show_generated: bool = False) -> Why:
     """Explain `root`, then its premises, and so on, breadth first. Stop after `limit` facts.
 
+    In a replicated server, the request behind a row lies deeper than that search reaches. So a large search uses its last quarter first
+    for the facts that carry a value of the root.
+
     With `show_generated`, a multi-node rule is shown as the generated rules and messages that implement it.
     """
     derivations: dict[Fact, tuple[Derivation, ...]] = {}
     root = prover.world.prover(root.node, root.incarnation).described(root)
     queue = deque([root])
     derivations_of = LatestDerivations(show_generated)
+    related: deque[Fact] = deque()
+    broad_limit = limit * 3 // 4 if limit >= _LARGE_LIMIT else limit
     while queue and len(derivations) < limit:
-        fact = queue.popleft()
+        fact = (related or queue).popleft()
         if fact in derivations:
             continue
         # A premise may belong to another node or incarnation, which has its own prover.
         derivations[fact] = derivations_of(prover.world.prover(fact.node, fact.incarnation), fact)
-        queue.extend(premise for derivation in derivations[fact] for premise in derivation.premises)
+        premises = [premise for derivation in derivations[fact] for premise in derivation.premises]
+        queue.extend(premises)
+        if broad_limit <= len(derivations) < limit:
+            related.extend(carrying_values_of(root, queue if len(derivations) == broad_limit else premises))
     return Why(root, derivations, limit)
 
 
