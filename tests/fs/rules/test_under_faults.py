@@ -73,8 +73,8 @@ def bit_by_bit(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(backlog, "LONGEST_FRONT", 1)
 
 
-SHAPES = [(1, 1), (2, 1), (3, 1), (1, 3), (2, 3)]
-"""Partitions, and replicas of each."""
+SHAPES = [(3, 1), (2, 3), (1, 1), (2, 1), (1, 3)]
+"""Partitions, and replicas of each. The first two are those that `test_all_at_once` lacks."""
 
 
 @pytest.mark.slow
@@ -93,7 +93,8 @@ def test_all_at_once(partitions: int, members: int, cast: Cast, sim: Simulation)
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=1)
-@pytest.mark.parametrize(("partitions", "members"), SHAPES)
-def test_all_at_once_under_random_faults(partitions: int, members: int, seeds: Seeds) -> None:
-    check_under_faults(partial(all_at_once, partitions, members), FAULTS, seeds)
+@pytest.mark.campaign(size=2)
+def test_all_at_once_under_random_faults(seeds: Seeds) -> None:
+    for seed in seeds:
+        turn, shape = divmod(seed, len(SHAPES))
+        check_under_faults(partial(all_at_once, *SHAPES[shape]), FAULTS, Seeds(turn, 1, are_fixed=seeds.are_fixed))
