@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import ast
 import inspect
+import linecache
 import math
 import textwrap
 from collections.abc import Callable, Mapping, Sequence
@@ -247,9 +248,11 @@ def _assign(target: ast.expr, value: Value, names: Names) -> None:
 @lru_cache(maxsize=1024)
 def _body_of(code: CodeType) -> list[ast.stmt] | None:
     """Return the statements of a function, or None unless `SymbolicPython` can follow all of them."""
+    linecache.checkcache(code.co_filename)
+    lines = inspect.getblock(linecache.getlines(code.co_filename)[code.co_firstlineno - 1 :])
     try:
-        definition = syntax_tree(textwrap.dedent(inspect.getsource(code))).body[0]
-    except (OSError, SyntaxError):
+        definition = syntax_tree(textwrap.dedent("".join(lines))).body[0]
+    except (IndexError, SyntaxError):  # A function without a source has no lines.
         return None
     if not isinstance(definition, ast.FunctionDef) or definition.name != code.co_name or definition.args.vararg or definition.args.kwarg:
         return None
