@@ -34,6 +34,7 @@ from bloompy.engine.rows.staged_changes import StagedChanges
 from bloompy.engine.rows.tick_types import AFTER_COMMIT, Commit, Environment, KeyChange, PlainRow, Tick, TickBatch
 from bloompy.engine.soft_row_expiry import ExpiryTimes, drop_refreshes
 from bloompy.engine.supervisor_protocol import Supervisor
+from bloompy.engine.tick_watchers import TickWatcher, WatchedTicks
 from bloompy.engine.timers import PeriodicTimer
 from bloompy.engine.timetable import Timetable
 from bloompy.errors import UsageError
@@ -100,8 +101,8 @@ class Machine:
     # Python is slower with an object that has more than 30 attributes outside of slots. A new attribute also works without a slot.
     __slots__ = (
         "__dict__", "__weakref__", "_dead_letter_count", "_environment", "_events", "_fired_counts", "_questions", "_random", "_retired_by",
-        "_seed", "_staged", "before_stage", "bulk_channels", "clock", "committed", "evaluator_slot", "given_params", "intercept",
-        "listeners", "lock", "me", "member", "now", "on_insert_staged", "on_stage", "on_tick", "program", "program_class",
+        "_seed", "_staged", "_watched_ticks", "before_stage", "bulk_channels", "clock", "committed", "evaluator_slot", "given_params",
+        "intercept", "listeners", "lock", "me", "member", "now", "on_insert_staged", "on_stage", "on_tick", "program", "program_class",
         "resent_channels", "step", "supervisor", "timetable", "transfer_inputs",
     )  # fmt: skip
 
@@ -151,6 +152,7 @@ class Machine:
         # for each on-demand view, the scratches that receive its questions; found on first use
         self._questions: dict[str, list[Collection]] | None = None
         self._retired_by: Callable[[], BaseException] | None = None  # the argument of `retire`
+        self._watched_ticks: WatchedTicks | None = None
 
     def release(self, cause: Callable[[], BaseException]) -> Evaluator | None:
         """Detach the evaluator and return it, or None if there is none yet. From now on, reads and ticks raise `cause()`."""
@@ -436,6 +438,16 @@ class Machine:
             if self.on_tick is not None and self.committed is None:
                 self.on_tick(batch, tick)
             return tick
+
+    def watch_ticks(self, watcher: TickWatcher) -> None:
+        """Call `watcher` after each tick that succeeds, while the evaluator still has the rows of that tick.
+
+        `on_tick` cannot serve for that, because a replica calls it only when its group has committed the tick.
+        """
+        if self._watched_ticks is None:
+            self._watched_ticks = WatchedTicks(self.run, self.lock)
+            self.run = self._watched_ticks.run  # type: ignore[method-assign]  # A test in `run` would slow down every program's ticks.
+        self._watched_ticks.watchers.append(watcher)
 
     def with_counts(self, batch: TickBatch) -> TickBatch:
         """Return the batch of the last tick as the rules saw it.

@@ -6,9 +6,8 @@ The node takes one input in each tick, but the outer rules may derive several ro
 from __future__ import annotations
 
 import logging
-from typing import Any
 
-from bloompy.engine.rows.tick_types import Commit, Tick, TickBatch
+from bloompy.engine.rows.tick_types import DurableChanges, Tick, TickBatch
 from bloompy.program import Bloom, machine_of
 from bloompy.program.class_cache import cached_per_class, modules_of
 
@@ -22,16 +21,13 @@ def watch_module_inputs(program: Bloom) -> None:
     if not inputs_by_module:
         return
     machine = machine_of(program)
-    run_tick = machine.run
 
-    def run_and_check(batch: TickBatch, commit: Commit | None = None, **options: Any) -> Tick:
-        tick = run_tick(batch, commit, **options)
+    def check(batch: TickBatch, tick: Tick, committed: DurableChanges | None) -> None:
         for module, inputs in inputs_by_module.items():
             if sum(len(machine.evaluator.read(name)) for name in inputs) > 1:
                 _warn_once(program_class, module)
-        return tick
 
-    machine.run = run_and_check  # type: ignore[method-assign]  # A replica calls `on_tick` only when the tick's rows are gone.
+    machine.watch_ticks(check)
 
 
 @cached_per_class

@@ -14,7 +14,7 @@ from hashlib import blake2b
 from typing import NamedTuple, TypeAlias, cast
 
 from bloompy.engine.evaluator_protocols import LookaheadEvaluator
-from bloompy.engine.rows.tick_types import Commit, DurableChanges, PlainRow, Tick, TickBatch
+from bloompy.engine.rows.tick_types import DurableChanges, PlainRow, Tick, TickBatch
 from bloompy.ir.nodes import Collection
 from bloompy.program import machine_of
 from bloompy.program.class_cache import cached_per_class
@@ -97,7 +97,7 @@ def row_hash(table: Collection, row: PlainRow | None) -> int:
 
 
 class StateDigests:
-    """Follows the ticks of one replica. It wraps `Machine.run` of this instance, so other programs pay nothing for it.
+    """Follows the ticks of one replica.
 
     Args:
         program: the replica's program, for which `has_replicated_log` must hold.
@@ -129,8 +129,7 @@ class StateDigests:
         self._last_changes: ChangedRows = {}
         self._has_begun = False
         self._owes_checkpoint = True
-        self._run_tick = machine.run
-        machine.run = self._run_and_follow  # type: ignore[method-assign]  # A hook in `Machine` would cost every program's ticks.
+        machine.watch_ticks(self._follow)
 
     def log_row(self, table: str, key: Key = ()) -> PlainRow | None:
         """Return a row of one of the log's tables, or None."""
@@ -143,29 +142,18 @@ class StateDigests:
         """Return whether the last tick has replaced the state by a snapshot, or belongs to the installation of a large one."""
         return any(self._log_rows(name) for name in ("restoring", "installing_snapshot"))
 
-    def _run_and_follow(self, batch: TickBatch, commit: Commit | None = None, *, recorded: bool = False) -> Tick:
-        """Run a tick as `Machine.run` does. Then update the digests, or make a checkpoint."""
-        committed: DurableChanges | None = None
-
-        def commit_and_keep(changes: DurableChanges) -> None:
-            nonlocal committed
-            committed = changes
-            if commit is not None:
-                commit(changes)
-
-        with self._machine.lock:
-            tick = self._run_tick(batch, commit_and_keep, recorded=recorded)
-            changed = {} if committed is None else self._changed_state(committed)
-            if not self._has_begun:
-                self._begin(batch, changed)
-            elif changed:
-                self._update(batch, tick, changed)
-            self._last_changes = changed
-            if changed or (committed is not None and self._applied in committed.upserted):
-                self._owes_checkpoint = True
-            elif self._owes_checkpoint and self._is_at_rest(tick):
-                self._make_checkpoint()
-        return tick
+    def _follow(self, batch: TickBatch, tick: Tick, committed: DurableChanges | None) -> None:
+        """Update the digests after a tick, or make a checkpoint."""
+        changed = {} if committed is None else self._changed_state(committed)
+        if not self._has_begun:
+            self._begin(batch, changed)
+        elif changed:
+            self._update(batch, tick, changed)
+        self._last_changes = changed
+        if changed or (committed is not None and self._applied in committed.upserted):
+            self._owes_checkpoint = True
+        elif self._owes_checkpoint and self._is_at_rest(tick):
+            self._make_checkpoint()
 
     def _changed_state(self, committed: DurableChanges) -> ChangedRows:
         """Return those changes of durable tables that concern the state."""

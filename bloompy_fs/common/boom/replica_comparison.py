@@ -7,7 +7,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, NamedTuple
 
-from bloompy.engine.rows.tick_types import Commit, DurableChanges, PlainRow, Tick, TickBatch
+from bloompy.engine.rows.tick_types import DurableChanges, PlainRow, Tick, TickBatch
 from bloompy.ir.migration_rules import MIGRATED
 from bloompy.ir.nodes import Collection, Program
 from bloompy.program import machine_of
@@ -40,7 +40,7 @@ class _State(NamedTuple):
 
 
 class _Replica:
-    """Follows the ticks of one replica, by wrapping `Machine.run` of this instance.
+    """Follows the ticks of one replica.
 
     Attributes:
         collections: what to compare, causes before effects. The backlog is left out, because entries arrive at different times.
@@ -53,19 +53,10 @@ class _Replica:
         self.new_states: list[_State] = []
         self._address = address
         self._machine = machine_of(program)
-        self._run_tick = self._machine.run
-        self._machine.run = self._run_and_follow  # type: ignore[method-assign]  # A hook in `Machine` would cost every program's ticks.
+        self._machine.watch_ticks(self._follow)
 
-    def _run_and_follow(self, batch: TickBatch, commit: Commit | None = None, *, recorded: bool = False) -> Tick:
-        committed: list[DurableChanges] = []
-
-        def commit_and_keep(changes: DurableChanges) -> None:
-            committed.append(changes)
-            if commit is not None:
-                commit(changes)
-
-        tick = self._run_tick(batch, commit_and_keep, recorded=recorded)
-        for changes in committed:
+    def _follow(self, batch: TickBatch, tick: Tick, changes: DurableChanges | None) -> None:
+        if changes is not None:
             for (index,) in self._machine.evaluator.read("current_entry").values():
                 self.new_states.append(_State(self._address, index, {name: self._rows_after(name, changes) for name in self.collections}))
         return tick
