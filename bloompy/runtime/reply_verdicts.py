@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import weakref
 from collections.abc import Callable
 from typing import NamedTuple
 
@@ -31,22 +32,29 @@ class Verdict(NamedTuple):
     counts_copies_in: str = ""
 
 
+_VERDICTS: dict[int, dict[tuple[str, str, tuple[str, ...], frozenset[str]], Verdict]] = {}
+"""The verdicts by the id of the program, and by the arguments of `_analyse`. A campaign starts thousands of nodes with one program."""
+
+
 class OwnVerdicts:
     """The verdicts of one running program. `watched` returns the names of the collections that have `on_insert` callbacks."""
 
     def __init__(self, program: Program, watched: Callable[[], frozenset[str]] = frozenset) -> None:
         self._program = program
         self._watched = watched
-        self._cached: dict[tuple[str, str, tuple[str, ...], frozenset[str]], Verdict] = {}  # by the arguments of `_analyse`
+        if id(program) not in _VERDICTS:
+            weakref.finalize(program, _VERDICTS.pop, id(program), None)
+        self._cached = _VERDICTS.setdefault(id(program), {})
 
     def on(self, request: str, reply: str, matched: tuple[str, ...]) -> Verdict:
         """Return the verdict on the calls of `request` that match these columns of `reply`."""
         key = request, reply, matched, self._watched()
-        if key not in self._cached:
+        verdict = self._cached.get(key)  # A node in another thread may clear the cache at any time.
+        if verdict is None:
             if len(self._cached) >= _MAX_CACHED:
                 self._cached.clear()
-            self._cached[key] = self._analyse(*key)
-        return self._cached[key]
+            verdict = self._cached[key] = self._analyse(*key)
+        return verdict
 
     def _analyse(self, request: str, reply: str, matched: tuple[str, ...], watched: frozenset[str]) -> Verdict:
         # These are imported late, because most nodes and clients never need a verdict.

@@ -94,9 +94,12 @@ def _same_scopes(first: Mapping[str, Scope], second: Mapping[str, Scope]) -> boo
     """Return whether the rules of two instances see the same globals and closure variables. Most instances of a class share one mapping."""
     if first is second:
         return True
-    return first.keys() == second.keys() and all(
-        scope.globals is second[name].globals and _same_bindings(scope.closure, second[name].closure) for name, scope in first.items()
-    )
+    return first.keys() == second.keys() and all(is_same_scope(scope, second[name]) for name, scope in first.items())
+
+
+def is_same_scope(first: Scope, second: Scope) -> bool:
+    """Return whether code that was compiled with the names of one scope also works for the other."""
+    return first is second or (first.globals is second.globals and _same_bindings(first.closure, second.closure))
 
 
 def _same_bindings(first: Mapping[str, Any], second: Mapping[str, Any]) -> bool:

@@ -251,7 +251,7 @@ def _has_plain_order(values: Sequence[Any]) -> bool:
     """Return whether Python's own `sorted`, `min` and `max` give a result that is independent of the order of these values.
 
     That holds if all values have the same totally ordered type. It also holds for floats that include neither NaN nor -0.0.
-    Tuples qualify too, if they all have the same length and each of their columns qualifies.
+    Tuples and rows qualify too, if they all have the same length and each of their columns qualifies.
     """
     types = set(map(type, values))
     if len(types) > 1:
@@ -260,7 +260,9 @@ def _has_plain_order(values: Sequence[Any]) -> bool:
         return True
     if types == _FLOATS:
         return _are_plain(values)
-    return types == _TUPLES and len(set(map(len, values))) == 1 and all(map(_has_plain_order, zip(*values, strict=True)))
+    (cls,) = types
+    compares_as_tuple = cls.__lt__ is tuple.__lt__ and cls.__gt__ is tuple.__gt__ and cls.__eq__ is tuple.__eq__
+    return compares_as_tuple and len(set(map(len, values))) == 1 and all(map(_has_plain_order, zip(*values, strict=True)))
 
 
 def _are_plain(floats: Sequence[float]) -> bool:

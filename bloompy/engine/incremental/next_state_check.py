@@ -60,6 +60,9 @@ class Scout(Protocol):
     def reset(self) -> bool:
         """Go back to the initial state. Return False if that is not possible."""
 
+    def skip_warm_up(self) -> None:
+        """Take the fast path from the second tick on."""
+
 
 class NextStateCheck(DurableTables):
     """The last step of a tick at a node with guarded rules: it runs these rules ahead, and then writes the durable tables.
@@ -89,6 +92,7 @@ class NextStateCheck(DurableTables):
         self._new_scout = new_scout
         self._enforces_invariants = enforces_invariants
         self._check_storable = partial(check_storable, guarded, graph.environment)
+        self._is_metered = graph.environment.row_meter is not None
         self._tables = sorted(guarded.tables)
         self._scratches = sorted(guarded.scratches)
         self._filled_at_once = [name for name in self._tables if name in graph.prepared.component_numbers]
@@ -200,6 +204,9 @@ class NextStateCheck(DurableTables):
         """Return a scout that has the rows of the guarded tables as they are now. The two evaluators share the tuples."""
         spare = self._spare_scout
         scout = spare if spare is not None and spare.reset() else self._new_scout()
+        # The two paths of a tick read different numbers of rows, and a metered run must not depend on the runs before it.
+        if scout is spare and not self._is_metered:
+            scout.skip_warm_up()
         scout.restore({name: list(self._relations[name].rows.values()) for name in self._tables})
         self.note_moves(self._moves)
         self._scout = scout

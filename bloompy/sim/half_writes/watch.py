@@ -9,13 +9,13 @@ from __future__ import annotations
 import warnings
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from typing import Any, TypeAlias
+from typing import TypeAlias
 
 from bloompy.base.notebook_cells import file_for_warnings
 from bloompy.base.source_span import Span
 from bloompy.base.stable_repr import stable_repr
 from bloompy.engine.machine import Machine
-from bloompy.engine.rows.tick_types import Commit, PlainRow, Tick, TickBatch
+from bloompy.engine.rows.tick_types import DurableChanges, PlainRow, Tick, TickBatch
 from bloompy.ir.nodes import Rule
 from bloompy.ir.program import plain_name
 from bloompy.schema import Key
@@ -44,24 +44,24 @@ class HalfWriteWatch:
         self._reported = reported
         self._fail = fail
         self._probes: dict[int, Probe] = {}  # by the id of the rule
-        self._run_tick = machine.run
-        machine.run = self._run_and_check  # type: ignore[method-assign]  # A replica calls `on_tick` only when the tick's rows are gone.
+        machine.watch_ticks(self._check)
 
-    def _run_and_check(self, batch: TickBatch, commit: Commit | None = None, **options: Any) -> Tick:
-        tick = self._run_tick(batch, commit, **options)
+    def _check(self, batch: TickBatch, tick: Tick, committed: DurableChanges | None) -> None:
         read = self._machine.evaluator.read
-        for rule, sources, required, has_only_single_rows in self._rules.at_risk:
+        for rule, sources, required, has_only_single_rows, key_columns in self._rules.at_risk:
             # Most ticks have no request for the rule. And most lookups in protocols are of tables with a single row, which is there.
             if (has_only_single_rows and all(map(read, sources))) or not all(map(read, required)):
                 continue
+            with suppress(TypeError):  # A condition may keep a request from a table that cannot compare its key.
+                if key_columns and all(row[i] in read(source) for source, name, i in key_columns for row in read(name).values()):
+                    continue
             if rule.span not in self._reported and (missing := self._harmful_absence(rule, sources, _TickRows(self._machine), batch)):
                 self._reported.add(rule.span)
                 self._warn(rule, missing)
-        return tick
 
     def _probe(self, rule: Rule) -> Probe:
         if id(rule) not in self._probes:
-            self._probes[id(rule)] = Probe(rule, self._rules.program, self._machine.environment)
+            self._probes[id(rule)] = self._rules.new_probe(rule, self._machine.environment)
         return self._probes[id(rule)]
 
     def _harmful_absence(self, rule: Rule, sources: set[str], facts: _TickRows, batch: TickBatch) -> Absence | None:

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from copy import copy
 from typing import TYPE_CHECKING, NamedTuple
 
 from bloompy.analysis.dependencies import expressions, references
 from bloompy.analysis.rule_authors import is_written_by_user
 from bloompy.analysis.transient_collections import transient
-from bloompy.ir.nodes import Condition, Iterate, Lookup, Member, Program, Rule, Select
+from bloompy.engine.rows.tick_types import Environment
+from bloompy.ir.nodes import Condition, Field, Iterate, Lookup, Member, Program, RowVariable, Rule, Select
 from bloompy.program.class_cache import cached_per_class
+from bloompy.sim.evaluator_pool import is_same_scope
+from bloompy.sim.half_writes.probe import Probe
 
 if TYPE_CHECKING:
     from bloompy.program.class_protocol import ProgramClass
@@ -21,12 +25,15 @@ class RuleAtRisk(NamedTuple):
         sources: the collections of such lookups.
         required: the collections without whose rows the rule has no binding. Those of requests come first, because they are mostly empty.
         has_only_single_rows: whether each source has at most one row.
+        key_columns: for each lookup, its source, and the collection of requests and the column that give its key.
+            The list is empty if some key has another form.
     """
 
     rule: Rule
     sources: set[str]
     required: list[str]
     has_only_single_rows: bool
+    key_columns: list[tuple[str, str, int]]
 
 
 class WriteRules:
@@ -54,6 +61,17 @@ class WriteRules:
         self.at_risk = [
             self._risk_of(rule, sources) for rule, sources in pairs if sources and (self.events_of(rule) or self._has_twin(rule))
         ]
+        self._unused_probes: dict[int, Probe] = {}  # by the id of the rule
+
+    def new_probe(self, rule: Rule, environment: Environment) -> Probe:
+        """Return a probe with a full budget for one node. All probes of a rule share their compiled expressions."""
+        unused = self._unused_probes.get(id(rule))
+        if unused is None or not is_same_scope(unused.scope, environment.scopes[rule.scope]):
+            unused = self._unused_probes[id(rule)] = Probe(rule, self.program, environment)
+            del unused.environment  # It would keep the first node alive.
+        probe = copy(unused)
+        probe.environment = environment
+        return probe
 
     def events_of(self, rule: Rule) -> set[str]:
         """Return the collections of requests over which a rule loops."""
@@ -61,7 +79,18 @@ class WriteRules:
 
     def _risk_of(self, rule: Rule, sources: set[str]) -> RuleAtRisk:
         required = sorted((read.collection for read in references(rule, {}) if read.required), key=lambda name: name not in self.events)
-        return RuleAtRisk(rule, sources, required, not any(self.program.schemas[name].key_indexes for name in sources))
+        has_only_single_rows = not any(self.program.schemas[name].key_indexes for name in sources)
+        return RuleAtRisk(rule, sources, required, has_only_single_rows, self._key_columns(rule, sources))
+
+    def _key_columns(self, rule: Rule, sources: set[str]) -> list[tuple[str, str, int]]:
+        columns = []
+        for node in expressions(rule.query):
+            if isinstance(node, Lookup) and node.collection in sources:
+                key = node.key
+                if not (isinstance(key, Field) and isinstance(key.row, RowVariable) and key.row.collection in self.events):
+                    return []
+                columns.append((node.collection, key.row.collection, key.index))
+        return columns
 
     def _has_twin(self, rule: Rule) -> bool:
         """Return whether one stored row, such as a standing order, can cause several updates of the rule's table."""

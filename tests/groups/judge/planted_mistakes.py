@@ -5,9 +5,11 @@ from __future__ import annotations
 import inspect
 import sys
 import textwrap
+from contextlib import contextmanager
 from typing import NamedTuple
 from unittest.mock import patch
 
+from bloompy.runtime import reply_verdicts
 from bloompy.runtime.call_lines import CallLines
 from bloompy.runtime.call_sharing import CallSharing
 from bloompy.runtime.flow_control import FlowControl
@@ -36,8 +38,9 @@ class Mistake(NamedTuple):
     right: str
     wrong: str
 
+    @contextmanager
     def planted(self):
-        """Return a patch that plants the mistake."""
+        """Plant the mistake for a `with` block, which shares no cached verdicts with other tests."""
         module = sys.modules[self.method.__module__]
         class_name, name = self.method.__qualname__.split(".")
         source = textwrap.dedent(inspect.getsource(self.method))
@@ -46,7 +49,8 @@ class Mistake(NamedTuple):
         defined = {}
         # The text is our own source. Outside its class, `super` needs arguments.
         exec(source.replace(self.right, self.wrong).replace("super()", f"super({class_name}, self)"), vars(module), defined)
-        return patch.object(getattr(module, class_name), name, defined[name])
+        with patch.object(getattr(module, class_name), name, defined[name]), patch.object(reply_verdicts, "_VERDICTS", {}):
+            yield
 
 
 MISTAKES = {
