@@ -14,6 +14,7 @@ from attrs import evolve, frozen
 from bloompy.analysis.dependencies import Reference, reads_tick, references
 from bloompy.analysis.rule_authors import is_written_by_user
 from bloompy.analysis.transient_collections import EVENTS
+from bloompy.analysis.waiting_rules import is_waiting
 from bloompy.ir.nodes import Program, Rule
 from bloompy.user_code.ownership import is_core_file, is_our_file
 
@@ -93,7 +94,8 @@ class _IdleTick:
         self._uncertain = self._downstream(from_servers, active_views) | self._from_loopbacks
 
         with_certain_rows = _closure(self._tables | self._carried, active_views, self._is_foreseen)
-        self._foreseen = [rule for rule in self._active if self._is_foreseen(rule, with_certain_rows)]
+        foreseen = [rule for rule in self._active if self._is_foreseen(rule, with_certain_rows)]
+        self._foreseen = [rule for rule in foreseen if _is_servers(rule) or not is_waiting(rule.query.body, nonempty)]
 
     def guarded_rules(self) -> GuardedRules | None:
         """Return the guards with the rules that they depend on, or None if there is no guard."""

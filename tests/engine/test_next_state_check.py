@@ -38,6 +38,9 @@ MISTAKES = {
     "a derived table": ("self.copy <= self.data" + VIEW_OF_COPY, ZeroDivisionError),
     "the end of an input": ("self.copy <= self.put; self.view <= ((c.k, 6 // c.v) for c in self.copy if c.k not in self.put)", ZeroDivisionError),
     "the end of a <+": ("self.later <+ self.put; self.view <= ((d.k, 6 // d.v) for d in self.data if d.k not in self.later)", ZeroDivisionError),
+    "an input or a table": ("self.copy <+- ((d.k, 6 // d.v) for d in self.data if self.drop or self.data)", ZeroDivisionError),
+    "an input or its absence": ("self.copy <+- ((d.k, 6 // d.v) for d in self.data if self.drop or not self.put)", ZeroDivisionError),
+    "a test before an input": ("self.copy <+- (d for d in self.data if self.drop or (6 // d.v and self.put))", ZeroDivisionError),
     "a lattice": (
         'low = table("k -> v: lmin"); self.low <+ ((0, p.v) for p in self.put); self.view <= ((x.k, 6 // x.v) for x in self.low)',
         ZeroDivisionError,
@@ -80,6 +83,12 @@ def test_the_tick_of_the_request_fails(start: Any, mistake: str) -> None:
     assert "P.go at " in f"{raised.value} {raised.value.__notes__}"
     run(machine, 4, put=("c", 2))
     assert set(machine.read("data")) == {"a", "c"}
+
+
+@pytest.mark.parametrize("condition", ["self.put or self.drop", "self.put(k=d.k) or (self.data and self.drop)"])
+def test_a_rule_that_waits_for_one_of_several_inputs_is_not_tried(condition: str) -> None:
+    program = written(f"{BASE}self.copy <+- ((d.k, 6 // d.v) for d in self.data if {condition})")
+    assert guarded_rules(program.program_ir) is None
 
 
 def test_a_deletion_fails(start: Any) -> None:
