@@ -32,7 +32,8 @@ def promised_names(cls: type) -> list[str]:
 def add_help_to_collections(cls: type = Collection) -> None:
     """Let `help` of each collection show its columns and its comment."""
     compute_doc_of(cls, _collection_help)
-    for subclass in cls.__subclasses__():
+    subclasses: list[type] = cls.__subclasses__()
+    for subclass in subclasses:
         add_help_to_collections(subclass)
 
 
