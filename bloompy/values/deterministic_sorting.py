@@ -261,7 +261,7 @@ def _has_plain_order(values: Sequence[Any]) -> bool:
     if types == _FLOATS:
         return _are_plain(values)
     (cls,) = types
-    compares_as_tuple = cls.__lt__ is tuple.__lt__ and cls.__gt__ is tuple.__gt__ and cls.__eq__ is tuple.__eq__
+    compares_as_tuple = all(getattr(cls, name) is getattr(tuple, name) for name in ("__lt__", "__gt__", "__eq__"))
     return compares_as_tuple and len(set(map(len, values))) == 1 and all(map(_has_plain_order, zip(*values, strict=True)))
 
 

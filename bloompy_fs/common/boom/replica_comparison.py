@@ -59,7 +59,6 @@ class _Replica:
         if changes is not None:
             for (index,) in self._machine.evaluator.read("current_entry").values():
                 self.new_states.append(_State(self._address, index, {name: self._rows_after(name, changes) for name in self.collections}))
-        return tick
 
     def _rows_after(self, name: str, changes: DurableChanges) -> dict[Key, PlainRow]:
         """Return the rows of a collection with the changes of the last tick, which are still pending."""
