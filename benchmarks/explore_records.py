@@ -1,11 +1,9 @@
-"""Explores a model whose rows hold data classes and enums, and prints the result as JSON. The argument is the number of writes.
+"""Explores a model whose rows hold data classes and enums, and prints the number of states. The argument is the number of writes.
 
-`search_speed.py` also runs this script with an earlier release, so it imports nothing else of the benchmarks.
+`whole_processes.py` also runs this script with an earlier release, so it imports nothing else of the benchmarks.
 """
 
-import json
 import sys
-import time
 from dataclasses import dataclass
 from enum import Enum
 
@@ -50,9 +48,7 @@ def main() -> None:
     for value in range(writes):
         model.input("a", "write", ("b", value))
     model.always("no write is logged twice", lambda view: len(view["b"].log) <= writes)
-    began_s = time.process_time()
-    result = model.explore()
-    print(json.dumps({"states": result.states, "search_s": time.process_time() - began_s}))
+    print(model.explore().states)
 
 
 if __name__ == "__main__":

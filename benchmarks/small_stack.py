@@ -15,8 +15,7 @@ from pathlib import Path
 from statistics import median
 
 from benchmarks.figures import Figure
-from benchmarks.measure import ROOT, WrongResult, command, in_turns
-from benchmarks.readme_test import children_cpu_s, readme_sample
+from benchmarks.measure import ROOT, WrongResult, children_cpu_s, command, in_turns, readme_sample
 
 BASES = {"BoomNameNode": "bloompy_fs.boom", "NameNode": "bloompy_fs"}
 """The base classes of `Tags`, each with its module."""

@@ -19,7 +19,7 @@ FOREIGN = ["replicated_log", "hdfs_names", "files", "file_memory", "empty_tasks"
 """These benchmarks need a large foreign program."""
 EXPENSIVE = [
     "policies", "groups", "data_path", "instructions", "replicated_namenode", "local_jobs", "simulated_stack",
-    "campaign_speed", "flows", "subclassed_store", "subclassed_namenode", "small_files", "readme_test", "small_stack", "search_speed",
+    "whole_processes", "flows", "subclassed_store", "subclassed_namenode", "small_files", "small_stack",
     "large_cluster", "restart", "longest_tick", "many_datanodes", "many_trackers", "boom_experiment", "snapshots", "overload",
 ]  # fmt: skip
 """Even on small inputs, these benchmarks start many processes or simulate for long."""

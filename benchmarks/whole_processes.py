@@ -1,0 +1,111 @@
+"""What users wait for: whole processes with their own programs, beside release 0.3.0.
+
+Each limit is on the ratio of function calls, which does not depend on the machine's load. It is about 3 % above the ratio with Python 3.11.
+A commit that raises a limit must say why. Calls do not show the work inside C, so the ratio of CPU times is printed, too.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from pathlib import Path
+from typing import NamedTuple
+from uuid import uuid4
+
+from benchmarks.baseline import earlier_sources
+from benchmarks.figures import Figure
+from benchmarks.measure import ROOT, WrongResult, command, readme_sample
+from bloompy.base.our_packages import OUR_PACKAGES
+
+RELEASE = "50eee616"
+
+_SCRIPTS = ["count_calls.py", "explore_records.py", "retried_calls.py", "user_campaigns.py"]
+_TINY_PROGRAM = "from retried_calls import Bank\n\nBank().tick()\n"
+_SMALL_PROTOCOLS = ["transactions.commit_forgotten", "primary_backup.kip101", "membership.stale_gossip", "key_value_stores.shard_move"]
+_README_TEST = "pytest -q -p bloompy.testing.entry -p bloompy_fs.testing.entry --bloompy-runs=5 --bloompy-processes=1 test_tags.py"
+_EDITED_CONDITION = "for r in self.to_tag if r in self.allowed"
+
+
+class Work(NamedTuple):
+    """One process. `words` follow `python -m`, and `has_caches` says whether it finds the compiled rules of an earlier process."""
+
+    name: str
+    words: str
+    limit: float
+    has_caches: bool = True
+
+
+WORKS = [
+    Work("a tiny program", "tiny", 1.25),
+    Work("a small model", "explore_records 4", 1.15),
+    Work("a Raft with a log", "user_campaigns 60 tests.bugs.consensus.snapshot_anchor", 1.35),
+    Work("a protocol with retries", "user_campaigns 200 retried_calls", 1.15),
+    Work("small protocols", "user_campaigns 30 " + " ".join(f"tests.bugs.{name}" for name in _SMALL_PROTOCOLS), 1.15),
+    Work("the README's test after an edit", _README_TEST, 1.44),
+    Work("the README's test for the first time", _README_TEST, 2.19, has_caches=False),
+]
+
+
+def set_up(folder: Path, sources: Path, release: Path) -> Path:
+    """Fill a folder with the packages of `sources`, and with the programs. Those of `tests/bugs` come from the release, so they stay."""
+    for package in OUR_PACKAGES:
+        shutil.copytree(sources / package, folder / package, ignore=shutil.ignore_patterns("__pycache__"))
+    shutil.copytree(release / "tests" / "bugs", folder / "tests" / "bugs")
+    (folder / "tests" / "__init__.py").touch()
+    for script in _SCRIPTS:
+        shutil.copy(ROOT / "benchmarks" / script, folder)
+    (folder / "tiny.py").write_text(_TINY_PROGRAM, encoding="utf-8")
+    (folder / "test_tags.py").write_text(readme_sample("test_tags.py"), encoding="utf-8")
+    return folder
+
+
+def run(work: Work, folder: Path, *wrapper: str) -> tuple[str, float]:
+    """Edit the README's rule, and run the process. Return its output and its CPU seconds."""
+    before, after = readme_sample("tags.py").split(_EDITED_CONDITION)
+    (folder / "tags.py").write_text(f"{before}{_EDITED_CONDITION} and r.word != '{uuid4()}'{after}", encoding="utf-8")
+    if not work.has_caches:
+        for path in list(folder.glob("**/__pycache__/**/*")):
+            if path.is_file() and path.suffix != ".pyc":
+                path.unlink()
+    # As for a user who has only installed bloompy and pytest, the caches are on, and no other plugin loads.
+    environment = {name: value for name, value in os.environ.items() if not name.startswith(("PYTHON", "PYTEST", "BLOOMPY"))}
+    environment |= {"PYTHONHASHSEED": "0", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    arguments = [sys.executable, "-m", *wrapper, *work.words.split()]
+    with subprocess.Popen(arguments, cwd=folder, env=environment, stdout=subprocess.PIPE, text=True) as process:
+        assert process.stdout is not None
+        output = process.stdout.read()
+        _, status, usage = os.wait4(process.pid, 0)
+        process.returncode = os.waitstatus_to_exitcode(status)
+    if process.returncode != 0:
+        raise WrongResult(f"{work.name} fails with the sources of {folder.name}:\n{output[-2000:]}")
+    return output, usage.ru_utime + usage.ru_stime
+
+
+def calls_and_cpu_s(work: Work, folder: Path) -> tuple[int, float]:
+    """Return the calls and the CPU seconds of the work. They come from two processes, because counting takes time."""
+    if work.has_caches:
+        run(work, folder)
+    _, cpu_s = run(work, folder)
+    output, _ = run(work, folder, "count_calls")
+    return int(output.split()[-1]), cpu_s
+
+
+def figures(small: bool = False) -> list[Figure]:
+    results = []
+    # The speed of a shared machine changes from second to second, so both releases run at the same time.
+    with earlier_sources(RELEASE) as release, tempfile.TemporaryDirectory() as parent, ThreadPoolExecutor() as threads:
+        folders = [set_up(Path(parent, "today"), ROOT, release), set_up(Path(parent, RELEASE), release, release)]
+        for work in WORKS[:1] if small else WORKS:
+            (calls, cpu_s), (earlier_calls, earlier_cpu_s) = threads.map(partial(calls_and_cpu_s, work), folders)
+            results.append(Figure(f"{work.name}, {calls:,} calls", calls / earlier_calls, f"times those of {RELEASE}", work.limit))
+            results.append(Figure(f"{work.name}, {cpu_s:.1f} s of CPU", cpu_s / earlier_cpu_s, f"times that of {RELEASE}"))
+    return results
+
+
+if __name__ == "__main__":
+    command(__doc__, figures)
