@@ -24,7 +24,7 @@ from bloompy.ir.rewrite import rebuild
 from bloompy.program.class_cache import cached_per_class
 from bloompy.program.private_names import is_ours
 from bloompy.program.start_params import set_params
-from bloompy_paxos.log_names import LOG
+from bloompy_paxos.common.log_names import LOG
 from bloompy_paxos.rules.log import LocalLog, Log
 from bloompy_paxos.rules.log_adapter import SHARED_TABLES, LogAdapter
 from bloompy_paxos.rules.multipaxos import MultiPaxos

@@ -10,12 +10,12 @@ from bloompy.errors import CertificateError, IncompatibleVersion, UsageError, Wi
 from bloompy.runtime.clients.blocking_client import BlockingClient
 from bloompy.runtime.clients.blocking_wrappers import blocking_iterator, blocking_method
 from bloompy.transports.credentials import GivenTLS, Secret, credentials_of
-from bloompy_paxos.client_session import Kind, ReplicaSession, describe_request
+from bloompy_paxos.clients.client_session import Kind, ReplicaSession, describe_request
+from bloompy_paxos.clients.member_changes import CANDIDATE_S, STATUS_S, MemberChange
+from bloompy_paxos.clients.request_history import RequestHistory
 from bloompy_paxos.entry_sizes import request_fault
 from bloompy_paxos.errors import CommandNotSendable, NoAnswer, RequestRefused
 from bloompy_paxos.key_listing_pagination import PAGE_KEYS, PageRequest
-from bloompy_paxos.member_changes import CANDIDATE_S, STATUS_S, MemberChange
-from bloompy_paxos.request_history import RequestHistory
 from bloompy_paxos.status import Status, status_of
 from bloompy_paxos.value_boxes import Boxes, checked_classes
 

@@ -18,16 +18,15 @@ from bloompy.tools.serving.launchers import Server, wait_for
 from bloompy.tools.serving.local_cluster import changes_servers
 from bloompy.tools.serving.program_option import own_defaults, program_arguments
 from bloompy.tools.serving.restartable_cluster import RestartableCluster, RunningServers, ServerControl
-from bloompy.transports.authentication_handshake import secret_bytes
+from bloompy.transports.connections.authentication_handshake import secret_bytes
 from bloompy.transports.credentials import GivenTLS, credentials_of
+from bloompy_paxos.addresses.replica_address_file import GroupAddresses, load, replica_directory
+from bloompy_paxos.addresses.replica_relocation import move_group
 from bloompy_paxos.client import Client
 from bloompy_paxos.command_classes import classes_of
+from bloompy_paxos.common.log_names import CHANGE_MEMBERS, require_multipaxos
 from bloompy_paxos.errors import WrongMember
-from bloompy_paxos.log_names import CHANGE_MEMBERS, require_multipaxos
 from bloompy_paxos.program_checks import log_of
-from bloompy_paxos.quorum_handshake import quorums_of
-from bloompy_paxos.replica_address_file import GroupAddresses, load, replica_directory
-from bloompy_paxos.replica_relocation import move_group
 from bloompy_paxos.server import (
     STORE,
     LostStore,
@@ -38,6 +37,7 @@ from bloompy_paxos.server import (
     replica_class_of,
     replica_server,
 )
+from bloompy_paxos.servers.quorum_handshake import quorums_of
 from bloompy_paxos.state import ReplicatedState
 
 if TYPE_CHECKING:

@@ -16,7 +16,7 @@ from bloompy import Bloom
 from bloompy.errors import WireError
 from bloompy.ir.nodes import Condition, Const, Expression, Field, Method, Program, Python, RowVariable, Rule
 from bloompy.ir.rewrite import rebuild
-from bloompy_paxos.client_channel_schemas import EMPTY_READ
+from bloompy_paxos.common.client_channel_schemas import EMPTY_READ
 from bloompy_paxos.entry_sizes import request_fault
 from bloompy_paxos.value_boxes import Boxes, checked_classes
 

@@ -21,9 +21,9 @@ from bloompy.tools.output import data_of, json_option, write_json, write_table
 from bloompy.tools.serving.options import ServerOptions, address_option, notify_systemd, serving_options
 from bloompy.tools.serving.program_option import program_option, typed_settings
 from bloompy.tools.serving.stop_signals import StopSignal
+from bloompy_paxos.addresses.cli_connection_options import connection_options, or_secret, with_client
 from bloompy_paxos.backups.command_helpers import program_words
 from bloompy_paxos.backups.commands import backup, export, import_keys, restore
-from bloompy_paxos.cli_connection_options import connection_options, or_secret, with_client
 
 # The commands import most modules only when they run, so that --help starts quickly.
 if TYPE_CHECKING:
@@ -306,8 +306,8 @@ def serve(
     from bloompy.runtime.observing.health import HEALTHY
     from bloompy.tools.serving.private_directories import with_privacy_warning
     from bloompy.transports.addresses import is_unspecified, split_address
-    from bloompy_paxos.metrics import log_metrics
     from bloompy_paxos.server import identity_of, replica_server  # imported late: the rules load slowly, and clients do not need them
+    from bloompy_paxos.servers.metrics import log_metrics
 
     named: tuple[str, ...] | None = None
     if join:
@@ -365,7 +365,7 @@ def move(directory: Path, places: str | None, token: str | None) -> None:
     If a move is interrupted, repeat the same command. A move changes only the log, so it needs no --program.
     """
     from bloompy.stores.members.address_change import parse_new_addresses
-    from bloompy_paxos.replica_relocation import move_group, move_replica
+    from bloompy_paxos.addresses.replica_relocation import move_group, move_replica
 
     if places is None:
         for address in move_group(directory).replicas:
@@ -377,7 +377,7 @@ def move(directory: Path, places: str | None, token: str | None) -> None:
 
 def _local_group_secret(directory: Path) -> bytes | None:
     """Return the secret of the local group that this replica's directory belongs to, or None."""
-    from bloompy_paxos.replica_address_file import load
+    from bloompy_paxos.addresses.replica_address_file import load
 
     group = load(directory.resolve().parent)
     return os.fsencode(group.secret) if group is not None and group.secret else None

@@ -24,7 +24,7 @@ from bloompy.program.inheritance import written_name
 from bloompy.program.private_names import means_ours
 from bloompy.program.rule_methods import method_scope_name
 from bloompy.program.shared_names import shared_names
-from bloompy_paxos.class_features import CLASS, class_feature, users_classes
+from bloompy_paxos.common.class_features import CLASS, class_feature, users_classes
 from bloompy_paxos.state_tables import StateTables, unnamed_tables
 
 P = TypeVar("P", bound=Bloom)

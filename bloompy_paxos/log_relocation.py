@@ -18,7 +18,7 @@ from typing import Any
 
 from bloompy.engine.rows.tick_types import DurableChanges, PlainRow
 from bloompy.stores.members.address_change import AddressChange, WrongMove
-from bloompy_paxos.log_names import log_in, require_multipaxos
+from bloompy_paxos.common.log_names import log_in, require_multipaxos
 from bloompy_paxos.program_checks import adopted_in
 from bloompy_paxos.quorums import LOWEST, leaped_round
 

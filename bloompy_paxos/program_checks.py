@@ -10,8 +10,8 @@ from bloompy.program import Bloom
 from bloompy.program.private_names import is_ours
 from bloompy.schema import PlainRow
 from bloompy.tools.serving.program_option import own_defaults
-from bloompy_paxos.class_features import missing_classes, users_classes
-from bloompy_paxos.log_names import (
+from bloompy_paxos.common.class_features import missing_classes, users_classes
+from bloompy_paxos.common.log_names import (
     BACK_UP,
     SAME_LOG_HINT,
     SAME_MEMBERS_HINT,

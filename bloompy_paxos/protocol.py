@@ -1,7 +1,7 @@
 """The messages between clients and the replicas of a state machine."""
 
 from bloompy import Bloom, channel
-from bloompy_paxos.client_channel_schemas import MESSAGES
+from bloompy_paxos.common.client_channel_schemas import MESSAGES
 
 
 class Service(Bloom):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import NoReturn
 
 from bloompy.errors import IncompatibleVersion
-from bloompy_paxos.group_names import group_name
+from bloompy_paxos.common.group_names import group_name
 from bloompy_paxos.quorums import LOWEST, Ballot, majority_of
 
 SAME_QUORUM_HINT = (

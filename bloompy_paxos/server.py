@@ -28,13 +28,13 @@ from bloompy.tools.serving.program_option import checked_program
 from bloompy.transports.addresses import split_address
 from bloompy.transports.credentials import GivenTLS, Secret
 from bloompy.transports.side_ports import told_host
+from bloompy_paxos.common.parameter_checks import check_parameters
 from bloompy_paxos.errors import LostStore as LostStore
 from bloompy_paxos.errors import replacing as replacing
 from bloompy_paxos.extensions import deployed
 from bloompy_paxos.kvs import ReplicatedKeyValueStore
 from bloompy_paxos.multipaxos import MultiPaxos
 from bloompy_paxos.node import replica_node
-from bloompy_paxos.parameter_checks import check_parameters
 from bloompy_paxos.program_checks import WrongProgram, added_params, adopted_in, check_has_classes, check_same_members, log_of
 from bloompy_paxos.state import ReplicatedState
 from bloompy_paxos.timeouts_and_size_limits import RHYTHM

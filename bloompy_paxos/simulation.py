@@ -13,12 +13,12 @@ from bloompy.pictures.spacetime import SpaceTime
 from bloompy.program import Bloom
 from bloompy.sim import Simulation
 from bloompy.sim.node import SimNode
+from bloompy_paxos.clients.request_history import RequestHistory
 from bloompy_paxos.command_classes import classes_of
+from bloompy_paxos.common.picture_filter import bookkeeping, without_idle_heartbeats
 from bloompy_paxos.errors import RequestRefused
 from bloompy_paxos.kvs import ReplicatedKeyValueStore
-from bloompy_paxos.picture_filter import bookkeeping, without_idle_heartbeats
 from bloompy_paxos.protocol import Service
-from bloompy_paxos.request_history import RequestHistory
 from bloompy_paxos.value_boxes import Boxes
 
 _REPLY_TIMEOUT_S = 0.5

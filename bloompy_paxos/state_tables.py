@@ -18,7 +18,7 @@ from bloompy.ir.migration_rules import MIGRATED
 from bloompy.ir.nodes import Program, Scan
 from bloompy.program.class_cache import cached_per_class
 from bloompy.user_code.ownership import Owner, is_our_file, owner_of
-from bloompy_paxos.request_collections import OF_STATE_MACHINES, RequestCollections
+from bloompy_paxos.subclassing.request_collections import OF_STATE_MACHINES, RequestCollections
 
 
 class StateTables(Bloom):
@@ -159,7 +159,7 @@ def _local_causes(cls: Any) -> dict[Span, str]:
     """Return the text of the warning for each statement that can make replicas differ."""
     if owner_of(cls) is Owner.BLOOMPY:
         return {}
-    from bloompy_paxos.local_causes import LocalCauses  # imported late, because our own servers do not need it
+    from bloompy_paxos.subclassing.local_causes import LocalCauses  # imported late, because our own servers do not need it
 
     collections = cls.program_ir.by_name
     state = set(state_tables(cls))

@@ -9,7 +9,7 @@ from attrs import evolve, field, frozen
 
 from bloompy.base.human_readable_text import printable
 from bloompy.transports.greeting import Greeting
-from bloompy_paxos.log_names import log_in
+from bloompy_paxos.common.log_names import log_in
 from bloompy_paxos.quorums import Quorums
 
 SPLIT_REMEDY = (
@@ -127,7 +127,7 @@ def different_groups(statuses: Iterable[Status]) -> str:
 
 def class_lines(statuses: Iterable[Status]) -> list[str]:
     """Return lines that say which of the user's classes the replicas run. If they differ, there is a line for each set of classes."""
-    from bloompy_paxos.class_features import CLASS  # imported late, because clients do not load the language
+    from bloompy_paxos.common.class_features import CLASS  # imported late, because clients do not load the language
 
     replicas_by_classes: dict[str, list[str]] = {}
     for status in statuses:

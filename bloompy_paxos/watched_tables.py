@@ -16,9 +16,9 @@ from bloompy.ir.nodes import Condition, Const, Field, Program, Python, RowVariab
 from bloompy.program.assembly import cluster_program
 from bloompy.program.private_names import our_name
 from bloompy.user_code.ownership import is_our_file
-from bloompy_paxos.class_features import users_classes
-from bloompy_paxos.request_collections import OF_STATE_MACHINES
+from bloompy_paxos.common.class_features import users_classes
 from bloompy_paxos.state_tables import StateTables
+from bloompy_paxos.subclassing.request_collections import OF_STATE_MACHINES
 
 _IDLE_OUTPUTS = ("decree", "failed_decree", "leading", "readable", "wanted")
 """The outputs of the log for which no rule acts on a mixed state."""

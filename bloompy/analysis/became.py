@@ -19,7 +19,7 @@ from bloompy.base.markup import html_markup
 from bloompy.errors import UsageError
 from bloompy.ir.nodes import Program, Rule
 from bloompy.ir.printer import rule_text
-from bloompy.lang.one_line_source import rule_source_text
+from bloompy.lang.quoting.one_line_source import rule_source_text
 
 
 @frozen

@@ -25,7 +25,7 @@ from bloompy.base.source_span import Span
 from bloompy.errors import UsageError
 from bloompy.ir.migration_rules import without_migration_bookkeeping
 from bloompy.ir.nodes import Program, Rule
-from bloompy.lang.one_line_source import rule_source_text
+from bloompy.lang.quoting.one_line_source import rule_source_text
 
 
 class Report(CheckResults):

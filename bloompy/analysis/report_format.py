@@ -22,7 +22,7 @@ from bloompy.base.notebook_cells import cell_name
 from bloompy.base.os_compat.paths import relative_path
 from bloompy.base.source_span import Span
 from bloompy.ir.program import Program, shown_name
-from bloompy.lang.enclosing_lines import with_enclosing_lines
+from bloompy.lang.quoting.enclosing_lines import with_enclosing_lines
 
 _WIDTH = 120
 _MAX_SUMMARY_ROWS = 12

@@ -1,4 +1,4 @@
-"""Defines `Admission`, with which one of our servers asks for `bloompy/runtime/request_queue.py`."""
+"""Defines `Admission`, with which one of our servers asks for `bloompy/runtime/ticks/request_queue.py`."""
 
 from __future__ import annotations
 

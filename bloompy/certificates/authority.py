@@ -24,8 +24,8 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 from bloompy.certificates.tls_directory import create_directory, read_certificates
 from bloompy.errors import CertificateError, UsageError
 from bloompy.transports.certificate_subjects import SERVER_UNIT
-from bloompy.transports.revocations import REVOKED, revocation_lines
-from bloompy.transports.tls_files import AUTHORITIES, CERTIFICATE, KEY, TlsFiles
+from bloompy.transports.encryption.revocations import REVOKED, revocation_lines
+from bloompy.transports.encryption.tls_files import AUTHORITIES, CERTIFICATE, KEY, TlsFiles
 
 AUTHORITY_KEY = "ca-key.pem"
 """The file with the private key of an authority."""

@@ -13,7 +13,7 @@ from cryptography import x509
 
 from bloompy.base.os_compat import fsync, portable_os
 from bloompy.errors import CertificateError, UsageError
-from bloompy.transports.revocations import REVOKED, Revocations, revocation_lines
+from bloompy.transports.encryption.revocations import REVOKED, Revocations, revocation_lines
 
 
 def read_certificates(path: Path) -> list[x509.Certificate]:

@@ -219,7 +219,7 @@ def _table_window(program: Program, read: Read, recent: RecentChanges, now: floa
     Each row is a dict. `how` is "+" for inserted, "-" for deleted, or "" if no change is known. `ago` is the seconds since that change.
     `cells` has the values as texts, and `key` has the key as JSON.
     """
-    from bloompy.lang.collection_comments import comment_of  # imported late, because only an observed node needs it
+    from bloompy.lang.quoting.collection_comments import comment_of  # imported late, because only an observed node needs it
 
     schema = program.schemas[name]
     rows = read(name)

@@ -29,8 +29,8 @@ from bloompy.failures.poison_messages import explain_dead_letter
 from bloompy.failures.stale_rows import stale_row_note
 from bloompy.failures.violating_replies import questions_for_history
 from bloompy.sim.core.simulation import SimulationCore
-from bloompy.sim.cross_node_provenance import CrossNodeProvenance
 from bloompy.sim.provenance import cluster_of
+from bloompy.sim.traces.cross_node_provenance import CrossNodeProvenance
 from bloompy.sim.violation_witnesses import witnesses_of
 
 MAX_ROWS = 2

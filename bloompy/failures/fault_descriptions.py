@@ -16,7 +16,7 @@ from bloompy.pictures.mirror_payloads import MirrorPayloads
 from bloompy.recording.trace_events import Event
 from bloompy.sim.core.simulation import SimulationCore
 from bloompy.sim.schedule import Decision, Point, Schedule, is_change
-from bloompy.sim.sent_frames import FRAME_FAULTS, SentFrames, message_texts
+from bloompy.sim.traces.sent_frames import FRAME_FAULTS, SentFrames, message_texts
 
 NO_FAULTS = "nothing: the test fails without faults"
 ONLY_OWN_FAULTS = "only the faults that the test causes itself"

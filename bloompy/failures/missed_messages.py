@@ -12,8 +12,8 @@ from attrs import evolve
 from bloompy.base.human_readable_text import time_text
 from bloompy.engine.provenance.answers import Absence, Derivation, Why, WhyNot
 from bloompy.engine.provenance.backward_query import pattern_text
-from bloompy.sim.cross_node_provenance import CrossNodeProvenance
-from bloompy.sim.lost_message_blame import MissedMessage, undelivered_message_for, unread_message_for
+from bloompy.sim.traces.cross_node_provenance import CrossNodeProvenance
+from bloompy.sim.traces.lost_message_blame import MissedMessage, undelivered_message_for, unread_message_for
 
 _MAX_ABSENCES = 20
 """`with_missed_messages` looks for the missed message of at most this many absent rows."""

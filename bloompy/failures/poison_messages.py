@@ -11,7 +11,7 @@ from bloompy.engine.provenance.answers import Derivation, Fact, Why
 from bloompy.engine.provenance.why_graph_builder import find_fact, graph
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import KeyConflict
-from bloompy.sim.cross_node_provenance import CrossNodeProvenance
+from bloompy.sim.traces.cross_node_provenance import CrossNodeProvenance
 
 
 def explain_dead_letter(

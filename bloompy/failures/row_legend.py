@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable
 
 from bloompy.ir.nodes import Program
-from bloompy.lang.collection_comments import comment_of, legend_lines
+from bloompy.lang.quoting.collection_comments import comment_of, legend_lines
 
 # This matches "vote(", "role: ", and "a.vote: " for the collection of a node.
 _COLLECTION = re.compile(r"([\w.]+)(?:\(|: )")

@@ -11,5 +11,6 @@ each other. docs/groups.md explains how to use groups.
 - `partition_checks.py`: what a real partition checks at its start. `store_witness.py` notices that one has lost its store.
 - `program_version.py`: checksums of rules and params, which tell one version from another.
 
-`runtime/group_routing.py` sends rows to a group, and `runtime/member_gate.py` receives them. `bloompy_paxos.replication` has `replicated`.
+`runtime/calls/group_routing.py` sends rows to a group, and `runtime/member_gate.py` receives them.
+`bloompy_paxos.replication` has `replicated`.
 """

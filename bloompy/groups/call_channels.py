@@ -11,7 +11,7 @@ PROBE = "call:probe"
 PROBED = "call:probed"
 """The receiver has read all earlier input, and sent its replies. With `is_prompt`, its rules never answer in a later tick."""
 VERDICT = "call:verdict"
-"""The immediate answer to a probe whose number is at least `FIRST_QUESTION`. `runtime/reply_verdicts.py` explains the columns."""
+"""The immediate answer to a probe whose number is at least `FIRST_QUESTION`. `runtime/calls/reply_verdicts.py` explains the columns."""
 COUNTS_COPIES = "counts copies:"
 """An item of `partners` in `VERDICT` with this prefix is `Verdict.counts_copies_in`. No collection can have such a name."""
 FIRST_QUESTION = 2**40

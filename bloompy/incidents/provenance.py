@@ -24,7 +24,7 @@ from bloompy.recording.header import CollectionShape, RecordingHeader
 from bloompy.recording.program_lookup import rule_changes_since
 from bloompy.recording.trace_events import Event
 from bloompy.schema import Column, PlainRow, schema_of
-from bloompy.sim.cross_node_provenance import CrossNodeProvenance, TracedIncarnation
+from bloompy.sim.traces.cross_node_provenance import CrossNodeProvenance, TracedIncarnation
 
 
 class IncidentProvers(CrossNodeProvenance):

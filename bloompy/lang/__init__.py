@@ -10,6 +10,7 @@ Begin with these modules:
 - `comprehension_compiler` compiles the right side of a statement, usually a comprehension.
 - `expression_compiler` compiles the expressions inside a query.
 - `symbol_table` and `query_compiler_base` track the names of a method and the variables of a query.
+- `syntax/` checks and prepares a statement's syntax tree, and `quoting/` shows rules as their author wrote them.
 - `mistakes/` has the errors and warnings, such as for a value that cannot fit into a typed column.
 - `value_guards/` has what the evaluators add to an expression, so that it never shows the order of a set.
 

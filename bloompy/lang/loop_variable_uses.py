@@ -15,7 +15,7 @@ from attrs import frozen
 from bloompy import declarations
 from bloompy.lang import aggregate_call_compiler, local_variable_type_inference
 from bloompy.lang.symbol_table import MethodNames
-from bloompy.lang.variable_name_resolution import MarkedExpression
+from bloompy.lang.syntax.variable_name_resolution import MarkedExpression
 from bloompy.schema import Schema
 
 _NOT_FOR_ROWS = (abs, bool, chr, divmod, float, int, isinstance, ord, pow, range, round, str)

@@ -12,7 +12,7 @@ from bloompy.ir.catalog import SCHEMAS, Relations
 from bloompy.ir.equality_condition_classes import column_of, equalities
 from bloompy.ir.nodes import Clause, Exists, Expression, Get, Iterate, Lookup, Member, Program, Python, Rule, Scan
 from bloompy.ir.walk import free_names, target_names, walk
-from bloompy.lang.one_line_source import rule_source_text
+from bloompy.lang.quoting.one_line_source import rule_source_text
 from bloompy.schema import parse_schema
 
 _SAME_TICK_OPERATORS = ("<=", "=")

@@ -29,19 +29,19 @@ from bloompy.errors import IllegalOperator, RuleError, UnsupportedStatement
 from bloompy.ir import nodes
 from bloompy.ir.migration_rules import note, once
 from bloompy.ir.walk import head_names
-from bloompy.lang import statement_operators
 from bloompy.lang.class_scope import ClassScope
 from bloompy.lang.comprehension_compiler import QueryCompiler, queries
-from bloompy.lang.known_syntax import check_syntax_is_known
 from bloompy.lang.local_variable_type_inference import NameKind, kind_of
 from bloompy.lang.mistakes.statement_errors import assigned_twice_error, statement_error
 from bloompy.lang.rule_decorators import RuleMethod
 from bloompy.lang.source_lookup import function_syntax
 from bloompy.lang.super_calls import without_super_calls
 from bloompy.lang.symbol_table import MethodNames
-from bloompy.lang.unpacking_comprehensions import names_of_unpacking_queries, without_unpacking
+from bloompy.lang.syntax import statement_operators
+from bloompy.lang.syntax.known_syntax import check_syntax_is_known
+from bloompy.lang.syntax.unpacking_comprehensions import names_of_unpacking_queries, without_unpacking
+from bloompy.lang.syntax.variable_name_resolution import MarkedExpression
 from bloompy.lang.value_or_rows_disambiguation import resolved
-from bloompy.lang.variable_name_resolution import MarkedExpression
 from bloompy.schema import Column, schema_of
 
 

@@ -25,7 +25,7 @@ from bloompy.lang.local_variable_type_inference import NameKind
 from bloompy.lang.loop_variable_uses import UseClassifier, VariableUse
 from bloompy.lang.mistakes.suspicious_code import warn_at
 from bloompy.lang.symbol_table import MethodNames
-from bloompy.lang.variable_name_resolution import MarkedExpression
+from bloompy.lang.syntax.variable_name_resolution import MarkedExpression
 from bloompy.schema import Schema
 
 _ITEMS = "_0 if hasattr(_0, '__iter__') and not isinstance(_0, (str, bytes)) else (_1,)"

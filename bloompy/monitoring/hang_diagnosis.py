@@ -12,7 +12,7 @@ from types import FrameType
 from bloompy.runtime.observing.health import Health
 from bloompy.user_code.ownership import Owner, owner_of_module
 
-_SYNC_FUNCTION = ("bloompy.runtime.durability", "synchronise")
+_SYNC_FUNCTION = ("bloompy.runtime.ticks.durability", "synchronise")
 """The (module, function) that calls a store's fsync.
 
 We cannot recognize a user-defined store by its module, so we also look for this caller on the stack.

@@ -18,7 +18,7 @@ from attrs import Factory, define, evolve, field, frozen
 from bloompy.base.human_readable_text import StepNumber, time_text
 from bloompy.base.markup.row_format import RowChange, row_changes, row_text
 from bloompy.base.markup.value_format import number, one_line
-from bloompy.lang.collection_comments import comment_of, legend_lines
+from bloompy.lang.quoting.collection_comments import comment_of, legend_lines
 from bloompy.pictures.change_notes import brief_text
 from bloompy.pictures.mirror_payloads import MirrorPayloads
 from bloompy.pictures.node_roles import Role, RoleTracker

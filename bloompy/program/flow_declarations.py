@@ -1,4 +1,4 @@
-"""Reads the class attributes `__resent__` and `__transfers__` for `bloompy/runtime/flow_control.py`, and `__bulk__` for the mailbox."""
+"""Reads the class attributes `__resent__` and `__transfers__` for `runtime/ticks/flow_control.py`, and `__bulk__` for the mailbox."""
 
 from __future__ import annotations
 

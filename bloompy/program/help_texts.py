@@ -127,7 +127,7 @@ def _heading_of(name: str, member: object) -> str:
 
 def _comment_of(member: Any) -> str:
     """Return the comment of a declaration, or the first paragraph of a method's docstring."""
-    from bloompy.lang.collection_comments import comment_at
+    from bloompy.lang.quoting.collection_comments import comment_at
 
     if inspect.isfunction(member) or isinstance(member, RuleMethod):
         return " ".join((member.__doc__ or "").partition("\n\n")[0].split())

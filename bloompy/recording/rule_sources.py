@@ -18,9 +18,9 @@ from bloompy.base.syntax_trees import without_docstring
 from bloompy.declarations import ModuleDeclaration
 from bloompy.ir.nodes import Program, Rule
 from bloompy.ir.printer import rule_text
-from bloompy.lang.enclosing_lines import with_enclosing_lines
 from bloompy.lang.helper_methods import functions_of, mentioned_names
-from bloompy.lang.method_source import text_at
+from bloompy.lang.quoting.enclosing_lines import with_enclosing_lines
+from bloompy.lang.quoting.method_source import text_at
 from bloompy.lang.rule_decorators import RuleMethod
 from bloompy.lang.source_lookup import remembered_syntax
 from bloompy.program import Bloom

@@ -45,29 +45,29 @@ from bloompy.groups.call_channels import CALL_CHANNELS
 from bloompy.groups.routing_channels import ROUTE, ROUTING_CHANNELS, WHERE, Route
 from bloompy.interfaces import Clock, Codec, FlowTransport, Store, StoreFull, Transport
 from bloompy.recording.recorder import Recorder
-from bloompy.runtime.batch_bisection import Bisection
-from bloompy.runtime.call_notices import CallNotices
+from bloompy.runtime.calls.call_notices import CallNotices
+from bloompy.runtime.calls.outbox import Outbox
+from bloompy.runtime.calls.pending_asks import PendingAsks
+from bloompy.runtime.calls.pending_call import PendingCall, ReplyFuture
+from bloompy.runtime.calls.reply_matching import PendingCalls
+from bloompy.runtime.calls.reply_verdicts import OwnVerdicts
 from bloompy.runtime.counters import Counters
-from bloompy.runtime.driver_timers import TurnTimer
-from bloompy.runtime.durability import MAX_DELAYED_ROWS, Durability
-from bloompy.runtime.flow_control import FlowControl
-from bloompy.runtime.input_barriers import InputBarriers
-from bloompy.runtime.mailbox import mailbox_for
-from bloompy.runtime.outbox import Outbox
-from bloompy.runtime.pending_asks import PendingAsks
-from bloompy.runtime.pending_call import PendingCall, ReplyFuture
-from bloompy.runtime.rehearsals import Rehearsals, wants_rehearsals
-from bloompy.runtime.reply_matching import PendingCalls
-from bloompy.runtime.reply_verdicts import OwnVerdicts
-from bloompy.runtime.request_queue import RequestQueue
-from bloompy.runtime.tick_coalescing import TickCoalescer
-from bloompy.runtime.tick_results import TickResults
-from bloompy.runtime.tick_runner import TickRunner
+from bloompy.runtime.ticks.batch_bisection import Bisection
+from bloompy.runtime.ticks.driver_timers import TurnTimer
+from bloompy.runtime.ticks.durability import MAX_DELAYED_ROWS, Durability
+from bloompy.runtime.ticks.flow_control import FlowControl
+from bloompy.runtime.ticks.input_barriers import InputBarriers
+from bloompy.runtime.ticks.mailbox import mailbox_for
+from bloompy.runtime.ticks.rehearsals import Rehearsals, wants_rehearsals
+from bloompy.runtime.ticks.request_queue import RequestQueue
+from bloompy.runtime.ticks.tick_coalescing import TickCoalescer
+from bloompy.runtime.ticks.tick_results import TickResults
+from bloompy.runtime.ticks.tick_runner import TickRunner
 
 if TYPE_CHECKING:
     from bloompy.groups.membership import Membership
-    from bloompy.runtime.long_work import SimulatedWork, WorkWatcher
     from bloompy.runtime.member_gate import MemberGate
+    from bloompy.runtime.ticks.long_work import SimulatedWork, WorkWatcher
 
 
 class Driver:

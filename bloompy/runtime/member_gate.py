@@ -13,7 +13,7 @@ from bloompy.groups.program_version import has_other_address
 from bloompy.groups.routing_channels import ADDRESS, ROUTE, TICKET, WHERE, Route
 from bloompy.groups.store_witness import StoreWitness
 from bloompy.ir.nodes import Collection
-from bloompy.runtime.outbox import Outbox
+from bloompy.runtime.calls.outbox import Outbox
 from bloompy.schema import PlainRow
 
 PEER_CHECK_S = 0.5

@@ -32,11 +32,10 @@ from bloompy.program import Bloom, machine_of
 from bloompy.program.start_params import draw_start_params
 from bloompy.recording.recorder import Recorder
 from bloompy.runtime.asyncio_clock import LoopClock
-from bloompy.runtime.batch_option import Batching, limits_for_batching, warn_of_shared_ticks
+from bloompy.runtime.calls.reply_matching import IDLE_TIMERS
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.driver import Driver
 from bloompy.runtime.failed_starts import add_stored_row_hint, stored_row_lines
-from bloompy.runtime.module_inputs import watch_module_inputs
 from bloompy.runtime.node_lifecycle import NodeLifecycle
 from bloompy.runtime.node_observers import NodeObservers, recording_beside
 from bloompy.runtime.node_requests import ask_node, call_node, checked_messages, send_from_node, sharing_option
@@ -45,8 +44,9 @@ from bloompy.runtime.observing.health import Health
 from bloompy.runtime.observing.self_monitor import SelfMonitor
 from bloompy.runtime.observing.server_info import ServerInfo
 from bloompy.runtime.observing.tick_rates import Pace
-from bloompy.runtime.reply_matching import IDLE_TIMERS
 from bloompy.runtime.stdin_reader import start_reading, stdio_inputs
+from bloompy.runtime.ticks.batch_option import Batching, limits_for_batching, warn_of_shared_ticks
+from bloompy.runtime.ticks.module_inputs import watch_module_inputs
 from bloompy.transports.client_transport import ClientTransport, SenderTransport, new_return_key
 from bloompy.transports.credentials import GivenTLS, Secret
 from bloompy.transports.descriptor_budget import BUDGET, LOOP_DESCRIPTORS, NODE_DESCRIPTORS

@@ -10,8 +10,8 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from bloompy.errors import UsageError
+from bloompy.runtime.calls.pending_call import ReplyFuture
 from bloompy.runtime.driver import Driver
-from bloompy.runtime.pending_call import ReplyFuture
 from bloompy.schema import PlainRow
 
 

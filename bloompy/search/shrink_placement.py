@@ -16,7 +16,7 @@ from attrs import evolve
 from bloompy.search.shrink_drafts import Aim, Fault
 from bloompy.search.shrink_timeline import Event, RunTimeline
 from bloompy.sim.clock import just_after
-from bloompy.sim.sent_frames import FRAME_FAULTS
+from bloompy.sim.traces.sent_frames import FRAME_FAULTS
 
 _WORKLOAD_WEIGHT = 30.0
 """A call, a reply or a rule of the user counts as much as this many details. One tick of a server has dozens of details."""

@@ -15,7 +15,7 @@ from typing import NamedTuple
 from bloompy.search.shrink_drafts import Aim, Fault
 from bloompy.search.shrink_timeline import Event, RunTimeline
 from bloompy.sim.schedule import Decision
-from bloompy.sim.sent_frames import FRAME_FAULTS
+from bloompy.sim.traces.sent_frames import FRAME_FAULTS
 
 _FRAME_LIKELIHOODS = {"duplicate": 0.9, "drop": 0.8, "delay": 0.4, "busy": 0.2, "split": 0.1}
 """The likelihood of each kind of fault, if it hits a message that a rule of the user has sent."""

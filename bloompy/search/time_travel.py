@@ -19,11 +19,11 @@ from bloompy.pictures.tables import difference as tables_difference
 from bloompy.program import machine_of
 from bloompy.search.running import DECORATED, Outcome, Plan, Test, run_once
 from bloompy.sim.clock import Call
-from bloompy.sim.cross_node_provenance import TracedIncarnation
 from bloompy.sim.network import ArrivalCallback
 from bloompy.sim.provenance import cluster_of
 from bloompy.sim.schedule import Decision, Schedule
 from bloompy.sim.simulation import Simulation
+from bloompy.sim.traces.cross_node_provenance import TracedIncarnation
 
 
 @frozen

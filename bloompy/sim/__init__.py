@@ -2,12 +2,13 @@
 
 Begin with `simulation.py`, the public class, and with `core/`, which has most of its methods. Then read by topic:
 
-- Nodes: `node.py` is a node as a test sees it. `node_host.py` runs it, with `clock.py`, `disk.py`, `network.py` and its parts.
+- Nodes: `node.py` is a node as a test sees it. `node_host.py` runs it, with `clock.py`, `disk.py`, `network.py` and `links/`.
 - Coroutines: `coroutines/` is asyncio in virtual time, and `tasks.py` runs clients in it.
 - Whole servers: `machines/` gives them threads, byte streams, files and processes.
 - Faults: `faults.py` sets their rates. `network.py` and `node_faults.py` draw them at random. `schedule.py` records them for replay.
-- Group commits: `node_variations.py` varies what shares a tick or an fsync, and `earlier_rows.py` shows each tick to the checks.
-- Looking at a run: `trace.py` holds its events, and `provenance.py` explains its rows. `sent_frames.py` finds the frame of a fault.
+- Group commits: `node_variations.py` varies what shares a tick or an fsync.
+- Checks: `cluster_invariants.py` checks invariants across nodes, and `checks/` has parts of the other checks.
+- Looking at a run: `trace.py` holds its events, and `provenance.py` explains its rows. Both use `traces/`.
 - Tests that check nothing: `vacuity/` detects them.
 
 The searches for bugs are in `bloompy/search/`, and the model checker is in `bloompy/checker/`. Here, `search/`, `lineage.py`, `travel.py`

@@ -10,7 +10,7 @@ from typing import Any, cast
 from bloompy.base.human_readable_text import did_you_mean
 from bloompy.base.signatures import signature_of
 from bloompy.errors import UsageError
-from bloompy.runtime.batch_option import Batching, check_batching, is_batching
+from bloompy.runtime.ticks.batch_option import Batching, check_batching, is_batching
 
 
 def check_share(name: str, value: Any, otherwise: str = "") -> None:

@@ -12,8 +12,8 @@ from bloompy.engine.rows.tick_types import PlainRow, Tick
 from bloompy.errors import DeadLetter, OutcomeMissing
 from bloompy.interfaces import TendedStore
 from bloompy.runtime.driver import Driver
-from bloompy.runtime.long_work import SimulatedWork
-from bloompy.runtime.tick_results import TickResults
+from bloompy.runtime.ticks.long_work import SimulatedWork
+from bloompy.runtime.ticks.tick_results import TickResults
 from bloompy.sim.disk import Disk
 from bloompy.sim.host_protocols import Host
 from bloompy.sim.node_variations import NodeVariations

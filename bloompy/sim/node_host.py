@@ -25,26 +25,26 @@ from bloompy.groups.shape import GroupShape, shape_of
 from bloompy.interfaces import Codec, Store, Transport
 from bloompy.ir.nodes import Program
 from bloompy.program import Bloom, machine_of
-from bloompy.runtime.batch_option import Batching, limits_for_batching
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.observing.tick_rates import UnwatchedPace
+from bloompy.runtime.ticks.batch_option import Batching, limits_for_batching
 from bloompy.schema import Schema
+from bloompy.sim.checks.earlier_rows import EarlierRows
+from bloompy.sim.checks.refusing_invariants import users_invariants
+from bloompy.sim.checks.replica_comparison import FindDifference
 from bloompy.sim.clock import NodeClock
 from bloompy.sim.coroutines.asyncio_loop import SimulatedLoop, node_stopped
 from bloompy.sim.disk import Disk, DiskStore
-from bloompy.sim.earlier_rows import EarlierRows
 from bloompy.sim.host_protocols import ReplicaSetView
 from bloompy.sim.incident_start import IncidentNodeStart
+from bloompy.sim.links.node_peers import NodePeers
+from bloompy.sim.links.node_transport import SimCodec, SimTransport, shared_codec
 from bloompy.sim.network import SimFrame
 from bloompy.sim.node_coroutines import NodeCoroutines
 from bloompy.sim.node_crashes import CRASH_TEXTS, Crashed, CrashPoints, RestartPlan
 from bloompy.sim.node_driver import SimDriver, dead_letter_failure
-from bloompy.sim.node_peers import NodePeers
-from bloompy.sim.node_transport import SimCodec, SimTransport, shared_codec
 from bloompy.sim.node_variations import NodeVariations
 from bloompy.sim.processor import Processor
-from bloompy.sim.refusing_invariants import users_invariants
-from bloompy.sim.replica_comparison import FindDifference
 from bloompy.sim.tasks import Task
 from bloompy.stores.durable_table_schemas import tables_of
 from bloompy.transports.message_checks import check_messages_in_ticks, check_stored_rows_ahead

@@ -26,7 +26,7 @@ from bloompy.ir.nodes import Program
 from bloompy.program import machine_of
 from bloompy.recording.trace_events import Event
 from bloompy.sim.core.cluster_state import VirtualCluster
-from bloompy.sim.cross_node_provenance import CrossNodeProvenance, TracedIncarnation
+from bloompy.sim.traces.cross_node_provenance import CrossNodeProvenance, TracedIncarnation
 
 
 def why(

@@ -39,7 +39,7 @@ class Trace:
     def __str__(self) -> str:
         # Most runs are never printed.
         from bloompy.sim.address_names import AddressNames
-        from bloompy.sim.trace_text import readable_line
+        from bloompy.sim.traces.trace_text import readable_line
 
         return AddressNames(self.server_names).text("\n".join(readable_line(event, self.programs) for event in self.events))
 
@@ -83,7 +83,7 @@ class Trace:
         Raises:
             UsageError: pandas is not installed, or no node has this collection.
         """
-        from bloompy.sim.trace_frames import frame_of_collection, frame_of_events  # Few runs need them.
+        from bloompy.sim.traces.trace_frames import frame_of_collection, frame_of_events  # Few runs need them.
 
         named = self._with_names()
         if collection is None:

@@ -20,9 +20,9 @@ from bloompy.errors import InvariantViolation
 from bloompy.ir.nodes import Rule
 from bloompy.sim.cluster_invariants import Watchdog
 from bloompy.sim.core.simulation import SimulationCore
-from bloompy.sim.cross_node_provenance import CrossNodeProvenance
 from bloompy.sim.provenance import SimulationProvenance, cluster_of
 from bloompy.sim.trace import Trace
+from bloompy.sim.traces.cross_node_provenance import CrossNodeProvenance
 
 _MAX_TICKS_SEARCHED = 50
 """How many of the last ticks are searched for the violation.

@@ -14,7 +14,7 @@ from bloompy.engine.machine import Machine
 from bloompy.engine.rows.tick_types import PlainRow, Tick, TickBatch
 from bloompy.ir.nodes import Parameter
 from bloompy.program import Bloom, machine_of
-from bloompy.runtime.batch_bisection import BatchPart, batch_of, dead_letter_changes, split_into_units
+from bloompy.runtime.ticks.batch_bisection import BatchPart, batch_of, dead_letter_changes, split_into_units
 from bloompy.transports.round_trips import RoundTrip
 
 _MAX_TICKS = 300

@@ -77,7 +77,7 @@ def revoke(certificate: str, by_name: bool, authority_directory: Path) -> None:
     """
     _check_extra()
     from bloompy.certificates.tls_directory import add_revocation, read_certificates
-    from bloompy.transports.revocations import REVOKED
+    from bloompy.transports.encryption.revocations import REVOKED
     from bloompy.transports.tls import AUTHORITIES, CERTIFICATE
 
     authorities = read_certificates(authority_directory / AUTHORITIES)

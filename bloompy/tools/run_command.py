@@ -18,7 +18,7 @@ from bloompy.tools.setting_values import converted_setting
 
 if TYPE_CHECKING:  # Slow imports are deferred, so that --help is fast.
     from bloompy.program import Bloom
-    from bloompy.runtime.batch_option import Batching
+    from bloompy.runtime.ticks.batch_option import Batching
     from bloompy.tools.serving.local_group import LocalGroup
     from bloompy.transports.credentials import Secret
 

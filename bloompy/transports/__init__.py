@@ -8,18 +8,14 @@ A frame is a block of bytes that one node sends to another as a unit. Where to b
 - `column_names.py` adds column names to a frame, so that sender and receiver may declare their columns in different orders.
 - `decode_limits.py` rejects frames that would be too expensive to decode.
 - `tcp.py`, `udp.py` and `memory.py` are the three transports.
-- `client_transport.py` is TCP for a client without a port, and `return_paths.py` is how a server answers it.
-- `link_watch.py` replaces a TCP connection that has gone silent, with the messages of `link_reports.py`.
-  `transfer_watch.py` tells a client that a slow link still carries its request or the reply.
-- `transfer_progress.py` tells replicas which of their bytes have arrived, and that a slow transfer makes progress.
-- `authentication_handshake.py` is the handshake of a connection. It checks the secrets of `credentials.py`, and exchanges a `Greeting`.
+- `connections/` has the parts of TCP. `descriptor_budget.py` says how many connections a process can afford.
+- `client_transport.py` is TCP for a client without a port.
+- `transfer_watch.py` tells a client that a slow link still carries its request or the reply.
+- `credentials.py` has the secrets that a handshake checks, and `greeting.py` what peers tell each other in it.
   `lost_stores.py` and `global_params.py` compare the greetings of nodes outside groups.
-- `tls.py` has the settings, `certificate_subjects.py` reads whom a certificate belongs to, and `tls_session.py` encrypts one connection.
-  `blocking_tls.py` drives such a session over a blocking socket, for the data ports.
-- `tls_files.py` reads a directory of certificates, `tls_renewal.py` follows its changes, and `revocations.py` lists withdrawn ones.
+- `tls.py` has the settings of TLS, and `encryption/` applies them. `certificate_subjects.py` reads whom a certificate belongs to.
 - `side_ports.py` plans the further ports of a server.
 - `user_authorization.py` checks the rows that users send.
-- `connection_admission.py` and `descriptor_budget.py` limit the number of connections.
 
 This package must not depend on how programs run, on ticks, or on stores.
 """

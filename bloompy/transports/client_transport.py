@@ -18,11 +18,11 @@ from bloompy.base.limits import Limits
 from bloompy.errors import BloomError
 from bloompy.transports.addresses import cannot_listen, client_address, join_address, own_address, return_address, split_address
 from bloompy.transports.column_names import MALFORMED
+from bloompy.transports.connections.inbound_connection import InboundConnection
+from bloompy.transports.connections.outbound_connection import OutboundConnection
+from bloompy.transports.connections.return_paths import Invitation
 from bloompy.transports.credentials import GivenTLS, Secret
 from bloompy.transports.greeting import Greeting
-from bloompy.transports.inbound_connection import InboundConnection
-from bloompy.transports.outbound_connection import OutboundConnection
-from bloompy.transports.return_paths import Invitation
 from bloompy.transports.tcp import TcpTransport
 
 RECONNECT_S = 1.0

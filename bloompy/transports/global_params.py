@@ -17,7 +17,7 @@ from bloompy.transports.greeting import Greeting
 from bloompy.values.hashing import digest
 
 if TYPE_CHECKING:
-    from bloompy.transports.tcp_shared_state import TcpTransportBase
+    from bloompy.transports.connections.tcp_shared_state import TcpTransportBase
 
 _LOG = logging.getLogger("bloompy.node")
 _MOST_PARAMS = 24

@@ -10,10 +10,10 @@ from collections.abc import Iterable
 
 from bloompy.base.limits import Limits
 from bloompy.errors import BloomError
+from bloompy.transports.connections.outbound_connection import OutboundConnection
+from bloompy.transports.connections.tcp_shared_state import TcpTransportBase
 from bloompy.transports.credentials import Secret
 from bloompy.transports.greeting import Greeting
-from bloompy.transports.outbound_connection import OutboundConnection
-from bloompy.transports.tcp_shared_state import TcpTransportBase
 
 
 async def greetings_at(addresses: Iterable[str], secret: Secret, timeout_s: float = 2.0) -> dict[str, Greeting]:

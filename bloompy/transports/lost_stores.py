@@ -16,8 +16,8 @@ from functools import partial
 
 from bloompy.program import Bloom
 from bloompy.program.class_cache import modules_of
+from bloompy.transports.connections.tcp_shared_state import TcpTransportBase
 from bloompy.transports.greeting import Greeting
-from bloompy.transports.tcp_shared_state import TcpTransportBase
 
 _LOG = logging.getLogger("bloompy.node")
 

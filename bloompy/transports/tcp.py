@@ -26,18 +26,18 @@ from bloompy.transports.addresses import (
     owner_of,
     split_address,
 )
+from bloompy.transports.connections.inbound_connection import InboundConnection
+from bloompy.transports.connections.link_watch import watch_link
+from bloompy.transports.connections.outbound_connection import OutboundConnection
+from bloompy.transports.connections.return_paths import MAX_HOPS, Invitation
+from bloompy.transports.connections.tcp_shared_state import TcpTransportBase, ignore
+from bloompy.transports.connections.transfer_progress import TransferTracker
 from bloompy.transports.credentials import GivenTLS, Secret
 from bloompy.transports.descriptor_budget import accept_backlog, lengthen_queue
+from bloompy.transports.encryption.revocations import Revocations
+from bloompy.transports.encryption.tls_renewal import LOOK_S, TlsRenewal
 from bloompy.transports.greeting import Greeting
-from bloompy.transports.inbound_connection import InboundConnection
-from bloompy.transports.link_watch import watch_link
-from bloompy.transports.outbound_connection import OutboundConnection
-from bloompy.transports.return_paths import MAX_HOPS, Invitation
-from bloompy.transports.revocations import Revocations
-from bloompy.transports.tcp_shared_state import TcpTransportBase, ignore
 from bloompy.transports.tls import TLS
-from bloompy.transports.tls_renewal import LOOK_S, TlsRenewal
-from bloompy.transports.transfer_progress import TransferTracker
 
 _FLUSH_S = 1.0
 """How many seconds `close` waits for queued frames to leave."""

@@ -11,11 +11,11 @@ from attrs import field, frozen
 
 from bloompy.errors import CertificateError, UsageError
 from bloompy.transports.certificate_subjects import Subject, subject_of
-from bloompy.transports.tls_files import AUTHORITIES as AUTHORITIES
-from bloompy.transports.tls_files import CERTIFICATE as CERTIFICATE
-from bloompy.transports.tls_files import KEY as KEY
-from bloompy.transports.tls_files import TlsFiles, load_context
-from bloompy.transports.tls_renewal import TlsRenewal
+from bloompy.transports.encryption.tls_files import AUTHORITIES as AUTHORITIES
+from bloompy.transports.encryption.tls_files import CERTIFICATE as CERTIFICATE
+from bloompy.transports.encryption.tls_files import KEY as KEY
+from bloompy.transports.encryption.tls_files import TlsFiles, load_context
+from bloompy.transports.encryption.tls_renewal import TlsRenewal
 
 
 @frozen

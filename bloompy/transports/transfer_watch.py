@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 
-from bloompy.transports.outbound_connection import OutboundConnection
+from bloompy.transports.connections.outbound_connection import OutboundConnection
 from bloompy.transports.tcp import TcpTransport
 
 _STALL_S = 1.0

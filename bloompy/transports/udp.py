@@ -23,8 +23,8 @@ from msgspec.msgpack import Decoder
 from bloompy.errors import AuthenticationError, TransportError, WireError
 from bloompy.interfaces import Receiver
 from bloompy.transports.addresses import cannot_listen, check_listen_address, join_address, split_address
-from bloompy.transports.authentication_handshake import TAG_BYTES, VERSION
 from bloompy.transports.column_names import attach, detach
+from bloompy.transports.connections.authentication_handshake import TAG_BYTES, VERSION
 from bloompy.transports.credentials import Secret, credentials_of
 from bloompy.transports.value_codec import ENCODER
 

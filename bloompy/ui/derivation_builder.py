@@ -13,8 +13,8 @@ from bloompy.base.human_readable_text import short_place
 from bloompy.engine.provenance.answers import row_label
 from bloompy.engine.provenance.page_json import PageAbsence, PageDerivation, PageFact
 from bloompy.engine.provenance.wire_json import fact_to_wire
-from bloompy.lang.collection_comments import comment_of
-from bloompy.lang.one_line_source import rule_source_text
+from bloompy.lang.quoting.collection_comments import comment_of
+from bloompy.lang.quoting.one_line_source import rule_source_text
 
 
 class DerivationBuilder:

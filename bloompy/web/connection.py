@@ -28,7 +28,7 @@ from attrs import frozen
 from bloompy.base.os_compat import unacknowledged_bytes
 from bloompy.base.os_compat.sockets import LINGER_RESET
 from bloompy.base.traceback_logger import traceback_logger
-from bloompy.transports.stream_framing import enable_keepalive
+from bloompy.transports.connections.stream_framing import enable_keepalive
 from bloompy.web.https import HttpsSession, NotEncrypted
 from bloompy.web.messages import HttpRequest, HttpResponse, Pieces, text
 from bloompy.web.request_body import HELD_BYTES, NO_BODY, Body, ClientGone

@@ -9,8 +9,8 @@ from contextlib import suppress
 
 from bloompy.errors import CertificateError
 from bloompy.transports.certificate_subjects import Subject
+from bloompy.transports.encryption.tls_session import HANDSHAKE, TlsSession, certificate_error
 from bloompy.transports.tls import TLS
-from bloompy.transports.tls_session import HANDSHAKE, TlsSession, certificate_error
 
 _LOG = logging.getLogger("bloompy.web")
 _TRUSTED = Subject("a peer that the TLS context accepts", is_server=True)

@@ -15,7 +15,7 @@ from bloompy.base.throttled_failure_log import ThrottledFailureLog
 from bloompy.base.traceback_logger import traceback_logger
 from bloompy.errors import AuthenticationError
 from bloompy.transports.addresses import cannot_listen, is_loopback, join_address, split_address
-from bloompy.transports.connection_admission import AdmissionControl
+from bloompy.transports.connections.connection_admission import AdmissionControl
 from bloompy.transports.credentials import GivenTLS, Secret, credentials_of
 from bloompy.transports.descriptor_budget import accept_backlog, lengthen_queue
 from bloompy.web.access_control import AccessGuard

@@ -16,9 +16,9 @@ from bloompy_fs.common.namenode_addresses import Groups
 from bloompy_fs.common.operations import MEMBERS
 from bloompy_fs.common.partition_labels import JOIN_PARTITION, PartitionLabel, label_in
 from bloompy_fs.errors import FsError, error_of
+from bloompy_paxos.clients.member_changes import CANDIDATE_S, STATUS_S, MemberChange
+from bloompy_paxos.common.log_names import CHANGE_MEMBERS, log_in, require_multipaxos
 from bloompy_paxos.errors import NoAnswer, WrongMember
-from bloompy_paxos.log_names import CHANGE_MEMBERS, log_in, require_multipaxos
-from bloompy_paxos.member_changes import CANDIDATE_S, STATUS_S, MemberChange
 from bloompy_paxos.status import Status
 
 _JOIN = "bloompy fs namenode --join"

@@ -21,8 +21,8 @@ from bloompy_fs.common.operations import DIRECTORY, EVERYWHERE, FILE, NEW_FILE, 
 from bloompy_fs.common.per_file_tables import PerFileTable
 from bloompy_fs.common.permissions import LEASE, OWNER, SUPERUSER, WRITE_PARENT
 from bloompy_fs.common.session_names import MARK
-from bloompy_paxos.class_features import class_feature
-from bloompy_paxos.class_features import users_classes as adoptable_classes
+from bloompy_paxos.common.class_features import class_feature
+from bloompy_paxos.common.class_features import users_classes as adoptable_classes
 
 _TAKEN_NAMES = (OWN_OPERATIONS | EARLIER_WRITES | {ADOPT}) - {ACCESS}
 """The log already has entries of these names."""

@@ -22,17 +22,17 @@ from bloompy.errors import DeclarationError
 from bloompy.ir.equality_condition_classes import equal
 from bloompy.ir.nodes import Collection, Const, Expression, Field, Get, Method, Program, Python, RowVariable, Rule, Scan, Select
 from bloompy.program.private_names import our_name
-from bloompy_fs.common.catalog_folding import folded
 from bloompy_fs.common.declarations import operation_of
 from bloompy_fs.common.internal_proposals import TRANSACTIONS
-from bloompy_fs.common.openings import features_filling, is_opening, settle_openings
 from bloompy_fs.common.operation_catalog import OperationCatalog, catalog_of, feature_of_class
 from bloompy_fs.common.operation_description import Operation
 from bloompy_fs.common.operations import PREFIX as PREFIX
 from bloompy_fs.common.session_names import user_of
-from bloompy_fs.common.unguarded_writes import warn_of_unguarded_writes
-from bloompy_paxos.request_collections import OF_STATE_MACHINES, RequestCollections
+from bloompy_fs.common.subclassing.catalog_folding import folded
+from bloompy_fs.common.subclassing.openings import features_filling, is_opening, settle_openings
+from bloompy_fs.common.subclassing.unguarded_writes import warn_of_unguarded_writes
 from bloompy_paxos.state_tables import StateTables
+from bloompy_paxos.subclassing.request_collections import OF_STATE_MACHINES, RequestCollections
 
 FROM = "attempt"
 """The scratch that holds the attempts of all operations."""
@@ -95,7 +95,7 @@ def declared(cls: type[Operations], program: Program) -> Program:
     collections = (attrs.evolve(collection, optional=True) if collection.name in idle else collection for collection in program.collections)
     program = attrs.evolve(program, collections=tuple(collections), rules=(*needed, *of_tables))
     if catalog.takes_turns:
-        from bloompy_fs.common.watched_operations import RequestFlow  # bloompy's own servers start faster without it.
+        from bloompy_fs.common.subclassing.watched_operations import RequestFlow  # bloompy's own servers start faster without it.
 
         flow = RequestFlow(cls, program)
         catalog.note_unwatched(flow.unwatched_operations())

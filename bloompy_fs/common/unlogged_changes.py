@@ -21,7 +21,7 @@ def reporting_doubtful_changes(cls: type[StateTables], program: Program) -> Prog
     catalog = catalog_of(cls)
     if not catalog.takes_turns:
         return program
-    from bloompy_fs.common.watched_operations import USERS_TIMER, RequestFlow  # Our own servers start faster without it.
+    from bloompy_fs.common.subclassing.watched_operations import USERS_TIMER, RequestFlow  # Our own servers start faster without it.
 
     state = state_tables(cls, program)
     flow = RequestFlow(cls, program)

@@ -5,8 +5,8 @@ long file gets another replication factor. They reach the views piece by piece, 
 """
 
 from bloompy import agg, loopback, param, row, rule, scratch, table
-from bloompy_fs.common.openings import opening
 from bloompy_fs.common.operations import REPLICATION_LIMIT, WRITING
+from bloompy_fs.common.subclassing.openings import opening
 from bloompy_fs.rules.chunks import Chunks
 from bloompy_fs.rules.purging import REPLICA_PIECE
 

@@ -44,7 +44,7 @@ from bloompy_fs.common.permissions import SUPERUSER
 from bloompy_fs.common.start_values import draw_leap
 from bloompy_fs.protocol import ALONE, Protocol
 from bloompy_fs.rules import pieces
-from bloompy_paxos.tombstones import EARLIEST_TIME, KEPT_TOMBSTONES
+from bloompy_paxos.common.tombstones import EARLIEST_TIME, KEPT_TOMBSTONES
 
 REFUSED = 1_000
 """The `order` of a fault that comes from a subclass's `refused_request`. The NameNode's own faults go first."""
@@ -187,7 +187,7 @@ class Sessions(Operations, Protocol):
     # The outcome of a write, kept for retries until the client acknowledges it.
     answered = table("session: str, reqid: int -> code: str, result: tuple", durable=True)
     # A client has acknowledged all requests below `acked`. `seen` is the time of its last write.
-    # An expired session leaves a tombstone here (`bloompy_paxos/tombstones.py`).
+    # An expired session leaves a tombstone here (`bloompy_paxos/common/tombstones.py`).
     session = table("session: str -> acked: int, seen: float", durable=True, default=(0, 0.0))
     # `acked` and `seen` as in `session`, but computed only from the decrees of this tick.
     acked_now = scratch("session -> acked, seen")

@@ -17,7 +17,7 @@ def wait_for_adoption(members: Sequence[str], program: type, count_rows: Callabl
         program: the user's class.
         count_rows: takes an address, a table and a text, as `RemoteTables.count` does.
     """
-    from bloompy_paxos.class_features import CLASS, class_feature, users_classes  # Only a cluster with a user's class needs this.
+    from bloompy_paxos.common.class_features import CLASS, class_feature, users_classes  # Only a cluster with a user's class needs this.
 
     features = set(map(class_feature, users_classes(program)))
 

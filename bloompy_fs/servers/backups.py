@@ -52,7 +52,7 @@ from bloompy_paxos.backups.online_backup import RunningGroup, check_may_fetch, f
 from bloompy_paxos.backups.restored_group import STORE_ENDINGS, RestoredGroup, write_store
 from bloompy_paxos.backups.snapshot_data_types import Backup, BackupOrigin, Tables, last_change_s, state_in, unknown_tables
 from bloompy_paxos.boxed_rows import RowBoxes
-from bloompy_paxos.class_features import CLASS, class_feature, users_classes
+from bloompy_paxos.common.class_features import CLASS, class_feature, users_classes
 from bloompy_paxos.program_checks import added_params, adopted_in, check_fits_backup
 from bloompy_paxos.status import Status
 

@@ -43,7 +43,7 @@ from bloompy_fs.servers.settings_validation import LOG_DEFAULTS
 from bloompy_fs.servers.shared_chunks import check_can_share
 from bloompy_fs.servers.store_owner import NameNodeStoreOwner, owned_store, owner_of, program_of
 from bloompy_fs.servers.user_message_filter import user_may_send
-from bloompy_paxos.parameter_checks import check_parameters
+from bloompy_paxos.common.parameter_checks import check_parameters
 from bloompy_paxos.program_checks import adopted_in, check_has_classes, log_of
 
 log = logging.getLogger("bloompy_fs.servers.namenode")  # Operators filter their logs by this name.

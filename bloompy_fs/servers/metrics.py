@@ -44,8 +44,8 @@ def namenode_metrics(program: NameNode) -> Iterator[Metric]:
     log: Any = getattr(program, "log", None)
     if hasattr(log, "leading"):  # A subclass of a single NameNode may have a table that is called `log`.
         # The import is deferred, because a single NameNode does not need the Paxos rules, which are slow to load.
-        from bloompy_paxos.class_features import VERDICTS
-        from bloompy_paxos.metrics import log_metrics
+        from bloompy_paxos.common.class_features import VERDICTS
+        from bloompy_paxos.servers.metrics import log_metrics
 
         yield from log_metrics(log)
         features = {row.feature for row in cast(Any, program).adoption.pending}

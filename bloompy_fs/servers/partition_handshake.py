@@ -17,7 +17,7 @@ from bloompy.transports.greeting import Greeting
 from bloompy.transports.tcp import TcpTransport
 from bloompy_fs.common.log_entry_compatibility import PIPELINES
 from bloompy_fs.common.partition_labels import JOIN_PARTITION, PartitionLabel, label_in
-from bloompy_paxos.restore_fencing import ANY_GROUP
+from bloompy_paxos.servers.restore_fencing import ANY_GROUP
 
 
 def announce_partition(node: Node[Any], label: PartitionLabel, is_replica: bool) -> None:

@@ -21,7 +21,7 @@ from bloompy_fs.common.division import METHOD
 from bloompy_fs.common.partition_labels import label_in, label_of
 from bloompy_fs.rules.namenode import NameNode
 from bloompy_fs.servers.store_owner import NameNodeStoreOwner
-from bloompy_paxos.class_features import users_classes
+from bloompy_paxos.common.class_features import users_classes
 from bloompy_paxos.program_checks import added_params
 
 log = logging.getLogger(__name__)

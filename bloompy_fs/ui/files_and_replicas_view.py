@@ -23,7 +23,7 @@ from bloompy_fs.common.session_names import user_of
 from bloompy_fs.rules.replication import Replication
 from bloompy_fs.ui.directory_sizes import sizes
 from bloompy_fs.ui.namespace_tree import NamespaceTree
-from bloompy_paxos.tombstones import EARLIEST_TIME
+from bloompy_paxos.common.tombstones import EARLIEST_TIME
 
 WINDOW = 40
 """The maximum number of rows in one answer, and of chunks shown for one file."""

@@ -37,7 +37,7 @@ from bloompy_mr.errors import FetchFailed
 # Worker processes use only the client, and mostly without TLS. They start faster without these imports.
 if TYPE_CHECKING:
     from bloompy.transports.certificate_subjects import Subject
-    from bloompy.transports.connection_admission import ConnectionSlot
+    from bloompy.transports.connections.connection_admission import ConnectionSlot
     from bloompy_mr.data.tls_socket import BlockingTlsSocket
 
 Stream: TypeAlias = "socket.socket | BlockingTlsSocket"

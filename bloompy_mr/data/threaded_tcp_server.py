@@ -12,7 +12,7 @@ from functools import partial
 from bloompy.base.limits import Limits
 from bloompy.errors import BloomError
 from bloompy.machine import current_machine
-from bloompy.transports.connection_admission import AdmissionControl, ConnectionSlot
+from bloompy.transports.connections.connection_admission import AdmissionControl, ConnectionSlot
 
 LOOK_S = 0.5
 """How often the server checks whether it has been closed, on systems where closing does not wake up `accept`."""

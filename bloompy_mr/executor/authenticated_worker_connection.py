@@ -16,7 +16,7 @@ from contextlib import suppress
 from typing import BinaryIO
 
 from bloompy.errors import AuthenticationError, BloomError, CertificateError, WireError
-from bloompy.transports.authentication_handshake import (
+from bloompy.transports.connections.authentication_handshake import (
     ACCEPTED,
     HELLO_BYTES,
     TAG_BYTES,

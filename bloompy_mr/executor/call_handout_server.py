@@ -8,7 +8,7 @@ from collections.abc import Callable
 from contextlib import closing
 
 from bloompy.transports.addresses import own_address, split_address
-from bloompy.transports.connection_admission import ConnectionSlot
+from bloompy.transports.connections.connection_admission import ConnectionSlot
 from bloompy_mr.credentials import ClusterSecret, tls_in
 from bloompy_mr.data.threaded_tcp_server import ThreadedTcpServer
 from bloompy_mr.errors import ClusterError

@@ -9,7 +9,7 @@ from typing import Any, Self
 
 from bloompy.errors import BloomError, CallTimeout, ClientClosed, WireError
 from bloompy.groups.addresses import members_of
-from bloompy.runtime.call_notices import UnsentReply
+from bloompy.runtime.calls.call_notices import UnsentReply
 from bloompy.runtime.clients.blocking_client import BlockingClient
 from bloompy.runtime.clients.session import ClientRetryPolicy, ClientSession, SessionRequest
 from bloompy.transports.greeting import Greeting

@@ -22,7 +22,7 @@ from bloompy.engine.rows.tick_types import PlainRow, TickBatch
 from bloompy.engine.supervisor_protocol import Amendment
 from bloompy.errors import BloomError, StoreError
 from bloompy.ir.nodes import Collection
-from bloompy.runtime.batch_bisection import InputUnit, split_into_units
+from bloompy.runtime.ticks.batch_bisection import InputUnit, split_into_units
 from bloompy.user_code.ownership import is_our_file
 from bloompy_mr.rules.extensible.containment import Containment
 from bloompy_mr.supervision.guards import SETTLED, SKIPS, WHOLE_STATEMENT, guarded

@@ -9,7 +9,7 @@ from attrs import evolve
 
 from bloompy.engine.machine import Machine
 from bloompy.engine.rows.tick_types import DurableChanges, KeyChange, PlainRow, TickBatch
-from bloompy.runtime.rehearsals import rehearse
+from bloompy.runtime.ticks.rehearsals import rehearse
 from bloompy.transports.row_codec import RowCodec
 from bloompy_mr.supervision.guards import SKIPS
 

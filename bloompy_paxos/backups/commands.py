@@ -14,8 +14,8 @@ from bloompy.tools.command_base import ConfigurableCommand
 from bloompy.tools.options import settings_option, typed
 from bloompy.tools.serving.program_option import program_option, typed_settings
 from bloompy.tools.serving.stop_signals import termination
+from bloompy_paxos.addresses.cli_connection_options import connection_options, replicas_at, with_client
 from bloompy_paxos.backups.command_helpers import addresses_in, print_origin, program_words, quoted, warn_of_old_members
-from bloompy_paxos.cli_connection_options import connection_options, replicas_at, with_client
 
 # The commands import most modules only when they run, so that --help starts quickly.
 if TYPE_CHECKING:

@@ -37,7 +37,7 @@ from bloompy.transports.value_codec import ENCODER, encoded, unpack
 from bloompy_paxos.backups.errors import BadBackup
 from bloompy_paxos.backups.snapshot_data_types import Backup, BackupOrigin, unknown_tables
 from bloompy_paxos.boxed_rows import RowBoxes
-from bloompy_paxos.class_features import CLASS
+from bloompy_paxos.common.class_features import CLASS
 from bloompy_paxos.program_checks import adopted_in, check_fits_backup
 
 FORMAT = 1

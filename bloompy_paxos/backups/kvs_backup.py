@@ -22,22 +22,22 @@ from bloompy.stores.members.address_change import load_tables
 from bloompy.tools.serving.launchers import free_addresses
 from bloompy.tools.serving.private_directories import private_directory
 from bloompy.transports.credentials import Secret
-from bloompy_paxos import replica_address_file as local
+from bloompy_paxos.addresses import replica_address_file as local
 from bloompy_paxos.backups.errors import BackupFailed, WrongRestore
 from bloompy_paxos.backups.file_format import read_backup, write_backup
 from bloompy_paxos.backups.offline_backup import survivor_backup
 from bloompy_paxos.backups.online_backup import RunningGroup, check_may_fetch, fetch_backup
 from bloompy_paxos.backups.restored_group import STORE_ENDINGS, RestoredGroup, restored_group_of, write_store
 from bloompy_paxos.backups.snapshot_data_types import Backup, unknown_tables
-from bloompy_paxos.class_features import users_classes
 from bloompy_paxos.client import AsyncClient
-from bloompy_paxos.client_channel_schemas import EMPTY_READ
+from bloompy_paxos.common.class_features import users_classes
+from bloompy_paxos.common.client_channel_schemas import EMPTY_READ
+from bloompy_paxos.common.tombstones import TOMBSTONES
 from bloompy_paxos.errors import RequestRefused
 from bloompy_paxos.kvs import ReplicatedKeyValueStore
 from bloompy_paxos.program_checks import adopted_in, check_fits_backup
 from bloompy_paxos.server import IDENTITY, STORE, ReplicaIdentity, identity_of, replica_class_of, state_machine_name
 from bloompy_paxos.state import ReplicatedState
-from bloompy_paxos.tombstones import TOMBSTONES
 
 SYSTEM = "key-value store"
 _STORE_FILES = {f"{STORE}{ending}" for ending in STORE_ENDINGS}

@@ -26,10 +26,10 @@ from bloompy_paxos.backups.errors import BackupFailed
 from bloompy_paxos.backups.log_replay import Entry, replayed
 from bloompy_paxos.backups.snapshot_data_types import Backup, BackupOrigin, last_change_s, unknown_tables
 from bloompy_paxos.boxed_rows import RowBoxes
-from bloompy_paxos.log_names import BACK_UP, log_in, require_multipaxos
+from bloompy_paxos.clients.snapshot_download import SnapshotDownload
+from bloompy_paxos.common.log_names import BACK_UP, log_in, require_multipaxos
 from bloompy_paxos.program_checks import added_params, adopted_in, check_fits_backup, log_of
-from bloompy_paxos.restore_fencing import ANY_GROUP
-from bloompy_paxos.snapshot_download import SnapshotDownload
+from bloompy_paxos.servers.restore_fencing import ANY_GROUP
 from bloompy_paxos.status import Status
 from bloompy_paxos.timeouts_and_size_limits import PATIENCE_S
 

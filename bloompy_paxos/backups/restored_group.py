@@ -29,7 +29,7 @@ from bloompy.transports.addresses import is_unspecified, split_address
 from bloompy_paxos.backups.errors import WrongRestore
 from bloompy_paxos.backups.snapshot_data_types import Backup, Tables
 from bloompy_paxos.quorums import leaped_round
-from bloompy_paxos.restore_fencing import founded_at_restore
+from bloompy_paxos.servers.restore_fencing import founded_at_restore
 
 _TOKEN = re.compile(r"([0-9a-f]{12})-([0-9a-f]{12})")
 STORE_ENDINGS = ("", "-log", "-wal", "-shm", SUFFIX, f"{SUFFIX}-journal")

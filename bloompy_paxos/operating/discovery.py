@@ -29,8 +29,9 @@ from bloompy.runtime.clients.route_query import QUERY_CHANNELS
 from bloompy.tools.serving.group_directory import GROUP_FILE, GroupDirectory, checked_layout
 from bloompy.transports.client_transport import ClientTransport
 from bloompy.transports.credentials import Secret
-from bloompy_paxos import client_channel_schemas, replica_address_file
-from bloompy_paxos.cli_connection_options import replicas_at
+from bloompy_paxos.addresses import replica_address_file
+from bloompy_paxos.addresses.cli_connection_options import replicas_at
+from bloompy_paxos.common import client_channel_schemas
 from bloompy_paxos.replication.errors import GroupUnavailable
 
 _REPEAT_S = 0.25

@@ -18,7 +18,7 @@ from bloompy.program import Bloom
 from bloompy.schema.sendable_types import declared_classes
 from bloompy.stages.pipeline import runs_after_localization
 from bloompy.values.records import record_class
-from bloompy_paxos.parameter_checks import check_parameters
+from bloompy_paxos.common.parameter_checks import check_parameters
 from bloompy_paxos.replication.bootstraps import BOOTSTRAPPED, bootstrapping_once
 from bloompy_paxos.replication.determinism import check_deterministic
 from bloompy_paxos.replication.replica import LogReplica, ReplicaOptions

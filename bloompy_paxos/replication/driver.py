@@ -32,10 +32,10 @@ from bloompy.errors import (
 from bloompy.groups.routing_channels import ANSWERED, BUSY, FAILED, RECEIPT, ROUTING_CHANNELS, TICKET, UNFIT, BusyReceipt, Receipt, Ticket
 from bloompy.interfaces import Timer
 from bloompy.ir.nodes import Collection
+from bloompy.runtime.calls.pending_call import PendingCall, ReplyFuture
+from bloompy.runtime.calls.reply_matching import NO_MAJORITY_HINT
 from bloompy.runtime.driver import Driver
 from bloompy.runtime.member_gate import MemberGate
-from bloompy.runtime.pending_call import PendingCall, ReplyFuture
-from bloompy.runtime.reply_matching import NO_MAJORITY_HINT
 from bloompy.transports.decode_limits import MAX_PARTS
 from bloompy_paxos.replication.admission import Admission
 from bloompy_paxos.replication.direct_requests import DirectRequests

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from hashlib import blake2b
 from typing import Any, NamedTuple
 
-from bloompy.runtime.batch_bisection import DEAD_LETTER_TABLE
+from bloompy.runtime.ticks.batch_bisection import DEAD_LETTER_TABLE
 from bloompy.schema import PlainRow
 from bloompy.stores.canonical_key_bytes import row_bytes
 from bloompy_paxos.batches import commands_of

@@ -9,7 +9,7 @@ from bloompy.transports.greeting import Greeting
 from bloompy.transports.peer_reports import PeerReports
 from bloompy_paxos.replication.admission import OwnStore
 from bloompy_paxos.rules.sequencer import LOG
-from bloompy_paxos.vote_reports import VoteReporter
+from bloompy_paxos.servers.vote_reports import VoteReporter
 
 
 class OlderStoreCheck(VoteReporter):

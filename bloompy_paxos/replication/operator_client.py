@@ -21,10 +21,10 @@ from bloompy.runtime.clients.route_query import RouteQuery
 from bloompy.schema import PlainRow
 from bloompy.tools.route_query import route_query
 from bloompy.transports.credentials import Secret
+from bloompy_paxos.clients.snapshot_download import SnapshotDownload
 from bloompy_paxos.replication.errors import GroupUnavailable
 from bloompy_paxos.replication.fencing import NOT_ADMITTED
 from bloompy_paxos.rules.sequencer import LOG, ReplicaLog
-from bloompy_paxos.snapshot_download import SnapshotDownload
 
 _ANSWER_S = 1.0
 """How long the client waits for one answer."""

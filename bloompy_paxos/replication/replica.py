@@ -32,7 +32,6 @@ from bloompy.stores.rehearsal import rehearse_start
 from bloompy.transports.peer_reports import PeerReports
 from bloompy.transports.tcp import TcpTransport
 from bloompy_paxos.comparison.log_comparison import LogComparison
-from bloompy_paxos.keep_alive import GROUP_TERMS, KeepAlive, keep_alive_for
 from bloompy_paxos.replication.admission import Admission, OwnStore, is_application
 from bloompy_paxos.replication.bootstraps import warn_of_late_bootstraps
 from bloompy_paxos.replication.determinism import check_deterministic
@@ -54,6 +53,7 @@ from bloompy_paxos.replication.state.entries import Begin, Session, Taken, Term,
 from bloompy_paxos.replication.state.row_codecs import RowCodecs
 from bloompy_paxos.replication.state.tables import MachineTables
 from bloompy_paxos.rules.sequencer import LOG, ReplicaLog, ReplicaStatus
+from bloompy_paxos.servers.keep_alive import GROUP_TERMS, KeepAlive, keep_alive_for
 from bloompy_paxos.timeouts_and_size_limits import IDLE_LINGER_S, LINGER_S
 
 PIECE_BYTES = 500_000

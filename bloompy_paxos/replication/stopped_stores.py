@@ -17,7 +17,7 @@ from bloompy.groups.addresses import layout_of
 from bloompy.groups.membership import Membership
 from bloompy.ir.migration_rules import is_migrations_table
 from bloompy.program import Bloom
-from bloompy.runtime.batch_bisection import DEAD_LETTER_TABLE
+from bloompy.runtime.ticks.batch_bisection import DEAD_LETTER_TABLE
 from bloompy.schema import PlainRow
 from bloompy.stores.backup import private_copy
 from bloompy.stores.durable_table_schemas import ProgramTables, tables_of

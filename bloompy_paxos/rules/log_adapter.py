@@ -14,7 +14,7 @@ The names without an underscore are those of `MultiPaxos`, which the servers' ru
 from bloompy import agg, channel, interface, invariant, loopback, module, param, periodic, row, rule, scratch, table
 from bloompy.errors import IncompatibleVersion
 from bloompy_paxos.batches import ANONYMOUS_SESSIONS
-from bloompy_paxos.log_names import LOG, SAME_LOG_HINT, SAME_MEMBERS_HINT, other_log_text, other_members_text
+from bloompy_paxos.common.log_names import LOG, SAME_LOG_HINT, SAME_MEMBERS_HINT, other_log_text, other_members_text
 from bloompy_paxos.rules.log import Log
 
 PULSE_S = 0.25
@@ -39,7 +39,7 @@ class Backlog(Log):
     apply_later = interface.input("why")
     # The program still works on the last command.
     entry_is_unfinished = interface.input("no: int")
-    # The node's orders after a failed tick (`bloompy/runtime/blame.py`).
+    # The node's orders after a failed tick (`bloompy/runtime/ticks/blame.py`).
     blamed_work = interface.input("what: str -> error: str")
     # A command on which the program's rules have failed. It comes in place of a `decree`.
     failed_decree = interface.output("session: str, number: int -> command, time: float, error: str")
@@ -240,7 +240,7 @@ class LogAdapter(Terms):
     members: tuple[str, ...] = param(())
     # The name of the user's log.
     _log_name = param("")
-    # The edition of the program around this log (`bloompy_paxos/editions.py`).
+    # The edition of the program around this log (`bloompy_paxos/subclassing/editions.py`).
     code_edition = param("")
     # Each command has a tick of its own.
     batch_commands = param(1)
@@ -264,7 +264,7 @@ class LogAdapter(Terms):
     room_warning = interface.input("-> since: float")
     # This leader's disk is nearly full, and it cannot hand the lead to another member.
     no_room_elsewhere = interface.output("-> ballot: tuple")
-    # The store is new, and the program must note this feature in it (`bloompy_paxos/log_names.py`).
+    # The store is new, and the program must note this feature in it (`bloompy_paxos/common/log_names.py`).
     _mark = interface.output("feature: str")
 
     # Has no effect, since each command is alone.

@@ -40,7 +40,7 @@ class Proposer(Acceptor, Log):
     reported = table("slot: int, ballot: tuple -> value: tuple")
     # The first slot after all proposals of this ballot.
     next_slot = table("ballot -> slot: int", default=1)
-    # The commands that have no slot yet, oldest first. A server keeps this queue short: see `bloompy/runtime/request_queue.py`.
+    # The commands that have no slot yet, oldest first. A server keeps this queue short: see `bloompy/runtime/ticks/request_queue.py`.
     waiting = table("ballot -> commands: tuple", default=())
     # A command that is waiting or proposed in this ballot, and not applied yet. A copy of it needs no slot.
     undecided = table("session: str, number: int")

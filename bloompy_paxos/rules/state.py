@@ -23,14 +23,14 @@ from bloompy.base.admission import Admission
 from bloompy.groups.protocol_names import REPLICATED_STATE
 from bloompy_paxos.batches import ANONYMOUS_SESSIONS
 from bloompy_paxos.command_classes import CommandClasses
+from bloompy_paxos.common.tombstones import EARLIEST_TIME, KEPT_TOMBSTONES, POSTPONED_SWEEPS
 from bloompy_paxos.entry_sizes import request_fault
 from bloompy_paxos.protocol import Service
 from bloompy_paxos.rules.multipaxos import MultiPaxos
 from bloompy_paxos.rules.wings.adoption import ADOPTION, Adoption, stop_at
-from bloompy_paxos.single_commands import default_to_single_commands, warn_of_batches
 from bloompy_paxos.snapshots import Snapshots
+from bloompy_paxos.subclassing.single_commands import default_to_single_commands, warn_of_batches
 from bloompy_paxos.timeouts_and_size_limits import EXPIRED_SESSIONS, SMALL_COMMAND_BYTES
-from bloompy_paxos.tombstones import EARLIEST_TIME, KEPT_TOMBSTONES, POSTPONED_SWEEPS
 
 
 def stop_at_command(command: Any) -> NoReturn:

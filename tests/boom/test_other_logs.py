@@ -16,13 +16,13 @@ from bloompy.testing import random_faults
 from bloompy.tools.serving.launchers import free_addresses
 from bloompy_fs.servers import backups, relocation
 from bloompy_paxos import LocalCluster, LocalLog, MultiPaxos, ReplicatedKeyValueStore, ReplicatedState, RequestRefused, SimulatedGroup
-from bloompy_paxos.adapted_health_check import adapted_health
+from bloompy_paxos.addresses.replica_address_file import replica_directory
 from bloompy_paxos.boom import BoomPaxos
 from bloompy_paxos.commands import paxos
 from bloompy_paxos.errors import ReplicasDiffer
-from bloompy_paxos.metrics import log_metrics
-from bloompy_paxos.replica_address_file import replica_directory
 from bloompy_paxos.server import replica_server
+from bloompy_paxos.servers.adapted_health_check import adapted_health
+from bloompy_paxos.servers.metrics import log_metrics
 from tests.boom.other_log_files import Files, Shares
 from tests.boom.other_logs import Awkward, Counting, OnAwkward, OnBoomPaxos
 

@@ -35,7 +35,7 @@ from bloompy_fs.cluster import LocalCluster
 from bloompy_paxos.cluster import LocalCluster as Replicas
 
 ServedDirectory = imported("bloompy_fs.commands.supervisor:ServedDirectory", "bloompy_fs.servers.supervisor:ServedDirectory", "bloompy_fs.servers.serving:ServedDirectory")
-GroupAddresses = imported("bloompy_paxos.replica_address_file:GroupAddresses", "bloompy_paxos.directory:Group")
+GroupAddresses = imported("bloompy_paxos.addresses.replica_address_file:GroupAddresses", "bloompy_paxos.replica_address_file:GroupAddresses", "bloompy_paxos.directory:Group")
 ReplicaIdentity = imported("bloompy_paxos.server:ReplicaIdentity", "bloompy_paxos.server:Identity")
 
 

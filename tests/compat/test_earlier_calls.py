@@ -10,7 +10,7 @@ import pytest
 from bloompy import Node, exec_source
 from bloompy.errors import GuessedReply
 from bloompy.groups.routing_channels import CallForm, Ticket
-from bloompy.runtime.call_notices import CallNotices
+from bloompy.runtime.calls.call_notices import CallNotices
 from tests.compat.releases import running, sources_of
 
 PROGRAM = """

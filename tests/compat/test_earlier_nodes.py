@@ -23,8 +23,8 @@ from bloompy.incidents.provenance import IncidentProvers
 from bloompy.incidents.recording_merge import recordings_at, with_recordings
 from bloompy.sim import Simulation
 from bloompy.transports import UdpTransport
-from bloompy.transports.authentication_handshake import TAG_BYTES, ClientHandshake, ServerHandshake
 from bloompy.transports.column_names import detach
+from bloompy.transports.connections.authentication_handshake import TAG_BYTES, ClientHandshake, ServerHandshake
 from bloompy.transports.frame_codec import FrameCodec
 from tests.compat import payments
 from tests.compat.releases import ROOT, running, sources_of

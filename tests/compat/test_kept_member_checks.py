@@ -3,10 +3,10 @@
 from msgspec import msgpack
 
 from bloompy import Bloom, param
-from bloompy.transports.authentication_handshake import Hello
-from bloompy_paxos.param_checksums import ParamChecksums
-from bloompy_paxos.tombstones import EARLIEST_TIME, KEPT_TOMBSTONES, TOMBSTONES
-from bloompy_paxos.vote_reports import VoteReport
+from bloompy.transports.connections.authentication_handshake import Hello
+from bloompy_paxos.common.tombstones import EARLIEST_TIME, KEPT_TOMBSTONES, TOMBSTONES
+from bloompy_paxos.servers.param_checksums import ParamChecksums
+from bloompy_paxos.servers.vote_reports import VoteReport
 
 
 def test_all_replicas_with_the_feature_keep_the_same_tombstones():

@@ -2,7 +2,7 @@
 
 from msgspec import msgpack
 
-from bloompy.transports.authentication_handshake import Hello
+from bloompy.transports.connections.authentication_handshake import Hello
 
 
 def test_an_empty_start_and_global_params_are_read():

@@ -21,8 +21,8 @@ from bloompy import Bloom, BloomError
 from bloompy.analysis.dependencies import expressions
 from bloompy.base.source_span import written_span
 from bloompy.ir.nodes import Exists, Program, Rule
+from bloompy.lang.quoting.written_clauses import WrittenClauses, written_name
 from bloompy.lang.source_lookup import lines_of
-from bloompy.lang.written_clauses import WrittenClauses, written_name
 from bloompy_paxos import MultiPaxos
 from tests.lang.judge.compiled_run import compiled
 from tests.lang.judge.drawing import random_program

@@ -9,7 +9,8 @@ import pytest
 
 from bloompy import Bloom, Node, channel, interface, periodic, row, rule, scratch, table
 from bloompy.errors import AmbiguousReply, CallTimeout, RequestFailed
-from bloompy.runtime import Limits, call_lines
+from bloompy.runtime import Limits
+from bloompy.runtime.calls import call_lines
 from bloompy_paxos.replication.leading import call_records
 from tests.groups.shared_classes import partitioned, replicated
 from tests.pooled_simulations import simulation

@@ -15,7 +15,7 @@ from attrs import evolve
 from bloompy import Bloom, interface, rule, table
 from bloompy.errors import UsageError
 from bloompy.incidents import Incident
-from bloompy.lang.one_line_source import rule_source_text
+from bloompy.lang.quoting.one_line_source import rule_source_text
 from bloompy.program.class_cache import clear_class_cache
 from bloompy.recording import rule_sources
 from bloompy.recording.incident import MAGIC

@@ -6,7 +6,7 @@ from attrs import evolve
 
 from bloompy import Bloom, lattice, module, table
 from bloompy.base.source_span import Span
-from bloompy.lang.collection_comments import comment_of, legend_lines
+from bloompy.lang.quoting.collection_comments import comment_of, legend_lines
 
 
 class Inner(Bloom):

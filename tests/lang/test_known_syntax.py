@@ -8,7 +8,7 @@ import re
 import pytest
 
 from bloompy.errors import UnsupportedStatement
-from bloompy.lang.known_syntax import KNOWN_FIELDS
+from bloompy.lang.syntax.known_syntax import KNOWN_FIELDS
 from tests.lang.judge.compiled_run import compiled
 from tests.lang.judge.test_idioms import check_idiom, program_of
 

@@ -325,7 +325,7 @@ def test_the_plugin_of_pytest_and_clients_load_nothing_of_the_language() -> None
 def test_bloompy_loads_nothing_optional_and_no_system_before_it_is_named() -> None:
     helped = 'from click.testing import CliRunner; from bloompy.tools.commands import main; assert not CliRunner().invoke(main, ["--help"]).exit_code'
     program, names, commands, server = loaded_after(
-        "from bloompy import Bloom", "from bloompy import *", helped, "import bloompy_paxos.server, bloompy_paxos.metrics"
+        "from bloompy import Bloom", "from bloompy import *", helped, "import bloompy_paxos.server, bloompy_paxos.servers.metrics"
     )
     assert "bloompy.program" in program
     assert "bloompy.lang.compile" not in names

@@ -23,9 +23,9 @@ from bloompy.program import machine_of
 from bloompy.runtime.observing.server_info import ServerInfo
 from bloompy.stores.embedded import EmbeddedStore
 from bloompy.tools.serving.launchers import free_addresses
+from bloompy.transports.connections.outbound_connection import OutboundConnection
 from bloompy.transports.credentials import Secret, credentials_of
 from bloompy.transports.greeting import Greeting
-from bloompy.transports.outbound_connection import OutboundConnection
 from bloompy.transports.tcp import TcpTransport
 from bloompy.ui.cluster.site import cluster_site
 from bloompy_fs.chunks.store import ChunkStore, DataNodeIdentity
@@ -34,8 +34,8 @@ from bloompy_fs.webhdfs.http_server import HttpSettings
 from bloompy_mr.tracker.tasktracker import TaskTracker
 from bloompy_paxos import Client
 from bloompy_paxos.kvs import ReplicatedKeyValueStore
-from bloompy_paxos.replica_health_check import ReplicaHealth
 from bloompy_paxos.server import replica_server
+from bloompy_paxos.servers.replica_health_check import ReplicaHealth
 from tests.monitoring.test_http_endpoints import asked
 from tests.runtime.waiting import until_sync
 from tests.ui.cluster import Porter
@@ -111,7 +111,7 @@ def test_a_replica_names_a_version_that_refuses_it(replicas: Replicas) -> None:
 
 
 def test_a_leader_serves_and_says_which_member_it_misses(replicas: Replicas, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("bloompy_paxos.replica_health_check._SILENT_S", 0.5)
+    monkeypatch.setattr("bloompy_paxos.servers.replica_health_check._SILENT_S", 0.5)
     urls, words = [replicas.start(0), replicas.start(1)], f"it cannot reach {replicas.at[2]} (Connection refused)"
     until_sync(lambda: any(status == 200 and words in body for status, body in (asked(url, "health") for url in urls)))
 

@@ -22,8 +22,9 @@ from bloompy.monitoring.metrics import exposition
 from bloompy.monitoring.node_metrics import node_metrics
 from bloompy.tools.commands import main
 from bloompy.tools.serving.launchers import wait_for
-from bloompy.transports import TLS, tcp, tls_files, tls_renewal
-from bloompy.transports.revocations import Revocations
+from bloompy.transports import TLS, tcp
+from bloompy.transports.encryption import tls_files, tls_renewal
+from bloompy.transports.encryption.revocations import Revocations
 from tests.certificates.issuing import Certificates, loaded
 from tests.groups.shop import Shop, ShopMessages
 

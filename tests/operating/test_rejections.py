@@ -18,7 +18,7 @@ from bloompy_fs.chunks.store import identity_in
 from bloompy_fs.servers.relocation import move_all
 from bloompy_fs.servers.saved_addresses import read_layout
 from bloompy_paxos import LocalCluster
-from bloompy_paxos.replica_address_file import load
+from bloompy_paxos.addresses.replica_address_file import load
 from tests.paxos.backups.disasters import CALM, all_bytes, done, run, token_in
 
 TOKEN = "0123456789abcdef.another"

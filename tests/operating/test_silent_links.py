@@ -13,7 +13,7 @@ import bloompy_mr
 import bloompy_paxos
 from bloompy.machine import REAL_MACHINE
 from bloompy.tools.serving.launchers import wait_for
-from bloompy.transports import link_watch
+from bloompy.transports.connections import link_watch
 from bloompy_fs.cluster import LocalCluster
 from bloompy_fs.dataport.connection import DataConnection, listening
 from bloompy_mr.data import shuffle_transfer

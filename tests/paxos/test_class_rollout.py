@@ -13,7 +13,7 @@ from bloompy.sim import Faults, Simulation
 from bloompy_fs import NameNode
 from bloompy_fs.replicated import ReplicatedNameNode
 from bloompy_paxos import ReplicatedKeyValueStore, ReplicatedState, SimulatedGroup
-from bloompy_paxos.class_features import missing_classes
+from bloompy_paxos.common.class_features import missing_classes
 from bloompy_paxos.errors import RequestRefused
 from bloompy_paxos.extensions import combined, deployed
 from bloompy_paxos.state_tables import state_tables

@@ -10,10 +10,10 @@ from attrs import evolve
 
 from bloompy.errors import NodeStopped, TransportError, UsageError
 from bloompy_paxos import client as client_module
-from bloompy_paxos import client_session
 from bloompy_paxos.client import AsyncClient, Client
+from bloompy_paxos.clients import client_session
+from bloompy_paxos.clients.member_changes import is_removal_complete
 from bloompy_paxos.errors import CommandNotSendable, NoAnswer, RequestRefused, WrongMember, WrongSecret
-from bloompy_paxos.member_changes import is_removal_complete
 from bloompy_paxos.status import Peer, Status
 from tests.paxos.fakes import SECRET, FakeReplica
 

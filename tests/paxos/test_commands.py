@@ -17,9 +17,9 @@ import pytest
 from click.testing import CliRunner, Result
 
 from bloompy.tools.serving.launchers import wait_for
+from bloompy_paxos.addresses.replica_address_file import NAME, GroupAddresses, find
 from bloompy_paxos.cluster import LocalCluster
 from bloompy_paxos.commands import leader_of, paxos
-from bloompy_paxos.replica_address_file import NAME, GroupAddresses, find
 from bloompy_paxos.status import Status
 from tests.paxos.patience import patient_statuses, steady_leaders
 

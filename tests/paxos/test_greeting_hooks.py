@@ -12,8 +12,8 @@ from bloompy.tools.serving.launchers import free_addresses
 from bloompy.transports.greeting import Greeting
 from bloompy.transports.tcp import TcpTransport
 from bloompy_paxos import replica_server
-from bloompy_paxos.feature_handshake import FeatureHandshake
-from bloompy_paxos.restore_fencing import GroupFence, OtherGroup
+from bloompy_paxos.servers.feature_handshake import FeatureHandshake
+from bloompy_paxos.servers.restore_fencing import GroupFence, OtherGroup
 
 
 class Greetings(dict[str, tuple[str, ...]]):

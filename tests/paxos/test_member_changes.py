@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from bloompy_paxos.clients.member_changes import MemberChange
 from bloompy_paxos.errors import WrongMember
-from bloompy_paxos.member_changes import MemberChange
 from bloompy_paxos.status import Status
 
 

@@ -8,8 +8,8 @@ import pytest
 
 from bloompy.base.limits import Limits
 from bloompy.errors import NodeStopped
-from bloompy.runtime import request_queue
 from bloompy.runtime.clients import session
+from bloompy.runtime.ticks import request_queue
 from bloompy_paxos import AsyncClient, LocalCluster, ReplicatedKeyValueStore
 from bloompy_paxos.errors import NoAnswer
 from bloompy_paxos.protocol import Service

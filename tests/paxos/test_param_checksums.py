@@ -12,7 +12,7 @@ import pytest
 from bloompy import Bloom, module, param
 from bloompy.sim import Simulation
 from bloompy_paxos import ExtensibleStore, LocalCluster, MultiPaxos
-from bloompy_paxos.param_checksums import ParamChecksums
+from bloompy_paxos.servers.param_checksums import ParamChecksums
 
 Limit = make_dataclass("Limit", ["sizes"])
 PAIRS = [

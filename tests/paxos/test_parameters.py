@@ -7,8 +7,8 @@ import math
 import pytest
 
 from bloompy.errors import ParameterError
+from bloompy_paxos.common.parameter_checks import check_parameters
 from bloompy_paxos.kvs import ReplicatedKeyValueStore
-from bloompy_paxos.parameter_checks import check_parameters
 
 
 def test_defaults_are_within_them() -> None:

@@ -10,8 +10,8 @@ from bloompy import param, row, rule, table
 from bloompy.errors import UsageError
 from bloompy.testing.histories import Recorder, linearizable, models
 from bloompy_paxos import AsyncClient, LocalCluster, ReplicatedState, RequestRefused, SimulatedGroup
+from bloompy_paxos.clients.request_history import RequestHistory
 from bloompy_paxos.errors import CommandNotSendable, NoAnswer
-from bloompy_paxos.request_history import RequestHistory
 from tests.pooled_simulations import simulation
 
 

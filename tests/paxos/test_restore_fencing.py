@@ -9,7 +9,7 @@ import pytest
 from bloompy.transports.greeting import FIRST_VERSION, Greeting
 from bloompy.transports.tcp import TcpTransport
 from bloompy.transports.value_codec import ENCODER
-from bloompy_paxos.restore_fencing import ANY_GROUP, GroupFence, OtherGroup, founded_at_restore
+from bloompy_paxos.servers.restore_fencing import ANY_GROUP, GroupFence, OtherGroup, founded_at_restore
 
 RESTORED = "00000000002a"
 OF_THE_LOG = ENCODER.encode([("log.heartbeat", [])])

@@ -9,9 +9,9 @@ import bloompy_fs
 from bloompy.sim import Simulation
 from bloompy_fs.rules import sessions
 from bloompy_paxos import LocalCluster, SimulatedGroup
+from bloompy_paxos.common.tombstones import EARLIEST_TIME, TOMBSTONES
 from bloompy_paxos.protocol import Service
 from bloompy_paxos.rules import state
-from bloompy_paxos.tombstones import EARLIEST_TIME, TOMBSTONES
 
 pytestmark = pytest.mark.slow
 

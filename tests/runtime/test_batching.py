@@ -14,7 +14,7 @@ import pytest
 from bloompy import Bloom, Node, channel, param, rule, table
 from bloompy.base.limits import Limits
 from bloompy.errors import UsageError
-from bloompy.runtime.mailbox import Mailbox
+from bloompy.runtime.ticks.mailbox import Mailbox
 from bloompy.sim import Simulation
 from bloompy.transports import MemoryNetwork
 from bloompy_paxos import ReplicatedState

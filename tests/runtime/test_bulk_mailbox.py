@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bloompy.program.bloom import machine_of
-from bloompy.runtime.mailbox import BULK_TICK_ROWS, MAX_DEFERRED_ROWS, BulkMailbox, mailbox_for
+from bloompy.runtime.ticks.mailbox import BULK_TICK_ROWS, MAX_DEFERRED_ROWS, BulkMailbox, mailbox_for
 from bloompy_fs import NameNode
 
 ROWS = [(number,) for number in range(2_500)]

@@ -17,8 +17,8 @@ from bloompy.runtime.clients.peer import ProtocolPeer
 from bloompy.runtime.clients.session import ClientSession
 from bloompy.stores.memory import MemoryStore
 from bloompy.tools.serving.launchers import free_addresses
+from bloompy.transports.connections.outbound_connection import OutboundConnection
 from bloompy.transports.memory import MemoryNetwork
-from bloompy.transports.outbound_connection import OutboundConnection
 from bloompy.transports.tcp import TcpTransport
 from bloompy.transports.udp import UdpTransport
 from bloompy.ui.cluster.poller import ClusterPoller, LiveClusterSource

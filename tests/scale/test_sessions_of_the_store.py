@@ -4,7 +4,7 @@ import pytest
 
 from bloompy.sim import Simulation
 from bloompy_paxos import SimulatedGroup
-from bloompy_paxos.tombstones import EARLIEST_TIME
+from bloompy_paxos.common.tombstones import EARLIEST_TIME
 
 pytestmark = pytest.mark.slow
 

@@ -7,7 +7,7 @@ from bloompy import Bloom, channel, rule, table
 from bloompy.search.shrink_drafts import Aim, Draft, Fault
 from bloompy.search.shrink_merging import merged_drafts
 from bloompy.sim import Decision
-from bloompy.sim.lost_message_blame import _scanned_collections
+from bloompy.sim.traces.lost_message_blame import _scanned_collections
 
 
 def test_shrinking_isolates_nodes_in_the_order_of_their_names():

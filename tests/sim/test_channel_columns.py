@@ -8,8 +8,8 @@ from bloompy import Bloom, channel, interface, row, rule, table
 from bloompy.errors import UsageError
 from bloompy.sim import Faults, Simulation
 from bloompy.sim.exploring import Model
-from bloompy.sim.lost_message_blame import rows_if_delivered
 from bloompy.sim.provenance import SimulationProvenance
+from bloompy.sim.traces.lost_message_blame import rows_if_delivered
 from tests.incidents.simulated import recorded
 
 

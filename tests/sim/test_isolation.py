@@ -105,18 +105,18 @@ REAL_WORLD |= {"signal", "selectors"}
 ALLOWED = {
     "runtime/node.py", "runtime/node_lifecycle.py", "runtime/asyncio_clock.py", "runtime/stdin_reader.py", "runtime/clients/blocking_client.py", "runtime/clients/peer.py",  # production's side
     "runtime/node_store.py", "runtime/node_observers.py",  # the same
-    "runtime/reply_matching.py", "runtime/clients/session.py", "runtime/clients/route_query.py", "runtime/clients/blocking_wrappers.py",  # clients
+    "runtime/calls/reply_matching.py", "runtime/clients/session.py", "runtime/clients/route_query.py", "runtime/clients/blocking_wrappers.py",  # clients
     "runtime/observing/introspection.py", "runtime/observing/replay_provenance.py",  # and whoever watches that
     "runtime/observing/server_info.py", "runtime/observing/usage_history.py", "runtime/observing/self_monitor.py", "runtime/observing/incident_triggers.py",  # what only a live node measures of itself
-    "transports/tcp.py", "transports/udp.py", "transports/tls.py", "transports/memory.py", "transports/authentication_handshake.py",
-    "transports/inbound_connection.py", "transports/outbound_connection.py", "transports/stream_framing.py", "transports/addresses.py",
+    "transports/tcp.py", "transports/udp.py", "transports/tls.py", "transports/memory.py", "transports/connections/authentication_handshake.py",
+    "transports/connections/inbound_connection.py", "transports/connections/outbound_connection.py", "transports/connections/stream_framing.py", "transports/addresses.py",
     "stores/embedded.py", "stores/replaced_file_detection.py", "stores/write_ahead_log.py", "stores/main_file.py", "stores/main_file_creation.py", "stores/path_checks.py",
     "stores/backup.py", "stores/error_translation.py", "stores/recovery.py", "stores/members/owner_file.py", "stores/members/address_change.py", "stores/members/member_store.py",
-    "runtime/deferred_signals.py", "runtime/event_loop_factory.py", "runtime/foreground_server.py", "transports/connection_admission.py", "transports/tcp_shared_state.py",
+    "runtime/deferred_signals.py", "runtime/event_loop_factory.py", "runtime/foreground_server.py", "transports/connections/connection_admission.py", "transports/connections/tcp_shared_state.py",
     "stores/page_gap_erasure.py", "stores/atomic_files.py", "stores/disk_space.py", "stores/location_warnings.py",
-    "transports/credentials.py", "transports/descriptor_budget.py", "transports/tls_session.py", "transports/blocking_tls.py", "transports/greeting_probe.py",
-    "transports/client_transport.py", "transports/return_paths.py", "transports/tls_files.py", "transports/tls_renewal.py",  # real sockets and certificates
-    "transports/link_watch.py", "transports/transfer_progress.py", "transports/lost_stores.py",  # the same
+    "transports/credentials.py", "transports/descriptor_budget.py", "transports/encryption/tls_session.py", "transports/encryption/blocking_tls.py", "transports/greeting_probe.py",
+    "transports/client_transport.py", "transports/connections/return_paths.py", "transports/encryption/tls_files.py", "transports/encryption/tls_renewal.py",  # real sockets and certificates
+    "transports/connections/link_watch.py", "transports/connections/transfer_progress.py", "transports/lost_stores.py",  # the same
     "transports/peer_reports.py",  # runs on the event loop that it is given
     "runtime/observing/disk_watch.py", "stores/store_lock.py",  # real disks
     "runtime/callback_runner.py", "engine/coroutine_callbacks.py",  # start callbacks in a real loop; a simulation has its own

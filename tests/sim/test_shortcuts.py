@@ -9,8 +9,9 @@ import pytest
 
 from bloompy import Bloom, channel, table
 from bloompy.engine.rows.tick_agenda import TickAgenda
-from bloompy.sim import EvaluatorPool, Simulation, node_transport
-from bloompy.sim.node_transport import CachingFrameCodec
+from bloompy.sim import EvaluatorPool, Simulation
+from bloompy.sim.links import node_transport
+from bloompy.sim.links.node_transport import CachingFrameCodec
 
 
 class Meter(Bloom):

@@ -9,8 +9,8 @@ import pytest
 from bloompy import Bloom, agg, channel, interface, invariant, rule, table
 from bloompy.errors import InvariantViolation
 from bloompy.sim import Decision, Schedule, Simulation
-from bloompy.sim.lost_message_blame import undelivered_message_for
 from bloompy.sim.provenance import cluster_of
+from bloompy.sim.traces.lost_message_blame import undelivered_message_for
 from bloompy.sim.violation_witnesses import witnesses_of
 
 

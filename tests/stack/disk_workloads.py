@@ -11,7 +11,7 @@ from typing import Any
 
 from bloompy.errors import BloomError
 from bloompy.sim import Faults, Simulation
-from bloompy.sim.replica_comparison import DIFFERENT_REPLICAS
+from bloompy.sim.checks.replica_comparison import DIFFERENT_REPLICAS
 from bloompy_fs import FsError
 from bloompy_paxos.errors import LostStore, NoAnswer, RequestRefused, WrongMember
 from tests.stack.deployments import Deployment, NameNodes, Partitions, Store

@@ -11,7 +11,7 @@ from bloompy import Bloom, exec_source
 from bloompy.analysis.became import became
 from bloompy.analysis.checking import check
 from bloompy.engine.provenance.wire_json import from_wire, to_wire
-from bloompy.lang.one_line_source import rule_source_text
+from bloompy.lang.quoting.one_line_source import rule_source_text
 from bloompy.pictures.derivation import derivation_svg
 from bloompy.testing.rule_coverage import RuleCoverage, merged, summary
 from bloompy.tools.rule_count_command import count_file

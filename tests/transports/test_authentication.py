@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from bloompy.errors import AuthenticationError, WireError
-from bloompy.transports.authentication_handshake import ClientHandshake, FrameAuthenticator, ServerHandshake, Welcome
+from bloompy.transports.connections.authentication_handshake import ClientHandshake, FrameAuthenticator, ServerHandshake, Welcome
 
 
 def session(caller_secret: bytes | None, listener_secret: bytes | None) -> tuple[FrameAuthenticator, FrameAuthenticator]:

@@ -14,9 +14,9 @@ from msgspec.msgpack import Ext
 from bloompy import Bloom, channel, table
 from bloompy.errors import WireError
 from bloompy.transports import frame_codec
+from bloompy.transports.connections.stream_framing import FrameReader, with_length_prefix
 from bloompy.transports.decode_limits import has_too_many_parts
 from bloompy.transports.frame_codec import FrameCodec
-from bloompy.transports.stream_framing import FrameReader, with_length_prefix
 from bloompy.transports.value_codec import encoded
 from tests.texts import any_text
 

@@ -13,9 +13,10 @@ import pytest
 from bloompy import Node, rule
 from bloompy.base.limits import Limits
 from bloompy.errors import CallTimeout
-from bloompy.transports import TcpTransport, link_watch
-from bloompy.transports.authentication_handshake import ServerHandshake
-from bloompy.transports.outbound_connection import OutboundConnection
+from bloompy.transports import TcpTransport
+from bloompy.transports.connections import link_watch
+from bloompy.transports.connections.authentication_handshake import ServerHandshake
+from bloompy.transports.connections.outbound_connection import OutboundConnection
 from tests.proxy import DIRECTIONS, Proxy
 from tests.transports.test_return_paths import Echo, Messages, until
 
@@ -154,7 +155,7 @@ async def test_the_kernel_limits_waiting_data_only_for_a_peer_that_takes_no_ques
     asked = []
     if is_earlier_release:
         monkeypatch.setattr(OutboundConnection, "ask", asked.append)
-        monkeypatch.setattr("bloompy.transports.inbound_connection.ServerHandshake", lambda *given, **_: ServerHandshake(*given))
+        monkeypatch.setattr("bloompy.transports.connections.inbound_connection.ServerHandshake", lambda *given, **_: ServerHandshake(*given))
     async with Node(Echo(), transport=TcpTransport(LOCAL)) as server, Node(Messages()) as client:
         await call_until_answered(client, server.address, 1)
         await asyncio.sleep(4 * link_watch.ROUND_S)

@@ -11,8 +11,8 @@ import pytest
 from bloompy import Bloom, Node, channel, interface, param, rule, table
 from bloompy.base.limits import Limits
 from bloompy.errors import AuthenticationError
-from bloompy.transports.authentication_handshake import FrameAuthenticator
 from bloompy.transports.client_transport import ClientTransport, _with_value_replaced
+from bloompy.transports.connections.authentication_handshake import FrameAuthenticator
 
 pytestmark = pytest.mark.anyio
 

@@ -9,9 +9,10 @@ import pytest
 from bloompy.base.limits import Limits
 from bloompy.errors import WireError
 from bloompy.tools.serving.launchers import free_addresses
-from bloompy.transports import TcpTransport, transfer_progress
+from bloompy.transports import TcpTransport
 from bloompy.transports.client_transport import ClientTransport
-from bloompy.transports.transfer_progress import CONFIRMED_BYTES
+from bloompy.transports.connections import transfer_progress
+from bloompy.transports.connections.transfer_progress import CONFIRMED_BYTES
 from tests.proxy import Proxy
 from tests.transports.test_return_paths import until
 

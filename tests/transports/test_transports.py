@@ -20,11 +20,11 @@ from bloompy import Node
 from bloompy.base.limits import Limits
 from bloompy.errors import AuthenticationError, CallTimeout, TransportError, UsageError, WireError
 from bloompy.transports.addresses import split_address
-from bloompy.transports.authentication_handshake import ACCEPTED, ClientHandshake, FrameAuthenticator
-from bloompy.transports.connection_admission import MAX_UNAUTHENTICATED, AdmissionControl
+from bloompy.transports.connections.authentication_handshake import ACCEPTED, ClientHandshake, FrameAuthenticator
+from bloompy.transports.connections.connection_admission import MAX_UNAUTHENTICATED, AdmissionControl
+from bloompy.transports.connections.stream_framing import with_length_prefix
 from bloompy.transports.descriptor_budget import DescriptorBudget
 from bloompy.transports.memory import MemoryNetwork
-from bloompy.transports.stream_framing import with_length_prefix
 from bloompy.transports.tls import TLS
 from bloompy.transports.udp import DATAGRAM_BYTES, UdpTransport
 from tests.runtime.programs import KeyValue, Protocol, put, start_and_stop
@@ -322,7 +322,7 @@ class Guest:
 
 def test_who_has_to_go_when_too_many_come(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("bloompy.transports.descriptor_budget.open_files_limit", lambda: 65_536)
-    monkeypatch.setattr("bloompy.transports.connection_admission.BUDGET", DescriptorBudget())  # these guests never leave
+    monkeypatch.setattr("bloompy.transports.connections.connection_admission.BUDGET", DescriptorBudget())  # these guests never leave
     door = AdmissionControl(3)
     guests = [Guest(door, known=True), Guest(door), Guest(door), Guest(door)]
     assert [one.here for one in guests] == [True, False, True, True], "the oldest stranger"

@@ -7,7 +7,8 @@ import pytest
 from bloompy import Bloom, Node, channel
 from bloompy.base.limits import Limits
 from bloompy.tools.serving.launchers import free_addresses
-from bloompy.transports import client_transport, link_watch
+from bloompy.transports import client_transport
+from bloompy.transports.connections import link_watch
 from tests.runtime.waiting import until
 
 

@@ -21,7 +21,7 @@ from bloompy.ir.nodes import Collection as Declared
 from bloompy.ir.nodes import Program
 from bloompy.program import Bloom, machine_of
 from bloompy.sim.argument_checks import allowed, check_seconds
-from bloompy.sim.refusing_invariants import REFUSING_INVARIANTS
+from bloompy.sim.checks.refusing_invariants import REFUSING_INVARIANTS
 from bloompy.sim.vacuity.predicate_validation import check_returns_condition
 from bloompy.sim.vacuity.weak_tests import warn_doubtful
 
@@ -374,7 +374,7 @@ class ModelDescription:
         """
         # Most models have no clients, so we import these modules on first use.
         from bloompy.histories.operation import freeze
-        from bloompy.runtime.reply_matching import PendingCalls
+        from bloompy.runtime.calls.reply_matching import PendingCalls
         from bloompy.search.random_clients import Ask
 
         self.number(address)

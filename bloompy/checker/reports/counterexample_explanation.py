@@ -28,7 +28,7 @@ from bloompy.failures.poison_messages import explain_dead_letter, explain_untrac
 from bloompy.ir.nodes import Program
 from bloompy.recording.trace_events import shown
 from bloompy.sim.cluster_invariants import Watchdog
-from bloompy.sim.cross_node_provenance import CrossNodeProvenance, TracedIncarnation
+from bloompy.sim.traces.cross_node_provenance import CrossNodeProvenance, TracedIncarnation
 from bloompy.sim.violation_witnesses import witnesses_in_trace
 
 _MAX_ROWS_OF_A_KIND = 6

@@ -44,7 +44,7 @@ from bloompy.engine.one_input_machine import OneInputMachine
 from bloompy.engine.rows.tick_types import PlainRow, TickBatch
 from bloompy.ir.nodes import Program
 from bloompy.program import machine_of
-from bloompy.runtime.batch_bisection import split_into_units
+from bloompy.runtime.ticks.batch_bisection import split_into_units
 from bloompy.transports.value_forms import form_of
 
 

@@ -20,7 +20,7 @@ from bloompy.engine.machine import Machine
 from bloompy.engine.one_input_machine import starts_without_input
 from bloompy.engine.rows.staged_changes import StagedChanges
 from bloompy.engine.rows.tick_types import Expiry, Tick, TickBatch
-from bloompy.runtime.batch_bisection import BatchPart, InputUnit, batch_of, split_into_units
+from bloompy.runtime.ticks.batch_bisection import BatchPart, InputUnit, batch_of, split_into_units
 
 _MAX_ORDERED_EXPIRIES = 4
 """While more rows than this are due together, we try only one order of their expiries."""

@@ -19,7 +19,7 @@ from bloompy.engine.machine import Machine
 from bloompy.engine.rows.tick_types import Expiry, PlainRow, Tick, TickBatch
 from bloompy.errors import InvariantViolation
 from bloompy.recording.values import canonical_text
-from bloompy.runtime.batch_bisection import BatchPart, InputUnit, batch_of, split_into_units
+from bloompy.runtime.ticks.batch_bisection import BatchPart, InputUnit, batch_of, split_into_units
 
 MAX_TICKS_PER_STEP = 1_000
 """With `atomic=True`, a node may run at most this many consecutive ticks.

@@ -9,7 +9,7 @@ from weakref import WeakKeyDictionary
 from bloompy.engine.explain.explanation_builder import place_of
 from bloompy.engine.rows.rule_tally import RuleTally, is_listed
 from bloompy.ir.nodes import Rule
-from bloompy.lang.one_line_source import rule_source_text
+from bloompy.lang.quoting.one_line_source import rule_source_text
 
 
 class RuleCount(NamedTuple):

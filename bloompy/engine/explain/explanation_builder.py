@@ -43,8 +43,8 @@ from bloompy.ir.program import plain_name
 from bloompy.ir.rewrite import rebuild
 from bloompy.ir.rules import ORDERED_ROW, Page
 from bloompy.ir.walk import free_names, has_aggregate, target_names, walk
-from bloompy.lang.one_line_source import rule_source_text
-from bloompy.lang.written_forms import WrittenForms
+from bloompy.lang.quoting.one_line_source import rule_source_text
+from bloompy.lang.quoting.written_forms import WrittenForms
 
 _KINDS = {
     RelationKind.TABLE: "table",

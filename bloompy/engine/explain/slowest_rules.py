@@ -9,7 +9,7 @@ from bloompy.engine.explain.explanation import Counts
 from bloompy.engine.explain.explanation_builder import EvaluatorInternals, place_of
 from bloompy.engine.explain.profile import Identity, rule_identity
 from bloompy.ir.nodes import Rule
-from bloompy.lang.one_line_source import rule_source_text
+from bloompy.lang.quoting.one_line_source import rule_source_text
 
 Hot: TypeAlias = tuple[Rule, str, str, Counts]
 """A rule, its file and line, its source text, and the profiler's measurements for it."""

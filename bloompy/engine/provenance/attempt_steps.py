@@ -13,7 +13,7 @@ from bloompy.engine.provenance.timeline import RowsAtTick
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.ir.nodes import Clause, Condition, Exists, Expression, Get, Iterate, Member, Scan
 from bloompy.ir.walk import target_names, walk
-from bloompy.lang.written_clauses import selected_column
+from bloompy.lang.quoting.written_clauses import selected_column
 
 MAX_LISTED_ROWS = 4
 """One sentence lists at most this many rows."""

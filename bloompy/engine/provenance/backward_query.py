@@ -40,7 +40,7 @@ from bloompy.ir.nodes import (
     Variable,
 )
 from bloompy.ir.walk import expressions_of_clauses, free_names, has_aggregate, parts, target_names
-from bloompy.lang.written_clauses import WrittenClauses, written_name
+from bloompy.lang.quoting.written_clauses import WrittenClauses, written_name
 from bloompy.schema import Key
 
 Read: TypeAlias = "tuple[str, PlainRow]"

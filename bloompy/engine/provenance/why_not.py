@@ -37,7 +37,7 @@ from bloompy.engine.provenance.why_graph_builder import check_tick, graph, parse
 from bloompy.engine.rows.tick_types import PlainRow, TickBatch
 from bloompy.errors import UsageError
 from bloompy.ir.nodes import Rule, Scan
-from bloompy.lang.collection_comments import comment_of
+from bloompy.lang.quoting.collection_comments import comment_of
 from bloompy.schema.column_matching import reordered_values
 
 DEPTH = 8

@@ -352,7 +352,7 @@ def annotate(error: Exception, derivation: LoweredRule, schemas: Mapping[str, Sc
     variables = None if isinstance(error, BloomError) else _variables_of_rule(error)
     if variables is None:
         return
-    from bloompy.lang.written_forms import WrittenForms  # Imported late, because only a failing rule needs it.
+    from bloompy.lang.quoting.written_forms import WrittenForms  # Imported late, because only a failing rule needs it.
 
     written = WrittenForms(derivation.rule)
     for clause in derivation.query.body:

@@ -12,7 +12,6 @@ from bloompy.base.source_span import line_text
 from bloompy.base.syntax_trees import TypeStatement, all_nodes, changed, copied
 from bloompy.errors import RuleError, UnsupportedStatement
 from bloompy.ir import nodes
-from bloompy.lang import statement_operators
 from bloompy.lang.condition_origins import Origin, with_origin
 from bloompy.lang.desugaring.assertions import asserted_tests, leaves_only_by_raise, rows_asserted, violations
 from bloompy.lang.desugaring.branches import Branch, branches_of
@@ -32,6 +31,7 @@ from bloompy.lang.helper_methods import may_inline
 from bloompy.lang.mistakes.statement_errors import statement_error
 from bloompy.lang.statement_compiler import StatementCompiler
 from bloompy.lang.subquery_variable_renaming import free_names
+from bloompy.lang.syntax import statement_operators
 
 
 class BlockFlattener:

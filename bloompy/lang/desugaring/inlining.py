@@ -30,12 +30,12 @@ from bloompy.lang.helper_methods import (
     returned_arguments,
     state_read_by,
 )
-from bloompy.lang.known_syntax import check_syntax_is_known
 from bloompy.lang.mistakes.changed_values import lost_changes
 from bloompy.lang.source_lookup import function_syntax
 from bloompy.lang.subquery_variable_renaming import free_names
 from bloompy.lang.symbol_table import AsFunction, AsVariable
-from bloompy.lang.unpacking_comprehensions import without_unpacking
+from bloompy.lang.syntax.known_syntax import check_syntax_is_known
+from bloompy.lang.syntax.unpacking_comprehensions import without_unpacking
 
 if TYPE_CHECKING:
     from bloompy.lang.desugaring.expressions import Rewriter

@@ -14,8 +14,8 @@ from bloompy.base.human_readable_text import closest, did_you_mean
 from bloompy.errors import RuleError, UnsupportedStatement
 from bloompy.lang import singleton_columns
 from bloompy.lang.rule_decorators import RuleMethod
-from bloompy.lang.statement_operators import parse_statement
 from bloompy.lang.symbol_table import MethodNames
+from bloompy.lang.syntax.statement_operators import parse_statement
 
 _GENERAL_HINT = "write self.collection <= query, with one of the operators <= <+ <- <+- <~"
 _CHOOSE_HINT = "choose one row: x = min((x for x in self.collection if …), key=lambda x: x.column)"

@@ -17,14 +17,14 @@ from bloompy.groups.call_channels import CALL_CHANNELS
 from bloompy.ir.program import Collection, Program
 from bloompy.machine import current_machine
 from bloompy.runtime.asyncio_clock import LoopClock
-from bloompy.runtime.busy_notices import BusyNotice
-from bloompy.runtime.call_notices import CallNotices, UnsentReply
+from bloompy.runtime.calls.busy_notices import BusyNotice
+from bloompy.runtime.calls.call_notices import CallNotices, UnsentReply
+from bloompy.runtime.calls.outbox import Outbox
+from bloompy.runtime.calls.pending_call import PendingCall
+from bloompy.runtime.calls.reply_matching import IDLE_TIMERS, PendingCalls
+from bloompy.runtime.calls.reply_verdicts import OwnVerdicts
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.observing.activity import client_answer
-from bloompy.runtime.outbox import Outbox
-from bloompy.runtime.pending_call import PendingCall
-from bloompy.runtime.reply_matching import IDLE_TIMERS, PendingCalls
-from bloompy.runtime.reply_verdicts import OwnVerdicts
 from bloompy.schema import parse_schema
 from bloompy.schema.column_matching import column_order, keeps_positions, marked_names
 from bloompy.transports.frame_codec import FrameCodec

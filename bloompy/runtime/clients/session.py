@@ -27,7 +27,7 @@ from attrs import define, field, frozen
 
 from bloompy.errors import BloomError, CertificateError, ClientClosed, IncompatibleVersion, NodeStopped
 from bloompy.machine import machine_for
-from bloompy.runtime.busy_notices import BUSY_S, BusyNotice
+from bloompy.runtime.calls.busy_notices import BUSY_S, BusyNotice
 from bloompy.runtime.clients.peer import ProtocolPeer
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.not_running import ended_by

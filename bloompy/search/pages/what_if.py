@@ -20,8 +20,8 @@ from bloompy.search.pages.step_limit import limit_steps
 from bloompy.search.running import DECORATED, Outcome, Test, run_once, traced
 from bloompy.search.time_travel import before, fork
 from bloompy.sim.schedule import Schedule, is_change
-from bloompy.sim.sent_frames import FRAME_FAULTS
 from bloompy.sim.simulation import Simulation
+from bloompy.sim.traces.sent_frames import FRAME_FAULTS
 from bloompy.ui.run.fault_descriptions import FaultDescriptions
 from bloompy.ui.run.page_json_structs import FrameOnLink, Moment, UndoFork
 from bloompy.ui.run.run_outcome import RunOutcome

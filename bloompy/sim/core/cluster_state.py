@@ -23,9 +23,11 @@ from bloompy.groups.shape import single_node_class
 from bloompy.machine.interface import Machine
 from bloompy.program import Bloom, machine_of
 from bloompy.recording.trace_events import EventKind
-from bloompy.runtime.batch_option import Batching
-from bloompy.runtime.module_inputs import watch_module_inputs
+from bloompy.runtime.ticks.batch_option import Batching
+from bloompy.runtime.ticks.module_inputs import watch_module_inputs
 from bloompy.sim.argument_checks import check_choice, check_count, check_seconds
+from bloompy.sim.checks.global_params import GlobalParams
+from bloompy.sim.checks.replica_comparison import DIFFERENT_REPLICAS, FindDifference, ReplicaComparison
 from bloompy.sim.clock import Call, CallQueue
 from bloompy.sim.core.overtime import Overtime
 from bloompy.sim.coroutines.asyncio_loop import LoopClock, SimulatedLoop
@@ -34,7 +36,6 @@ from bloompy.sim.coroutines.stdlib.sources import TaskSources
 from bloompy.sim.evaluator_pool import EvaluatorPool
 from bloompy.sim.faults import NO_FAULTS, Faults, check_faults
 from bloompy.sim.forced_interrupts import ForcedInterrupts
-from bloompy.sim.global_params import GlobalParams
 from bloompy.sim.half_writes import MISSING_ROWS
 from bloompy.sim.half_writes.write_rules import write_rules_of
 from bloompy.sim.home_thread import HomeThread
@@ -45,7 +46,6 @@ from bloompy.sim.node_faults import NodeFaults
 from bloompy.sim.node_host import Make, SimHost
 from bloompy.sim.node_variations import NodeVariations
 from bloompy.sim.processor import Processor
-from bloompy.sim.replica_comparison import DIFFERENT_REPLICAS, FindDifference, ReplicaComparison
 from bloompy.sim.schedule import DecisionLog, Schedule
 from bloompy.sim.tasks import Task, Work
 from bloompy.sim.trace import Trace

@@ -10,7 +10,7 @@ from bloompy.base.interrupts import uninterrupted
 from bloompy.errors import UsageError
 from bloompy.groups.shape import shape_of
 from bloompy.program import Bloom
-from bloompy.runtime.batch_option import warn_of_shared_ticks
+from bloompy.runtime.ticks.batch_option import warn_of_shared_ticks
 from bloompy.sim.argument_checks import take_batching, take_main
 from bloompy.sim.core.cluster_state import VirtualCluster
 from bloompy.sim.node import SimNode

@@ -10,7 +10,7 @@ from typing import Any, cast
 from bloompy.errors import UsageError
 from bloompy.groups.addresses import Layout
 from bloompy.groups.shape import GroupShape
-from bloompy.runtime.batch_option import Batching
+from bloompy.runtime.ticks.batch_option import Batching
 from bloompy.sim.core.cluster_state import VirtualCluster
 from bloompy.sim.groups.member_hosts import PartitionHost, ReplicaHost
 from bloompy.sim.groups.partition_set import SimPartitions

@@ -17,9 +17,9 @@ from bloompy.interfaces import Codec, Store, Transport
 from bloompy.ir.nodes import Program
 from bloompy.program import Bloom, machine_of
 from bloompy.program.class_cache import cached_per_class
-from bloompy.runtime.batch_option import limits_for_batching
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.replica_protocol import Replica
+from bloompy.runtime.ticks.batch_option import limits_for_batching
 from bloompy.schema import Key, Schema
 from bloompy.sim.disk import DiskStore
 from bloompy.sim.groups.spanning_invariants import SpanningWatchdog

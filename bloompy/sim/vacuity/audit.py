@@ -22,11 +22,11 @@ from typing import TYPE_CHECKING, Any
 from bloompy.base.human_readable_text import did_you_mean, printable
 from bloompy.program import Bloom
 from bloompy.sim.argument_checks import allowed
+from bloompy.sim.checks.refusing_invariants import REFUSING_INVARIANTS
+from bloompy.sim.checks.replica_comparison import DIFFERENT_REPLICAS
 from bloompy.sim.cluster_invariants import SHARING_HINT, blind_spots
 from bloompy.sim.coroutines import unsimulated_io
 from bloompy.sim.half_writes import MISSING_ROWS
-from bloompy.sim.refusing_invariants import REFUSING_INVARIANTS
-from bloompy.sim.replica_comparison import DIFFERENT_REPLICAS
 from bloompy.sim.vacuity import unreached_code
 from bloompy.sim.vacuity.evidence import Ledger, gathering, is_gathering, note_check, note_doubt
 from bloompy.sim.vacuity.failure_comparison import failure_of

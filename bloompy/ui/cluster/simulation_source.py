@@ -22,8 +22,8 @@ from bloompy.explainer.recent_changes import RecentChanges
 from bloompy.program import Bloom, machine_of
 from bloompy.recording.trace_events import Event
 from bloompy.sim.core.simulation import SimulationCore
-from bloompy.sim.cross_node_provenance import TracedIncarnation
 from bloompy.sim.provenance import SimulationProvenance
+from bloompy.sim.traces.cross_node_provenance import TracedIncarnation
 from bloompy.ui.cluster.activity_history import ClusterHistory, ServerHistory
 from bloompy.ui.cluster.event_log.collector import SHOWN
 from bloompy.ui.cluster.event_log.story_building import EventLogEntry

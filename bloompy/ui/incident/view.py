@@ -25,7 +25,7 @@ from bloompy.incidents.provenance import IncidentProvers
 from bloompy.pictures.spacetime_model import DiagramModel
 from bloompy.recording.incident import Incident
 from bloompy.sim.address_names import AddressNames
-from bloompy.sim.lost_message_blame import rows_if_delivered, undelivered_message_for
+from bloompy.sim.traces.lost_message_blame import rows_if_delivered, undelivered_message_for
 from bloompy.ui.incident.headline import headline, start_time_text
 from bloompy.ui.incident.leaders_and_gaps import leader_changes_of, recording_gaps_of
 from bloompy.ui.incident.spacetime_diagram_builder import diagram_of

@@ -12,7 +12,7 @@ from itertools import pairwise
 from bloompy.engine.provenance.page_json import FactNumbering, cells
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.ir.nodes import Program
-from bloompy.lang.collection_comments import comment_of
+from bloompy.lang.quoting.collection_comments import comment_of
 from bloompy.pictures.event_selection import OmittedMoments, choose
 from bloompy.pictures.spacetime_model import DiagramModel, DiagramMoment, MessageArrow, build_model
 from bloompy.pictures.spacetime_row_assignment import UNDER_WAY_SHOWN, long_s

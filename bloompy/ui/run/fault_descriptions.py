@@ -8,7 +8,7 @@ from bloompy.base.human_readable_text import time_text
 from bloompy.ir.nodes import Program
 from bloompy.recording.trace_events import Event
 from bloompy.sim.schedule import Decision
-from bloompy.sim.sent_frames import FRAME_FAULTS, SentFrames, message_texts
+from bloompy.sim.traces.sent_frames import FRAME_FAULTS, SentFrames, message_texts
 
 
 class FaultDescriptions:

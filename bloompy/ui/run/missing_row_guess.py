@@ -15,8 +15,8 @@ from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import NoProgress, UsageError
 from bloompy.pictures.tables import of_interest
 from bloompy.sim.core.simulation import SimulationCore
-from bloompy.sim.lost_message_blame import rows_if_delivered
 from bloompy.sim.provenance import SimulationProvenance
+from bloompy.sim.traces.lost_message_blame import rows_if_delivered
 
 _MAX_TICKS = 5_000
 """A run with more ticks than this is not replayed to find the row."""

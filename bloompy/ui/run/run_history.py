@@ -23,9 +23,9 @@ from bloompy.pictures.tables import of_interest
 from bloompy.program import Bloom, machine_of
 from bloompy.recording.trace_events import Event
 from bloompy.sim.core.simulation import SimulationCore
-from bloompy.sim.cross_node_provenance import CrossNodeProvenance
-from bloompy.sim.lost_message_blame import MissedMessage, rows_if_delivered, undelivered_message_for
 from bloompy.sim.provenance import SimulationProvenance
+from bloompy.sim.traces.cross_node_provenance import CrossNodeProvenance
+from bloompy.sim.traces.lost_message_blame import MissedMessage, rows_if_delivered, undelivered_message_for
 
 
 @frozen(eq=False)

@@ -24,7 +24,7 @@ from bloompy.engine.provenance.why_not import why_not
 from bloompy.errors import UsageError
 from bloompy.ir.nodes import Program
 from bloompy.sim.address_names import AddressNames
-from bloompy.sim.lost_message_blame import MissedMessage
+from bloompy.sim.traces.lost_message_blame import MissedMessage
 from bloompy.ui.run.background_worker import BackgroundWorker
 from bloompy.ui.run.diagram_builder import build_story
 from bloompy.ui.run.headline import run_headline

@@ -15,7 +15,7 @@ from bloompy_fs.common.operation_catalog import OperationCatalog, catalog_of, fe
 from bloompy_fs.common.operation_description import Operation
 from bloompy_fs.common.operations import AS_EVER, NEW_FILE, PREFIX, TEXT_LIMIT
 from bloompy_fs.common.session_names import MARK
-from bloompy_fs.common.unguarded_writes import warn_of_unguarded_writes
+from bloompy_fs.common.subclassing.unguarded_writes import warn_of_unguarded_writes
 
 _OF_FULL_NAMENODE = "only the full NameNode takes other values"
 

@@ -18,10 +18,10 @@ Images may hold transactions that are under way. The restored partitions finish 
 
 from bloompy import agg, channel, row, rule, scratch, table
 from bloompy_fs.common.internal_proposals import OWN
-from bloompy_fs.common.state_images import copying_state
+from bloompy_fs.common.subclassing.state_images import copying_state
 from bloompy_fs.placement import COORDINATOR
 from bloompy_fs.rules.several.lending import Lending
-from bloompy_paxos.class_features import class_feature, users_classes
+from bloompy_paxos.common.class_features import class_feature, users_classes
 from bloompy_paxos.snapshot_chunks import piece_of, state_of
 from bloompy_paxos.snapshots import RowBoxing
 

@@ -19,12 +19,12 @@ The chunks themselves stay on their DataNodes.
 
 from bloompy import agg, frozendict, row, rule, scratch
 from bloompy_fs.common.argument_types import OtherPath
-from bloompy_fs.common.arriving_tables import listing_added_tables
 from bloompy_fs.common.declarations import write
 from bloompy_fs.common.operations import ANYTHING, SOMETHING, WRITING, Route
 from bloompy_fs.common.paths import name_of, parent_of
 from bloompy_fs.common.permissions import WRITE_PARENT
 from bloompy_fs.common.session_names import user_of
+from bloompy_fs.common.subclassing.arriving_tables import listing_added_tables
 from bloompy_fs.common.two_phase_messages import cargo_fault, sorted_belongings
 from bloompy_fs.rules.several.rosters import Rosters
 

@@ -7,7 +7,7 @@ takes three more steps after all partitions have voted yes:
 1. It takes the *turn* at the coordinator, with a log entry. Only one transaction has the turn. Until its decision, all entries wait that
    could change a table which the user's rules use. The entry also checks the share again if such tables may have changed.
 2. It takes the turn at the other participants. Each leader then *rehearses* the commit, with the real time and cargo, in a tick that
-   the node rolls back (`bloompy.runtime.rehearsals`). Any error aborts the transaction, and goes to the client.
+   the node rolls back (`bloompy.runtime.ticks.rehearsals`). Any error aborts the transaction, and goes to the client.
 3. The coordinator needs no rehearsal, because it is the first to apply the decision. If that fails, it aborts instead.
 
 The outcome of a rehearsal needs no log entry. Only the decision counts, and the turn keeps the state as it is for a later leader.
@@ -26,7 +26,7 @@ from bloompy_fs.common.paths import name_of, parent_of
 from bloompy_fs.common.two_phase_messages import DECIDE, END, STEPS, UNREACHED, rehearsal_number, share_fault, with_words
 from bloompy_fs.placement import COORDINATOR
 from bloompy_fs.rules.several.transactions import Transactions
-from bloompy_paxos.class_features import VERDICTS
+from bloompy_paxos.common.class_features import VERDICTS
 
 
 class Rehearsing(Transactions):

@@ -31,12 +31,12 @@ from bloompy_fs.common.operations import EVERYWHERE, MEMBERS, UNKNOWN
 from bloompy_fs.common.paths import ancestors
 from bloompy_fs.common.unlogged_changes import reporting_doubtful_changes
 from bloompy_fs.rules.several.upgrading import Upgrading, stop_beside
-from bloompy_paxos.class_features import VERDICTS
+from bloompy_paxos.common.class_features import VERDICTS
+from bloompy_paxos.common.tombstones import POSTPONED_SWEEPS
 from bloompy_paxos.doubtful_changes import refuse_change
 from bloompy_paxos.multipaxos import MultiPaxos
 from bloompy_paxos.rules.wings.adoption import ADOPTION, Adoption, stop_at
 from bloompy_paxos.snapshots import Snapshots
-from bloompy_paxos.tombstones import POSTPONED_SWEEPS
 
 
 class ReplicatedNameNode(

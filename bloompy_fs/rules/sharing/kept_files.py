@@ -9,7 +9,7 @@ from stat import S_IRWXG, S_IRWXO, S_IXGRP, S_IXOTH
 from bloompy import row, rule, scratch
 from bloompy_fs.common.paths import ancestors, is_under, name_of, parent_of
 from bloompy_fs.common.permissions import permission_of
-from bloompy_fs.common.sharing_stages import cloning_per_file_rows, diverting
+from bloompy_fs.common.subclassing.sharing_stages import cloning_per_file_rows, diverting
 from bloompy_fs.rules.sharing.kept_paths import KeptPaths
 
 _DETOURS = diverting("KeptFiles.spare_kept_inodes", removed="removable_inode", discarded="discardable_inode")

@@ -7,7 +7,7 @@ from bloompy import agg, row, rule, scratch
 from bloompy_fs.common.paths import ROOT, ancestors, lineage, parent_of, path_fault, steps
 from bloompy_fs.common.session_names import user_of
 from bloompy_fs.rules.sharing.shared_chunks import SharedChunks
-from bloompy_paxos.request_collections import RequestCollections
+from bloompy_paxos.subclassing.request_collections import RequestCollections
 
 
 def checked_path(collection: str, path: object, index: int) -> str:

@@ -10,7 +10,7 @@ only `shared_before`, which belongs to their own file.
 from bloompy import agg, row, rule, scratch
 from bloompy_fs.common.declarations import per_file
 from bloompy_fs.common.operations import WRITING
-from bloompy_fs.common.sharing_stages import diverting
+from bloompy_fs.common.subclassing.sharing_stages import diverting
 from bloompy_fs.common.tickets import WANTS_TICKETS, holders_with_tickets
 from bloompy_fs.rules.namenode import NameNode
 

@@ -10,7 +10,6 @@ All three places then decide with `is_allowed`, which joins what the permission 
 from bloompy import agg, row, rule, scratch
 from bloompy_fs.common.extension_checks import RULE_FAILED, failure_words
 from bloompy_fs.common.internal_proposals import OWN
-from bloompy_fs.common.openings import opening
 from bloompy_fs.common.operations import EVERYWHERE
 from bloompy_fs.common.paths import parent_of
 from bloompy_fs.common.permissions import (
@@ -26,6 +25,7 @@ from bloompy_fs.common.permissions import (
     ruling_of,
 )
 from bloompy_fs.common.session_names import groups_of, is_bound, user_of
+from bloompy_fs.common.subclassing.openings import opening
 from bloompy_fs.rules.wings.extensions import ExtensionPoints
 from bloompy_fs.rules.wings.large_subtrees import LargeSubtrees
 

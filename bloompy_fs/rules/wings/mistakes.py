@@ -1,6 +1,6 @@
 """If a rule of a user's subclass fails for a request, only that request fails. Its client gets the error, and nothing changes.
 
-A tick that fails is rolled back. The node then looks for the cause by filling `blamed_work` (see `bloompy.runtime.blame`):
+A tick that fails is rolled back. The node then looks for the cause by filling `blamed_work` (see `bloompy.runtime.ticks.blame`):
 
 1. It runs the same input while all entries and reads wait. If that fails too, a message is at fault, and becomes a dead letter.
 2. It tries the reads one by one.

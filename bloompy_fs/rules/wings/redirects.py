@@ -11,12 +11,12 @@ so each write has a tick of its own (`OperationCatalog.note_unwatched`).
 
 from bloompy import agg, row, rule, scratch
 from bloompy_fs.common.log_entry_compatibility import WHOLE_TREES
-from bloompy_fs.common.openings import opening
 from bloompy_fs.common.path_walks import DOTS, MISSING, after_dots, checked_pin, entered, first_walks, lease_in, redirected, resolution
 from bloompy_fs.common.paths import ROOT, join, name_of, parent_of
 from bloompy_fs.common.permissions import EXECUTE
 from bloompy_fs.common.pinned_writes import UNPINNED, split_pin
 from bloompy_fs.common.session_names import user_of
+from bloompy_fs.common.subclassing.openings import opening
 from bloompy_fs.common.upload_names import upload_token
 from bloompy_fs.rules.wings.extensions import ExtensionPoints
 from bloompy_fs.rules.wings.large_subtrees import LargeSubtrees

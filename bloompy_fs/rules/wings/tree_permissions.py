@@ -15,7 +15,7 @@ from bloompy_fs.common.paths import join
 from bloompy_fs.common.permissions import EXECUTE, OWNER, STICKY, acts_as, denial, group_of, is_allowed, is_sticky, permission_of
 from bloompy_fs.common.session_names import groups_of, user_of
 from bloompy_fs.rules.wings.permissions import Permissions
-from bloompy_paxos.class_features import VERDICTS
+from bloompy_paxos.common.class_features import VERDICTS
 
 
 class TreePermissions(Permissions):

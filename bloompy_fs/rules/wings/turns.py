@@ -2,7 +2,7 @@
 
 `Sessions.order` lets writes to unrelated paths share a tick. But a user's rules may relate any two writes, for example through a counter.
 So a *solo entry* waits for all earlier entries, and all later entries wait for it. It then sees the same state at every replica.
-The entries between two solo entries still share their ticks. `bloompy_fs.common.watched_operations` says which operations are watched.
+The entries between two solo entries still share their ticks. `common/subclassing/watched_operations.py` says which operations are watched.
 
 Many entries may wait for their turn. `queue` gets only those up to the first solo entry, and of the waiting ones only the front
 (`backlog.py`). That hides no conflict, because an entry only ever waits for an earlier one.

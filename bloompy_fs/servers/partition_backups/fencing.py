@@ -1,7 +1,7 @@
 """Keeps restored partitions apart from the old ones, even if both use the same addresses.
 
 Messages between partitions do not name their file system. An old coordinator could make a restored partition give a file away.
-So all partitions of a restore name the same group in their handshakes, as replicas do (`bloompy_paxos/restore_fencing.py`).
+So all partitions of a restore name the same group in their handshakes, as replicas do (`bloompy_paxos/servers/restore_fencing.py`).
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from bloompy.runtime.node import Node
 from bloompy.transports.greeting import Greeting
 from bloompy.transports.tcp import TcpTransport
 from bloompy_fs.servers.store_owner import NameNodeStoreOwner
-from bloompy_paxos.restore_fencing import ANY_GROUP, check_frame, check_greeting
+from bloompy_paxos.servers.restore_fencing import ANY_GROUP, check_frame, check_greeting
 
 BETWEEN_PARTITIONS = frozenset({"instruct", "instructed", "returns", "returned", "inquire", "declare"})
 """The channels on which only partitions send."""

@@ -19,7 +19,7 @@ from bloompy.engine.timers import PeriodicTimer
 from bloompy.errors import GroupMismatch, WireError
 from bloompy.groups.membership import Membership
 from bloompy.groups.program_version import ProgramVersion
-from bloompy.runtime.mailbox import Mailbox
+from bloompy.runtime.ticks.mailbox import Mailbox
 from bloompy_paxos.replication.input_logs.formats import InputProgress, LoggedInput, LoggedPart, Open, Seal, decode_logged, pending_in
 from bloompy_paxos.replication.leading.inputs import DELETE_KEY, MESSAGE
 from bloompy_paxos.replication.leading.ticks import InputTicks

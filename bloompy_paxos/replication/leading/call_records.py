@@ -33,7 +33,7 @@ import msgspec
 from bloompy.errors import WireError
 from bloompy.groups.routing_channels import AMBIGUOUS, FAILED, CallForm, Ticket
 from bloompy.ir.nodes import Program
-from bloompy.runtime.reply_verdicts import OwnVerdicts, Verdict
+from bloompy.runtime.calls.reply_verdicts import OwnVerdicts, Verdict
 from bloompy.schema import Key, PlainRow
 from bloompy.schema.column_matching import column_order, marked_names
 from bloompy.transports.addresses import owner_of

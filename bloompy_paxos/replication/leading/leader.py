@@ -19,9 +19,9 @@ from bloompy.engine.rows.tick_types import Commit, DurableChanges, Tick, TickBat
 from bloompy.errors import GroupSealed, WireError
 from bloompy.groups.membership import Membership
 from bloompy.groups.routing_channels import FAILED, SEALED
+from bloompy.runtime.calls.reply_verdicts import OwnVerdicts
 from bloompy.runtime.failed_starts import add_stored_row_hint
 from bloompy.runtime.replica_protocol import ReplicaObserver
-from bloompy.runtime.reply_verdicts import OwnVerdicts
 from bloompy.schema import Key, PlainRow
 from bloompy_paxos.replication.leading.call_records import CallRecords
 from bloompy_paxos.replication.leading.group_clock import GroupClock

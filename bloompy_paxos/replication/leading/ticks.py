@@ -27,8 +27,8 @@ from bloompy.engine.rows.tick_types import Expiry, PlainRow, Tick, TickBatch
 from bloompy.errors import WireError
 from bloompy.groups.membership import Membership
 from bloompy.program import machine_of
-from bloompy.runtime.batch_bisection import DEAD_LETTER_TABLE, BatchPart, InputUnit, batch_of, split_into_units
-from bloompy.runtime.mailbox import Mailbox, mailbox_for
+from bloompy.runtime.ticks.batch_bisection import DEAD_LETTER_TABLE, BatchPart, InputUnit, batch_of, split_into_units
+from bloompy.runtime.ticks.mailbox import Mailbox, mailbox_for
 from bloompy.schema import Key
 from bloompy.stores.canonical_key_bytes import row_bytes
 from bloompy.transports.row_codec import UNSENDABLE

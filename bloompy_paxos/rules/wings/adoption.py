@@ -8,7 +8,7 @@ A replica that lacks an adopted feature must not continue. Three things ensure t
 
 - The replica stops when it applies the adopting entry, or restores a later snapshot.
 - Version 0.1.0 has no such check. But it cannot unpack the entry, whose command is None, so it never gets past that entry.
-- The other replicas reject its connections (`bloompy_paxos/feature_handshake.py`), so it cannot get a snapshot either.
+- The other replicas reject its connections (`bloompy_paxos/servers/feature_handshake.py`), so it cannot get a snapshot either.
 """
 
 from typing import NoReturn
@@ -16,9 +16,9 @@ from typing import NoReturn
 from bloompy import Bloom, interface, invariant, param, row, rule, scratch, table
 from bloompy.base.version import version
 from bloompy.errors import IncompatibleVersion
-from bloompy_paxos.class_features import CLASS, VERDICTS
-from bloompy_paxos.log_names import LOG, SAME_LOG_HINT, log_in, other_log_text
-from bloompy_paxos.tombstones import TOMBSTONES
+from bloompy_paxos.common.class_features import CLASS, VERDICTS
+from bloompy_paxos.common.log_names import LOG, SAME_LOG_HINT, log_in, other_log_text
+from bloompy_paxos.common.tombstones import TOMBSTONES
 
 ADOPTION = "adopt:"
 """The entry that adopts a feature has this prefix as its session, followed by the name of the feature."""

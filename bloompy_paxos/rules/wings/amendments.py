@@ -13,8 +13,8 @@ from math import inf
 
 from bloompy import invariant, row, rule, scratch, table
 from bloompy.ir.nodes import Program
-from bloompy_paxos.redirected_rules import redirected
 from bloompy_paxos.rules.multipaxos import MultiPaxos
+from bloompy_paxos.subclassing.redirected_rules import redirected
 
 
 def with_tentative_values(program: Program) -> Program:

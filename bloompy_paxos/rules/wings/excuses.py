@@ -1,6 +1,6 @@
 """Keeps a leader in office while it, or a follower, is busy with a long tick. Only liveness depends on this file.
 
-A node sends and reads no heartbeats during a tick. So `bloompy_paxos/keep_alive.py` asks the other members to wait, from outside the rules.
+A node sends and reads no heartbeats during a tick. So `servers/keep_alive.py` asks the other members to wait, from outside the rules.
 After the tick, it also asks the node itself to wait, because the heartbeats of the others are still in its sockets.
 
 An excuse confirms no read, and extends no lease of the leader. Those need the answer to a heartbeat.

@@ -1,6 +1,6 @@
 """Gives a client the error that the user's rules or methods raise for its request. Only a user's `ReplicatedState` has these rules.
 
-`bloompy/runtime/blame.py` explains how the node finds the request, and `verdicts.py` how the replicas agree on a failed command.
+`bloompy/runtime/ticks/blame.py` explains how the node finds the request, and `verdicts.py` how the replicas agree on a failed command.
 """
 
 from attrs import evolve
@@ -10,11 +10,11 @@ from bloompy.analysis.empty_views import needs_one_of, with_empty_views
 from bloompy.analysis.rule_authors import is_users_rule
 from bloompy.ir.nodes import Condition, Program, Python, Rule
 from bloompy.user_code.ownership import is_our_file
-from bloompy_paxos.class_features import VERDICTS
+from bloompy_paxos.common.class_features import VERDICTS
 from bloompy_paxos.doubtful_changes import refuse_change, reporting_twin
-from bloompy_paxos.redirected_rules import redirected, scans
 from bloompy_paxos.rules.state import ReplicatedState
 from bloompy_paxos.state_tables import state_tables
+from bloompy_paxos.subclassing.redirected_rules import redirected, scans
 
 
 def with_failed_requests(program: Program) -> Program:

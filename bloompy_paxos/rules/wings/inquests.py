@@ -1,6 +1,6 @@
 """Finds out whether an earlier leader may have acknowledged an entry that fails at this one. Safety depends on this file.
 
-During a deploy, the replicas run different *editions* of the user's code (`bloompy_paxos/editions.py`). An earlier leader may have applied
+During a deploy, the replicas run different *editions* of the user's code (`subclassing/editions.py`). An earlier leader may have applied
 an entry without an error, answered the client, and crashed. That entry must not be amended.
 
 A leader can have applied only what a quorum has voted for in its ballot. So an election quorum knows all such ballots, and their editions.
@@ -17,8 +17,8 @@ Otherwise the log waits at this slot, until a replica leads that can apply the e
 from typing import Any
 
 from bloompy import agg, channel, param, row, rule, scratch, table
-from bloompy_paxos.editions import edition_in
 from bloompy_paxos.rules.wings.amendments import Amendments
+from bloompy_paxos.subclassing.editions import edition_in
 
 CAREFUL_S = 600.0
 """For this long after an amendment, more bad requests are likely. So one may well be in flight when a deploy stops the leader."""

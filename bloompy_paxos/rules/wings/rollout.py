@@ -3,8 +3,8 @@
 from typing import Any
 
 from bloompy import Bloom, agg, row, rule, scratch, table
-from bloompy_paxos.class_features import CLASS, class_feature, users_classes
-from bloompy_paxos.client_channel_schemas import EMPTY_READ
+from bloompy_paxos.common.class_features import CLASS, class_feature, users_classes
+from bloompy_paxos.common.client_channel_schemas import EMPTY_READ
 from bloompy_paxos.rules.state import ReplicatedState
 from bloompy_paxos.rules.wings.adoption import ADOPTION
 

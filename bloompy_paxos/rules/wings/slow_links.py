@@ -1,7 +1,7 @@
 """Keeps a leader in office while bulk data crosses a slow link. Only liveness depends on this file.
 
 Heartbeats and their answers queue up behind large entries and snapshots. But a transfer that makes progress proves as much as a heartbeat:
-both nodes run, and the link works. The node's transport reports that progress (see `bloompy/runtime/flow_control.py`).
+both nodes run, and the link works. The node's transport reports that progress (see `bloompy/runtime/ticks/flow_control.py`).
 The node also leaves out the copies of rows that are still in flight, so the rules that resend need not know how fast a link is.
 
 Progress confirms no read, and extends no lease. Those need the answer to a heartbeat.

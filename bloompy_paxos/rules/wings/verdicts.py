@@ -1,6 +1,6 @@
 """Turns a log entry on which the user's rules fail into a verdict, which has the error for its client. Only a user's class has this log.
 
-The node reports such an entry (`bloompy/runtime/blame.py`). The leader is always the first to apply a slot, and amends it then:
+The node reports such an entry (`bloompy/runtime/ticks/blame.py`). The leader is always the first to apply a slot, and amends it then:
 
 - A slot with one command gets the verdict. So every replica fails that command without running it, even one whose class is mended.
 - A slot with several commands becomes empty, and each command is proposed again in a slot of its own.
@@ -12,8 +12,8 @@ applied the entry. A leader makes way for another replica. `amendments.py` and `
 from bloompy import agg, channel, interface, row, rule, scratch, table
 from bloompy.ir.nodes import Program
 from bloompy_paxos.batches import amended_value, commands_of, failed_commands
-from bloompy_paxos.redirected_rules import redirected
 from bloompy_paxos.rules.wings.inquests import Inquests
+from bloompy_paxos.subclassing.redirected_rules import redirected
 from bloompy_paxos.timeouts_and_size_limits import PATIENCE_S, SELDOM
 
 RETRY_TIMEOUTS = 4

@@ -19,9 +19,9 @@ from typing import Any, NoReturn
 from bloompy import agg, channel, interface, invariant, row, rule, scratch, table
 from bloompy.declarations.params import start_param
 from bloompy.machine import current_machine
+from bloompy_paxos.common.rosters import UNKNOWN_STORE, credentials_in, disputes, may_cooperate, rank, yields_to
 from bloompy_paxos.errors import LostStore, replacing
 from bloompy_paxos.quorums import LOWEST, leaped_round
-from bloompy_paxos.rosters import UNKNOWN_STORE, credentials_in, disputes, may_cooperate, rank, yields_to
 from bloompy_paxos.rules.wings.quorum_size import QuorumSize
 from bloompy_paxos.timeouts_and_size_limits import ROLL_CALL_S
 
@@ -41,7 +41,7 @@ class Witnesses(QuorumSize):
 
     start_token = start_param("", lambda start: current_machine().token_hex(6))
 
-    # The handshake with this member has shown that our store cannot belong to its group (`bloompy_paxos/restore_fencing.py`).
+    # The handshake with this member has shown that our store cannot belong to its group (`bloompy_paxos/servers/restore_fencing.py`).
     fenced_by = interface.input("witness: str")
     # The handshake with this member has shown that our store is an older copy.
     outdated_for = interface.input("witness: str")

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 
 from attrs import define, field
 
-from bloompy.runtime.batch_bisection import split_into_units
+from bloompy.runtime.ticks.batch_bisection import split_into_units
 from bloompy.sim import EvaluatorPool, Simulation
 from bloompy.sim.network import SimFrame
 from tests.checker.judge.moves import Message, Move, Tables, joined_parts

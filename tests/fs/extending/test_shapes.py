@@ -16,7 +16,7 @@ from bloompy.sim import Faults, Simulation
 from bloompy_fs import FsError, LocalCluster, NameNode, namenode_class
 from bloompy_fs.client.partition_router import PartitionRouter
 from bloompy_fs.extending import ANYONE, EVERYWHERE, per_file, read
-from bloompy_paxos.class_features import CLASS, class_feature
+from bloompy_paxos.common.class_features import CLASS, class_feature
 from tests.campaigns.seeds import Seeds
 from tests.fs.extending.directories import mkdir_on
 from tests.fs.extending.examples import Allowances, Audit, Everything, Expiry, Note, Notes, Tags, WriteOnce

@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from bloompy.runtime.request_queue import RequestQueue
+from bloompy.runtime.ticks.request_queue import RequestQueue
 from bloompy.tools.serving.launchers import wait_for
 from bloompy_fs.dataport.hdfs_messages import ASKED, MESSAGES
 from bloompy_fs.dataport.protobuf import part_at

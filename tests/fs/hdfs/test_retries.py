@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from bloompy.runtime import request_queue
+from bloompy.runtime.ticks import request_queue
 from bloompy_fs import Client
 from bloompy_fs.hdfs import block_write_rpc_methods
 from bloompy_fs.hdfs.rpc_port_settings import HdfsSettings

@@ -9,7 +9,7 @@ from attrs import evolve
 
 from bloompy.sim import SimNode
 from bloompy.transports.greeting import Greeting
-from bloompy_paxos.feature_handshake import FeatureHandshake
+from bloompy_paxos.servers.feature_handshake import FeatureHandshake
 
 
 class HiddenFeatures:

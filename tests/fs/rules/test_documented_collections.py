@@ -14,7 +14,7 @@ from bloompy_fs.extending import DIRECTORY, READ_EXECUTE, per_file, write
 from bloompy_fs.rules import copying, pieces, purging, replica_counts, replication
 from bloompy_fs.rules.several import lending
 from bloompy_fs.rules.wings import extensions, long_files
-from bloompy_paxos.class_features import VERDICTS
+from bloompy_paxos.common.class_features import VERDICTS
 from tests.fs.rules.metered import Metered
 from tests.fs.rules.test_long_work import ANN
 

@@ -11,7 +11,7 @@ from bloompy_fs.namenode import NameNode
 from bloompy_fs.replicated import ReplicatedNameNode
 from bloompy_fs.rules.datanode import DataNode
 from bloompy_fs.servers.metrics import datanode_health, namenode_health, namenode_metrics
-from bloompy_paxos.replica_health_check import ReplicaHealth
+from bloompy_paxos.servers.replica_health_check import ReplicaHealth
 from tests.fs.rules.ticks import Stepped
 
 

@@ -9,7 +9,7 @@ from collections import Counter
 
 from bloompy.engine.rows.tick_types import Expiry, TickBatch
 from bloompy.program import machine_of
-from bloompy.runtime.batch_bisection import split_into_units
+from bloompy.runtime.ticks.batch_bisection import split_into_units
 from tests.groups.judge.programs import ME, converted
 
 

@@ -9,13 +9,13 @@ from contextlib import contextmanager
 from typing import NamedTuple
 from unittest.mock import patch
 
-from bloompy.runtime import reply_verdicts
-from bloompy.runtime.call_lines import CallLines
-from bloompy.runtime.call_sharing import CallSharing
-from bloompy.runtime.flow_control import FlowControl
-from bloompy.runtime.group_calls import GroupCalls
-from bloompy.runtime.line_index import LineIndex
-from bloompy.runtime.reply_verdicts import OwnVerdicts
+from bloompy.runtime.calls import reply_verdicts
+from bloompy.runtime.calls.call_lines import CallLines
+from bloompy.runtime.calls.call_sharing import CallSharing
+from bloompy.runtime.calls.group_calls import GroupCalls
+from bloompy.runtime.calls.line_index import LineIndex
+from bloompy.runtime.calls.reply_verdicts import OwnVerdicts
+from bloompy.runtime.ticks.flow_control import FlowControl
 from bloompy_paxos.replication.driver import ReplicaDriver
 from bloompy_paxos.replication.leading.call_records import CallRecords
 from bloompy_paxos.replication.leading.group_clock import GroupClock

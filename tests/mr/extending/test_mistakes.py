@@ -15,7 +15,7 @@ import pytest
 from bloompy import channel, invariant, param, periodic, row, rule, scratch, table
 from bloompy.errors import DeadLetter
 from bloompy.program import machine_of
-from bloompy.runtime.mailbox import SerialMailbox
+from bloompy.runtime.ticks.mailbox import SerialMailbox
 from bloompy.sim import Simulation
 from bloompy_mr import ExtensibleJobTracker, Job, LocalCluster
 from bloompy_mr.errors import JobError

@@ -8,7 +8,7 @@ import pytest
 from bloompy.tools.serving.launchers import free_addresses
 from bloompy.transports import peer_reports
 from bloompy_paxos import AsyncClient, ReplicasDiffer, ReplicatedKeyValueStore
-from bloompy_paxos.client_session import ReplicaSession
+from bloompy_paxos.clients.client_session import ReplicaSession
 from bloompy_paxos.comparison.state_comparison import FEATURE
 from bloompy_paxos.node import replica_node
 from tests.paxos.comparison.programs import Till

@@ -12,7 +12,7 @@ from bloompy.sim import Simulation
 from bloompy_paxos import ExtensibleStore, SimulatedGroup
 from bloompy_paxos.extensions import deployed
 from bloompy_paxos.protocol import Service
-from bloompy_paxos.unread_writes import unread_writes
+from bloompy_paxos.subclassing.unread_writes import unread_writes
 from tests.paxos.extending.extensions import Counters, Expiring, History, Transactions, TwoWrite, UniqueNames
 from tests.paxos.extending.test_extensible_store import replies_at_once
 from tests.paxos.pooled_groups import pooled_group

@@ -16,7 +16,7 @@ from bloompy.tools.serving.launchers import free_addresses
 from bloompy.transports import TcpTransport
 from bloompy.transports.greeting import FIRST_VERSION, Greeting
 from bloompy_paxos import Client, LocalCluster
-from bloompy_paxos.client_session import ReplicaSession
+from bloompy_paxos.clients.client_session import ReplicaSession
 from bloompy_paxos.errors import RequestRefused
 from bloompy_paxos.node import replica_node
 from bloompy_paxos.state import ReplicatedState

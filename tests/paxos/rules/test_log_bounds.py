@@ -13,7 +13,7 @@ from urllib.request import urlopen
 import pytest
 
 from bloompy.monitoring import Monitor
-from bloompy.runtime import erasure_and_full_disk
+from bloompy.runtime.ticks import erasure_and_full_disk
 from bloompy.sim import Simulation
 from bloompy.sim.node import SimNode
 from bloompy.stores import embedded, secure_erase

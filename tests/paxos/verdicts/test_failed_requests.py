@@ -8,8 +8,8 @@ from bloompy.program import machine_of
 from bloompy.sim import Simulation
 from bloompy_paxos import MultiPaxos, ReplicatedKeyValueStore, RequestRefused, SimulatedGroup
 from bloompy_paxos.backups.offline_backup import survivor_backup
-from bloompy_paxos.editions import edition_of
-from bloompy_paxos.metrics import log_metrics
+from bloompy_paxos.servers.metrics import log_metrics
+from bloompy_paxos.subclassing.editions import edition_of
 from tests.paxos.verdicts.shares import ERROR, Group, Shares
 
 

@@ -9,10 +9,10 @@ import pytest
 from bloompy import Node
 from bloompy.tools.serving.launchers import free_addresses, wait_for
 from bloompy_paxos import LocalCluster, MultiPaxos, replica_server
+from bloompy_paxos.addresses.replica_address_file import load, replica_directory
+from bloompy_paxos.addresses.replica_relocation import move_group
 from bloompy_paxos.backups.kvs_backup import backup_at, restore_local_group
 from bloompy_paxos.errors import LostStore
-from bloompy_paxos.replica_address_file import load, replica_directory
-from bloompy_paxos.replica_relocation import move_group
 from tests.paxos.backups.disasters import CALM
 
 pytestmark = pytest.mark.slow

@@ -13,7 +13,7 @@ from bloompy.errors import UsageError
 from bloompy_fs.chunks.store import ChunkStore, DataNodeIdentity
 from bloompy_fs.servers.saved_addresses import NameNodeLayout, read_layout
 from bloompy_fs.servers.store_owner import NameNodeStoreOwner, owner_of, save_owner
-from bloompy_paxos.replica_address_file import GroupAddresses, load
+from bloompy_paxos.addresses.replica_address_file import GroupAddresses, load
 from bloompy_paxos.server import ReplicaIdentity, identity_of
 
 A, B = "127.0.0.1:4001", "127.0.0.1:4002"

@@ -1,0 +1,216 @@
+"""`CallNotices`, which sends and takes the rows of `groups/call_channels.py`: probes, verdicts, and news of failed calls."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import suppress
+from functools import cached_property, partial
+from typing import Any, NamedTuple, TypeAlias
+
+from bloompy.base.human_readable_text import printable
+from bloompy.errors import RequestFailed, UsageError
+from bloompy.groups.call_channels import COUNTS_COPIES, FAILED_REQUEST, FIRST_QUESTION, PROBE, PROBED, UNSENT, VERDICT
+from bloompy.ir.program import Program
+from bloompy.runtime.calls.busy_notices import BusyNotice, busy_notice_in
+from bloompy.runtime.calls.outbox import Outbox
+from bloompy.runtime.calls.pending_call import PendingCall, RequestSummary
+from bloompy.runtime.calls.reply_matching import PendingCalls
+from bloompy.runtime.calls.reply_verdicts import OwnVerdicts, Verdict
+from bloompy.runtime.calls.verdict_questions import VerdictQuestions
+from bloompy.schema import PlainRow, Schema
+
+_MAX_HASHED_LENGTH = 10_000
+"""A longer value is not an id, so we do not hash it to find a call."""
+
+Digests: TypeAlias = tuple[tuple[str, int], ...]
+"""The name and the hash of the value for each small column of a row."""
+
+
+class UnsentReply(NamedTuple):
+    """A row that a server could not send to us. `digests` has the hashes of its small columns, by name."""
+
+    channel: str
+    digests: dict[str, int]
+    reason: str
+
+    def has(self, column: str, value: Any) -> bool:
+        """Return whether the row has this value in a column."""
+        return column in self.digests and self.digests[column] == _digest_of(value)
+
+    def error(self) -> RequestFailed:
+        """Return the error for the caller who waits for the row."""
+        message = f"the request has run, but its reply cannot be sent: {printable(self.reason):.2000}"
+        return RequestFailed(message, hint="the table dead_letter of the receiver has the reply")
+
+
+class CallNotices:
+    """Serves the calls of one node or client, and the calls of others to it. It is the `Prober` of its `CallLines`.
+
+    Args:
+        program, verdicts, calls, outbox: those of the node or client.
+        after_input: calls a function as soon as the results of all input so far have left.
+
+    Attributes:
+        on_unsent_reply: gets each row that a server could not send, for a client that matches replies by itself.
+        on_busy: gets each notice of an overloaded server.
+    """
+
+    def __init__(
+        self,
+        program: Program,
+        verdicts: OwnVerdicts,
+        calls: PendingCalls,
+        outbox: Outbox,
+        after_input: Callable[[Callable[[], None]], object],
+    ) -> None:
+        self.on_unsent_reply: Callable[[UnsentReply], object] = lambda unsent: None
+        self.on_busy: Callable[[BusyNotice], object] = lambda notice: None
+        self._program = program
+        self._verdicts = verdicts
+        self._calls = calls
+        self._outbox = outbox
+        self._after_input = after_input
+        self._caller_columns: dict[str, list[int]] = {}  # the positions of the reply addresses in a request, by its channel
+
+    @cached_property
+    def _questions(self) -> VerdictQuestions:
+        return VerdictQuestions(self._verdicts, self._outbox)
+
+    def partition_of(self, call: PendingCall) -> int:
+        """Return the index of the partition that gets a request, or 0 if it goes to no group."""
+        return self._outbox.partition_of(call)
+
+    def _form_of(self, request: RequestSummary) -> tuple[str, str, tuple[str, ...]]:
+        """Return the names of a request's collection, of its reply's, and of the correlation columns."""
+        reply, positions = request.columns
+        return request.collection, reply, tuple(self._program.schemas[reply].names[position] for position in positions)
+
+    def verdict_on(self, request: RequestSummary) -> Verdict | None:
+        """Return how the receiver of a request answers it. If that is not known yet, ask the receiver, and return None."""
+        return self._questions.verdict_at(request.address, request.partition, self._form_of(request), self._calls.lines.clock.now())
+
+    def may_be_overtaken(self, request: RequestSummary) -> bool:
+        """Return whether a request or its reply may still be on its way, although a later probe has been answered."""
+        return type(request.address) is str and self._outbox.may_be_overtaken(request.address, {request.collection, request.columns[0]})
+
+    def probe(self, request: RequestSummary, number: int) -> bool:
+        """Ask the receiver of a request whether its reply can still come. Return False if it runs a release that cannot answer."""
+        server = self._outbox.member_at(request.address, request.partition)
+        if server is None:
+            self._after_input(partial(self._calls.lines.take_probe_answer, number, self._verdicts.on(*self._form_of(request)).is_prompt))
+        elif self._outbox.runs_earlier_release(server):
+            return False
+        else:
+            self._send(PROBE, (server, self._outbox.me, number, *self._form_of(request)))
+        return True
+
+    def report_unsendable(self, channel: str, row: PlainRow, error: Exception) -> None:
+        """Tell the receiver of a row that it cannot be sent. The row may be the reply to a call there."""
+        declared = self._program.by_name.get(channel)
+        if declared is None or declared.kind != "channel" or not self._program.rules:
+            return
+        client = row[declared.schema.address or 0]
+        if self._outbox.may_notify(client):
+            self._outbox.forward(client, UNSENT, [(client, channel, _digests_of(declared.schema, row), printable(f"{error!s:.2000}"))])
+
+    def report_dead_letter(self, channel: str, row: PlainRow, error: Exception, program_class: type | None) -> None:
+        """Tell the node that would have got the reply to a message that the message has failed. It may be the request of a call there."""
+        # These are imported late, because most nodes never have a dead letter.
+        from bloompy.analysis.private_data_flow import user_declares_private
+        from bloompy.analysis.reply_addresses import reply_address_columns
+        from bloompy.user_code.ownership import is_our_file
+
+        program = self._program
+        declared = program.by_name.get(channel)
+        # Our own protocols report their errors themselves.
+        if declared is None or declared.kind != "channel" or is_our_file(declared.span.file):
+            return
+        if channel not in self._caller_columns:
+            self._caller_columns[channel] = reply_address_columns(program, channel)
+        for client in dict.fromkeys(row[position] for position in self._caller_columns[channel]):
+            if self._outbox.may_notify(client) and self._outbox.may_have_called(client, channel):
+                reason = type(error).__name__
+                # The text of an error can show rows. A user may not read them, and a recording must not keep private values.
+                is_user = bool(client.rpartition("@")[0])
+                if not is_user and not user_declares_private(program, program_class):
+                    reason += printable(f": {error!s:.2000}")
+                self._outbox.forward(client, UNSENT, [(client, FAILED_REQUEST + channel, _digests_of(declared.schema, row), reason)])
+
+    def take(self, channel: str, rows: list[PlainRow]) -> None:
+        """Take rows of one of `CALL_CHANNELS`."""
+        for row in rows:
+            if channel == PROBE:
+                _, client, number, request, reply, matched = row
+                verdict = self._verdicts.on(request, reply, matched)
+                if number >= FIRST_QUESTION:
+                    counting = [COUNTS_COPIES + verdict.counts_copies_in] if verdict.counts_copies_in else []
+                    self._send(VERDICT, (client, number, verdict.is_prompt, verdict.is_shared, (*verdict.partners, *counting)))
+                else:
+                    self._after_input(partial(self._send, PROBED, (client, number, verdict.is_prompt)))
+            elif channel == VERDICT:
+                _, number, is_prompt, is_shared, partners = row
+                table = next((item.removeprefix(COUNTS_COPIES) for item in partners if item.startswith(COUNTS_COPIES)), "")
+                self._take_verdict(number, Verdict(is_prompt, is_shared, partners, counts_copies_in=table))
+            elif channel == PROBED:
+                _, number, is_prompt = row
+                if number >= FIRST_QUESTION:
+                    self._take_verdict(number, None)
+                else:
+                    self._after_input(partial(self._calls.lines.take_probe_answer, number, is_prompt))
+            elif (notice := busy_notice_in(row)) is not None:
+                self.on_busy(notice)
+            else:
+                _, reply, digests, reason = row
+                if reply.startswith(FAILED_REQUEST):
+                    self._fail_request(reply.removeprefix(FAILED_REQUEST), digests, reason)
+                else:
+                    self._fail_calls(UnsentReply(reply, dict(digests), reason))
+
+    def _take_verdict(self, number: int, verdict: Verdict | None) -> None:
+        self._questions.take_answer(number, verdict)
+        # A reply that has already arrived is older than the calls that leave now, so the tick must read it first.
+        self._after_input(self._calls.lines.note_verdict)
+
+    def _fail_calls(self, unsent: UnsentReply) -> None:
+        for call in self._calls.in_flight():
+            reply, positions = call.columns
+            names = [self._program.schemas[reply].names[position] for position in positions]
+            if reply == unsent.channel and all(map(unsent.has, names, call.values)):
+                call.fail(unsent.error())
+        self.on_unsent_reply(unsent)
+
+    def _fail_request(self, channel: str, digests: Digests, reason: str) -> None:
+        """End the call whose request has become a dead letter at its receiver."""
+        calls = [call for call in self._calls.in_flight() if call.request == channel]
+        calls = [call for call in calls if _are_same_columns(_digests_of(self._program.schemas[channel], call.row), digests)]
+        # If requests differ only in long or private values, we cannot tell which has failed. That call ends at its timeout.
+        if len(calls) == 1:
+            message = f"the request is a dead letter: {printable(reason):.2000}"
+            calls[0].fail(RequestFailed(message, hint="the receiver's table dead_letter and its log say more"))
+
+    def _send(self, channel: str, row: PlainRow) -> None:
+        if not self._outbox.is_closed:
+            self._outbox.transmit({row[0]: {channel: [row]}})
+
+
+def _digests_of(schema: Schema, row: PlainRow) -> Digests:
+    """Return the digests of a row. Recordings keep a notice, so they leave out private values."""
+    values = [(column.name, value) for column, value in zip(schema.columns, row, strict=True) if not column.private]
+    return tuple((name, digest) for name, value in values if (digest := _digest_of(value)) is not None)
+
+
+def _are_same_columns(ours: Digests, theirs: Digests) -> bool:
+    """Return whether two rows agree. Two declarations of a channel may have other names, or the same names in another order."""
+    if dict(ours).keys() == dict(theirs).keys():
+        return dict(ours) == dict(theirs)
+    return [digest for _, digest in ours] == [digest for _, digest in theirs]
+
+
+def _digest_of(value: Any) -> int | None:
+    """Return a hash that is the same in all processes, or None if the value is too long, or has none."""
+    from bloompy.values.partition_hash import partition_of  # imported late, because few processes ever need it
+
+    if not isinstance(value, str | bytes | tuple | frozenset) or len(value) <= _MAX_HASHED_LENGTH:
+        with suppress(UsageError, RecursionError, ValueError):
+            return partition_of(value, 2**62)
+    return None

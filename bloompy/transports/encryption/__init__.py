@@ -1,0 +1,5 @@
+"""The sessions and certificate files behind the settings in `../tls.py`.
+
+- `tls_session.py` encrypts one connection. `blocking_tls.py` drives such a session over a blocking socket, for the data ports.
+- `tls_files.py` reads a directory of certificates, `tls_renewal.py` follows its changes, and `revocations.py` lists withdrawn ones.
+"""

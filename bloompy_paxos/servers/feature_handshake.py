@@ -1,0 +1,100 @@
+"""Lets replicas exchange their lists of supported features. Each replica sends its list in its greeting, the first message on a connection.
+
+The exchange lets you upgrade a group one member at a time. Once all members support a feature, the group "adopts" the feature, which means
+that it starts to use it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from attrs import evolve
+
+from bloompy.errors import IncompatibleVersion
+from bloompy.transports.greeting import FIRST_VERSION, Greeting, version_key
+from bloompy.transports.tcp import TcpTransport
+from bloompy_paxos.common.class_features import CLASS, VERDICTS
+from bloompy_paxos.common.log_names import log_in
+from bloompy_paxos.common.tombstones import TOMBSTONES
+from bloompy_paxos.rules.multipaxos import MultiPaxos
+from bloompy_paxos.rules.wings.adoption import MIXED_STATE, Adoption
+from bloompy_paxos.servers.restore_fencing import is_from_replica
+
+
+class FeatureHandshake:
+    """Tells the rules which features each member understands, and rejects replicas that lack a feature that the group uses.
+
+    The constructor installs hooks in the transport. The caller does not need to keep the object.
+
+    Args:
+        log, adoption: two modules of the replicated program. `log` is its log, and `adoption` decides when to adopt a feature.
+        transport: the transport of the replica's node. It must not have started yet.
+        is_running: returns whether that node runs.
+    """
+
+    def __init__(self, log: MultiPaxos, adoption: Adoption, transport: TcpTransport, is_running: Callable[[], bool]) -> None:
+        self._log = log
+        self._adoption = adoption
+        self._transport = transport
+        self._is_running = is_running
+        self._earlier: set[str] = set()  # the rows of `earlier_replica`, which the table shows only after a tick
+        transport.greeting_listeners.append(self._greeted)
+        if adoption.features:
+            transport.greeting = evolve(transport.greeting, features=(*transport.greeting.features, *adoption.features))
+            transport.on_start.append(lambda: adoption.greeting.upsert((transport.address, adoption.features)))
+
+    def _greeted(self, address: str, greeting: Greeting) -> None:
+        """Record the features in a peer's greeting. Reject a member that lacks an adopted feature.
+
+        A client of version 0.1.0 sends the same greeting as a replica. So if a peer announces no features, only its address shows whether
+        it is a member.
+        """
+        is_member = address in self._members()
+        if is_member:
+            self._check_features(address, greeting)
+        if greeting.version == FIRST_VERSION and self._check_frame not in self._transport.frame_checks:
+            self._transport.frame_checks.append(self._check_frame)
+        # A node that has stopped still connects to peers, to send its last frames. Its rules take no more rows then.
+        if not self._is_running():
+            return
+        if self._adoption.features and (is_member or greeting.features or address in self._adoption.greeting):
+            self._adoption.greeting.upsert((address, greeting.features))
+        may_join = not greeting.is_client and (0, 2) <= version_key(greeting.version) < (0, 4)
+        # Replicas have named their settings for as long as they have had tombstones.
+        if greeting.settings is None and (is_member or may_join):
+            self._earlier.add(address)
+            self._adoption.earlier_replica.insert((address,))
+        elif address in self._earlier:
+            self._earlier.remove(address)
+            self._adoption.earlier_replica.delete(address)
+
+    def _check_frame(self, address: str, greeting: Greeting, frame: bytes) -> None:
+        """Reject log messages from a replica of version 0.1.0 once the group has adopted a feature.
+
+        The check in `_greeted` misses a replica that connected before the adoption, or before it became a member.
+        If that replica is newer than 0.1.0, it stops by itself when it finds an unknown feature. But a replica of version 0.1.0 would load
+        a snapshot and keep running. So this method rejects its request for the snapshot.
+        """
+        if greeting.version == FIRST_VERSION and is_from_replica(frame):
+            self._check_features(address, greeting)
+
+    def _check_features(self, address: str, greeting: Greeting) -> None:
+        """Raise IncompatibleVersion if the greeting lacks a feature that the group has adopted."""
+        # Our own classes understand these features without announcing them.
+        understood = {*greeting.features, VERDICTS, TOMBSTONES} if version_key(greeting.version) >= (0, 4) else {*greeting.features}
+        if lacking := sorted({row.feature for row in self._adoption.adopted} - understood - {MIXED_STATE}):
+            if log := log_in(lacking):
+                message = f"the replica at {address} lacks the log {log}, which its group uses"
+                raise IncompatibleVersion(message, hint=f"start {address} with the same --program or program= as the other members")
+            if classes := [feature.removeprefix(CLASS) for feature in lacking if feature.startswith(CLASS)]:
+                message = f"the replica at {address} lacks the class {', '.join(classes)}, which its group uses"
+                raise IncompatibleVersion(message, hint=f"start {address} with the same --program or program= as the other members")
+            message = (
+                f"the replica at {address} has bloompy {greeting.version}, and does not understand {', '.join(lacking)}, "
+                f"which its group uses with bloompy {self._transport.greeting.version}"
+            )
+            raise IncompatibleVersion(message, hint=f"install the version of the other members at {address}")
+
+    def _members(self) -> set[str]:
+        """Return the members, including a replica that is being added. Before the first tick, return the initial members."""
+        return {row.node for row in self._log.member} or set(self._log.members)
