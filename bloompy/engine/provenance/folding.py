@@ -19,6 +19,9 @@ _NAMED_CLASSES = 3
 _SMALL_NUMBER = 1_000
 """Unrelated rows often share a number below this one."""
 
+_ID_LENGTH = 8
+"""A text of this length is not found by chance inside an encoded log entry."""
+
 _Place: TypeAlias = tuple[str, RuleText] | tuple[str, str, tuple[Any, ...] | None]
 """Something that a history can pass again and again: (node, rule), or (node, table, key)."""
 
@@ -165,10 +168,15 @@ class _WhyFolder:
         the row count first, and only then how recent it is.
         """
         values = set(_plain_values(fact.row)) - self._addresses
+        encoded = b"".join(value for value in _plain_values(fact.row) if isinstance(value, bytes))
+
+        def is_in_row(value: str | bytes | int) -> bool:
+            is_id = isinstance(value, str) and len(value) >= _ID_LENGTH and value not in self._addresses
+            return value in values or (is_id and str(value).encode(errors="replace") in encoded)
 
         def shared(other: Fact) -> set[str | bytes | int]:
             way = self._input(other)
-            return set() if way and way.how == "timer" else values.intersection(_plain_values(other.row))
+            return set() if way and way.how == "timer" else set(filter(is_in_row, _plain_values(other.row)))
 
         def rare_count(other: Fact) -> int:
             return sum(map(_is_rare, shared(other)))
