@@ -199,7 +199,8 @@ DOCUMENTED = {
 
 def test_a_program_may_have_a_collection_of_any_name_that_a_node_has() -> None:
     """Only documented names of a node hide it; the others yield to it."""
-    assert {name for name in dir(SimNode) if not name.startswith("_")} - {"begin", "pauses", "sim", "send", "ask", "ask_sync", "call_sync"} == DOCUMENTED
+    yielding = {"begin", "pauses", "sim", "send", "ask", "ask_sync", "call_sync", "why", "why_not"}
+    assert {name for name in dir(SimNode) if not name.startswith("_")} - yielding == DOCUMENTED
     plain = Simulation().add(Journal, "a", peer="b")
     host = vars(plain)["_host"]
     names = sorted(name for name in {*dir(host), *object.__dir__(plain)} if not name.startswith("_") and name not in {*RESERVED, "ask"})
