@@ -171,7 +171,7 @@ class Node(NodeLifecycle, Generic[P]):
         self.on_new_driver: list[Callable[[Driver], object]] = []  # Each start calls these before its first tick.
         self.before_open: list[Callable[[], Awaitable[None]]] = []  # Each start awaits these before it opens the port and the store.
         self.before_close: list[Callable[[], object]] = []  # Each stop calls these first.
-        self._observers = NodeObservers(program, self.counters, self.about, self._limits, recording or recording_beside(self.store))
+        self._observers = NodeObservers(program, self.counters, self._limits, recording or recording_beside(self.store))
         self._needs_explainer = bool(self._limits.recorded_bytes) and (listen is not None or transport is not None)
         self._codec = FrameCodec(self._machine.program, int(self._limits.frame_rows))
         self._users = users
@@ -408,7 +408,7 @@ class Node(NodeLifecycle, Generic[P]):
         clock = LoopClock(machine.clock)
         limits = self._limits
         if limits.recorded_bytes:
-            self._observers.begin_recorder(clock, self._transport)
+            self._observers.begin_recorder(clock, self._transport, self.about)
         if group is None:
             self._driver = Driver(
                 machine, self._codec, clock, self._transport, self.store, limits, self.counters, self._fail, self.recorder
@@ -454,7 +454,7 @@ class Node(NodeLifecycle, Generic[P]):
     def _begin_monitor(self, driver: Driver) -> SelfMonitor:
         """Start the node's monitor, and give it the hang-ups and the health checks of the transport."""
         earlier_checks = len(self.about.checks)
-        monitor = self._observers.begin_monitor(driver, self._transport)
+        monitor = self._observers.begin_monitor(driver, self._transport, self.about)
         if isinstance(self._transport, TcpTransport):
             self.about.checks.append(partial(self._room_for_clients, self._transport))
             previous_callback = self._transport.on_hang_up

@@ -28,18 +28,17 @@ _LOG = logging.getLogger("bloompy.node")
 class NodeObservers:
     """The observers of one node. Each is None until it begins, and stays None if the node does not need it.
 
+    A server may replace its node's `about` until the node starts. So the methods that need it take it as an argument.
+
     Args:
-        program, counters, about, limits: those of the node.
+        program, counters, limits: those of the node.
         recording: the directory of the recording. None means a temporary one.
     """
 
-    def __init__(
-        self, program: Bloom, counters: Counters, about: ServerInfo, limits: Limits, recording: str | os.PathLike[str] | None
-    ) -> None:
+    def __init__(self, program: Bloom, counters: Counters, limits: Limits, recording: str | os.PathLike[str] | None) -> None:
         self._program = program
         self._machine = machine_of(program)
         self._counters = counters
-        self._about = about
         self._limits = limits
         self._recording = recording
         self.recorder: Recorder | None = None
@@ -63,14 +62,14 @@ class NodeObservers:
             make_room(self._recording, self._limits)
 
     @only_watches
-    def begin_recorder(self, clock: LoopClock, transport: Transport) -> None:
+    def begin_recorder(self, clock: LoopClock, transport: Transport, about: ServerInfo) -> None:
         """Create the recorder of this start."""
-        name = self._about.called(type(self._program), self._machine.member)
+        name = about.called(type(self._program), self._machine.member)
         self.recorder = Recorder(self._program, self._recording, self._limits, clock, transport, name)
 
-    def begin_monitor(self, driver: Driver, transport: Transport) -> SelfMonitor:
+    def begin_monitor(self, driver: Driver, transport: Transport, about: ServerInfo) -> SelfMonitor:
         """Create and start the monitor and the alarms, and connect them to the driver and the recorder."""
-        monitor = driver.runner.monitor = SelfMonitor(type(self._program), self._machine, self._counters, self._about)
+        monitor = driver.runner.monitor = SelfMonitor(type(self._program), self._machine, self._counters, about)
         monitor.redactor = redactor_for(type(self._program), getattr(transport, "secret", None))
         driver.results.replies = monitor.requests.replies
         if self.recorder is not None:
