@@ -16,7 +16,7 @@ import attrs
 
 from bloompy import Bloom, row, rule, table
 from bloompy.analysis.dependencies import references
-from bloompy.base.source_span import Span
+from bloompy.base.source_span import UNKNOWN
 from bloompy.declarations import CollectionHost, Scratch
 from bloompy.errors import UsageError
 from bloompy.ir.nodes import Program
@@ -47,7 +47,7 @@ class Paths(Bloom):
     # should have, and `time` is when it was created.
     inode = table("parent: int, name: str -> fid: int, is_dir: bool, replication: int, time: float", durable=True, packed=True)
     # This full path leads to the inode `fid`.
-    fqpath = _OptionalView("scratch", parse_schema("path -> fid, is_dir", dict[str, Any]().__getitem__), Span.of_caller(0))
+    fqpath = _OptionalView("scratch", parse_schema("path -> fid, is_dir", dict[str, Any]().__getitem__), UNKNOWN)
 
     @rule
     def paths(self) -> None:

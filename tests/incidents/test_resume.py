@@ -323,7 +323,7 @@ def test_three_real_replicas_go_on_and_elect_a_leader(tmp_path: Path) -> None:
     sim = Simulation.resume(file, at=moment - merge_windows(Incident.read(file)).began)
     leader = goes_on_without_its_leader(sim)
     sim.run_until(lambda: all(len(node.kvs.store) == 2 for node in sim.up))
-    assert "sent by" in str(sim.why(leader.address, type(leader.program).__leader__, (leader.address,), limit=50))
+    assert "sent by" in str(sim.why(leader.address, type(leader.program).__leader__, (leader.address,), limit=50, unfold=True))
 
 
 def goes_on_without_its_leader(sim: Simulation) -> Any:
