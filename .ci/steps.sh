@@ -25,7 +25,7 @@ share_of_tests() { # TITLE COMMAND…
     shift
     printf '\n== %s\n' "$title"
     tests_begun=$((tests_begun + 1))
-    BLOOMPY_SHARE=$share "$@" | tee "$logs-tests-$tests_begun.log" || failed_steps+=("$title")
+    SHARE_OF_TESTS=$share "$@" | tee "$logs-tests-$tests_begun.log" || failed_steps+=("$title")
     print_times "until here"
 }
 

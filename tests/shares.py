@@ -13,7 +13,7 @@ import pytest
 
 from tests.scheduling import saved_times_s, unit_of
 
-SHARE = "BLOOMPY_SHARE"
+SHARE = "SHARE_OF_TESTS"
 """`.ci/run` checks K/N, and puts it into this variable. It is not an option, because CI must not change the README's command."""
 
 

@@ -25,7 +25,7 @@ def run_steps(folder, steps, *arguments):
 def test_the_shares_together_run_each_test_and_check_once(tmp_path, monkeypatch):
     monkeypatch.setenv("PYTHONPATH", str(ROOT))
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
-    folder = project(tmp_path, "def test_children_have_no_share(): assert 'BLOOMPY_SHARE' not in os.environ")
+    folder = project(tmp_path, "def test_children_have_no_share(): assert 'SHARE_OF_TESTS' not in os.environ")
     for number in range(12):
         (folder / f"test_{number}.py").write_text(f"{HEADER}def test_it(): note({number})")
     steps = f"""
