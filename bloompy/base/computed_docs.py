@@ -24,7 +24,7 @@ class ComputedDoc:
 
 def compute_doc_of(cls: type, compute: Callable[[Any, Any], str | None]) -> None:
     """Let `compute(instance, cls)` give the docstring of a class and its instances. For the class itself, `instance` is None."""
-    cls.__doc__ = ComputedDoc(written_doc(cls), compute)  # type: ignore[assignment]
+    cls.__doc__ = ComputedDoc(written_doc(cls), compute)  # type: ignore[assignment]  # Python also accepts a descriptor here.
 
 
 def inherit_computed_doc(cls: type, base: type) -> None:

@@ -44,7 +44,7 @@ def exercise(check: Callable[_Arguments, object]) -> Callable[_Arguments, Result
     def judge(*args: _Arguments.args, **kwargs: _Arguments.kwargs) -> Result:
         try:
             check(*args, **kwargs)
-        except Exception as error:
+        except Exception as error:  # The reader's code may raise anything, and "Run all" must go on.
             return Result(is_solved=False, report=_report(error))
         return Result(is_solved=True)
 

@@ -27,4 +27,5 @@ def test_the_printed_call_has_the_arguments_of_the_test(decorator, monkeypatch):
     with pytest.raises(BloomError) as caught:
         test(Shelf, name="tea")
     [call] = re.findall(r"bloompy\.testing\.replay\(.*\)", "\n".join(caught.value.__notes__))
+    # A user pastes the printed call into Python.
     assert eval(call, {"bloompy": bloompy, "stays_empty": test, "Shelf": Shelf}).failed

@@ -228,6 +228,7 @@ class _TimeFlow:
             case nodes.Python(template, operands) if _ARITHMETIC.fullmatch(template) and not _is_call(value):
                 known = {f"_{position}": self._constant(operand, rule) for position, operand in enumerate(operands)}
                 try:
+                    # The template is from the program's own rule, and calls nothing.
                     return None if any(operand is None for operand in known.values()) else eval(template, known)
                 except Exception:  # The rule reports this error itself, if it ever gets so far.
                     return None
