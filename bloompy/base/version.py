@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-__version__ = "0.5.0.dev4"
+__version__ = "0.5.0"
 
 
 def version() -> str:
