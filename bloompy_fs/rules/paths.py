@@ -16,7 +16,7 @@ import attrs
 
 from bloompy import Bloom, row, rule, table
 from bloompy.analysis.dependencies import references
-from bloompy.base.source_span import UNKNOWN
+from bloompy.base.source_span import Span
 from bloompy.declarations import CollectionHost, Scratch
 from bloompy.errors import UsageError
 from bloompy.ir.nodes import Program
@@ -47,7 +47,7 @@ class Paths(Bloom):
     # should have, and `time` is when it was created.
     inode = table("parent: int, name: str -> fid: int, is_dir: bool, replication: int, time: float", durable=True, packed=True)
     # This full path leads to the inode `fid`.
-    fqpath = _OptionalView("scratch", parse_schema("path -> fid, is_dir", dict[str, Any]().__getitem__), UNKNOWN)
+    fqpath = _OptionalView("scratch", parse_schema("path -> fid, is_dir", dict[str, Any]().__getitem__), Span.of_caller(0))
 
     @rule
     def paths(self) -> None:
@@ -63,7 +63,10 @@ def _paths_if_read(cls: type[Bloom], program: Program) -> Program:
     other_statements = (statement for statement in statements if statement.head != NAME)
     if any(reference.collection == NAME for statement in other_statements for reference in references(statement, {})):
         return program
-    return attrs.evolve(program, rules=tuple(statement for statement in program.rules if statement.head != NAME))
+    rules = tuple(statement for statement in program.rules if statement.head != NAME)
+    # `bloompy check` must not take the view without rules for a mistake.
+    collections = (attrs.evolve(collection, optional=True) if collection.name == NAME else collection for collection in program.collections)
+    return attrs.evolve(program, collections=tuple(collections), rules=rules)
 
 
 class PathsWhenAsked(Paths, stages=[classmethod(_paths_if_read)]):

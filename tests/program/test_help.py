@@ -38,7 +38,7 @@ def test_help_of_a_collection_has_its_columns_and_its_comment(name):
 
 def test_our_collections_and_their_classes_have_their_own_help():
     assert "The committed size of a file" in help_text(NameNode.fsize)
-    assert "A row is (path -> fid, is_dir)" in help_text(NameNode.fqpath)
+    assert "A row is (path -> fid, is_dir): This full path" in help_text(NameNode.fqpath)
     assert "Rows that persist until they are deleted" in help_text(type(Shop.stock))
 
 
