@@ -14,7 +14,7 @@ import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from types import FunctionType
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple, TypeAlias, get_origin
 
 from bloompy.analysis.dependencies import expressions
 from bloompy.base.our_packages import OUR_PACKAGES
@@ -108,12 +108,17 @@ class _Origins(NamedTuple):
     has_input: bool = False
 
 
+_NO_ORIGINS = _Origins()
+
 _Columns: TypeAlias = defaultdict[tuple[str, int], _Origins]
 """The origins of each column, by collection and position. All nodes share them, because a deadline may come in a message."""
 
 
 def _merged(origins: Iterable[_Origins]) -> _Origins:
-    numbers, steps_s, have_clock, have_input = zip(_Origins(), *origins, strict=True)
+    distinct = set(origins) - {_NO_ORIGINS}
+    if len(distinct) <= 1:  # Most values have nothing to merge.
+        return next(iter(distinct), _NO_ORIGINS)
+    numbers, steps_s, have_clock, have_input = zip(*distinct, strict=True)
     return _Origins(frozenset().union(*numbers), frozenset().union(*steps_s), any(have_clock), any(have_input))
 
 
@@ -123,10 +128,16 @@ class _TimeFlow:
     def __init__(self, program: nodes.Program, environment: Environment, columns: _Columns, heads: set[str]) -> None:
         self._program = program
         self._environment = environment
-        self._rules = [rule for rule in program.rules if rule.kind != "invariant"]
+        self._rules = [(rule, *_clauses_and_tests(rule)) for rule in program.rules if rule.kind != "invariant"]
         self._columns = columns
         self.paces_s: defaultdict[str, frozenset[float]] = defaultdict(frozenset)  # How often time puts a row into each collection.
         self._variables: dict[str, _Origins] = {}  # Those of the rule that is being read.
+        self._tuples = {  # The columns that are declared as tuples.
+            (collection.name, position)
+            for collection in program.collections
+            for position, column in enumerate(collection.schema.columns)
+            if (get_origin(column.type) or column.type) is tuple
+        }
         for collection in program.collections:
             name = collection.name
             self.paces_s[name] = _numbers_in([collection.period])
@@ -139,15 +150,11 @@ class _TimeFlow:
 
     def follow_rules(self) -> set[float]:
         """Follow each rule once, and return the timeouts that are known so far."""
-        return {length_s for rule in self._rules for length_s in self._follow(rule)}
+        return {length_s for rule, clauses, tests in self._rules for length_s in self._follow(rule, clauses, tests)}
 
-    def _follow(self, rule: nodes.Rule) -> set[float]:
+    def _follow(self, rule: nodes.Rule, clauses: list[nodes.Clause], tests: list[nodes.Expression]) -> set[float]:
         """Pass on what a rule reads to the columns that it fills. Return the timeouts in its conditions."""
-        inner = list(expressions(rule.query))
-        clauses = [*rule.query.body, *(clause for node in inner if isinstance(node, nodes.Exists) for clause in node.body)]
         self._bind(clauses, rule)
-        tests = [clause.test for clause in clauses if isinstance(clause, nodes.Condition) and _is_call(clause.test)]
-        tests += [node for node in inner if isinstance(node, nodes.Python) and _COMPARISON.search(node.template)]
         waits_s: set[float] = set()
         counted_s: set[float] = set()
         for test in tests:
@@ -179,7 +186,9 @@ class _TimeFlow:
                 origins += [_Origins(steps_s=self.paces_s[name]) for name in scanned if self._has_time_column(name)]
             elif not origins[-1].has_clock:
                 origins += [_Origins(steps_s=frozenset(pace_s / step for pace_s in paces_s)) for step in self._steps(value, rule)]
-            self._columns[rule.head, position] = _merged(origins)
+            merged = _merged(origins)
+            # A log has terms, which a timer drives. Yet a condition on the log, such as a limit of its length, is no timeout.
+            self._columns[rule.head, position] = merged._replace(steps_s=frozenset()) if (rule.head, position) in self._tuples else merged
 
     def _steps(self, value: nodes.Expression, rule: nodes.Rule) -> Iterator[float]:
         """Yield the constants that an expression adds or subtracts."""
@@ -208,10 +217,10 @@ class _TimeFlow:
             case nodes.Field(row, _, position):
                 return self._columns[row.collection, position]
             case nodes.Variable(name):
-                return self._variables.get(name, _Origins())
+                return self._variables.get(name, _NO_ORIGINS)
             case nodes.Python() | nodes.Aggregate():
                 return _merged(self._origins(part, rule) for part in parts(value))
-        return _Origins()
+        return _NO_ORIGINS
 
     def _constant(self, value: nodes.Expression, rule: nodes.Rule) -> object:
         """Return the value of an expression such as `3 * self.period`, or None if it depends on rows or calls a function."""
@@ -245,6 +254,15 @@ class _TimeFlow:
         if isinstance(constant, dict):
             return constant.values()
         return constant if isinstance(constant, tuple | list) else [constant]
+
+
+def _clauses_and_tests(rule: nodes.Rule) -> tuple[list[nodes.Clause], list[nodes.Expression]]:
+    """Return the clauses of a rule and of its subqueries, and the expressions that may compare two values."""
+    inner = list(expressions(rule.query))
+    clauses = [*rule.query.body, *(clause for node in inner if isinstance(node, nodes.Exists) for clause in node.body)]
+    tests = [clause.test for clause in clauses if isinstance(clause, nodes.Condition) and _is_call(clause.test)]
+    tests += [node for node in inner if isinstance(node, nodes.Python) and _COMPARISON.search(node.template)]
+    return clauses, tests
 
 
 def _is_call(value: nodes.Expression) -> bool:

@@ -10,6 +10,7 @@ from bloompy.search.nemesis.timeout_lengths import timeouts_s
 from bloompy.search.running import replay
 from bloompy.sim import Faults, Simulation
 from bloompy.testing import random_faults
+from tests.bugs.consensus import snapshot_anchor
 from tests.search.nemesis.impatient_programs import TIMEOUTS_S, Caller, Lock, Payments, Voter, WithAge, WithTimers
 
 PROGRAMS = [Payments, *TIMEOUTS_S]
@@ -46,6 +47,12 @@ def test_a_timeout_is_found_however_it_is_written_and_also_at_a_node_that_is_dow
     sim = Simulation()
     sim.add(program, "p", store=True).crash()
     assert max(timeouts_s(sim.hosts.values())) == TIMEOUTS_S.get(program, 0.5)
+
+
+def test_a_limit_of_a_log_with_terms_is_no_timeout():
+    sim = Simulation()
+    sim.add(snapshot_anchor.Repaired, "a", store=True)
+    assert max(timeouts_s(sim.hosts.values())) == 1  # An election begins after 0.5 to 1 s.
 
 
 @pytest.mark.slow
