@@ -10,6 +10,7 @@ from typing import Any, cast
 from bloompy.base.human_readable_text import did_you_mean
 from bloompy.base.signatures import signature_of
 from bloompy.errors import UsageError
+from bloompy.program.class_cache import cached_per_class
 from bloompy.runtime.ticks.batch_option import Batching, check_batching, is_batching
 
 
@@ -69,6 +70,13 @@ def take_batching(program: Callable[..., object], parameters: dict[str, Any]) ->
     return batch
 
 
+def _has_main_argument(program: Callable[..., object]) -> bool:
+    return "main" in signature_of(program).parameters
+
+
+_class_has_main_argument = cached_per_class(_has_main_argument)
+
+
 def take_main(program: Callable[..., object], parameters: dict[str, Any]) -> Callable[[Any], Any] | None:
     """Remove `main` from the keyword arguments of `sim.add`, and return it. Return None if it is missing, or is meant for the program.
 
@@ -78,9 +86,9 @@ def take_main(program: Callable[..., object], parameters: dict[str, Any]) -> Cal
     if "main" not in parameters:
         return None
     main = parameters["main"]
-    arguments = signature_of(program).parameters
     program_ir = getattr(program, "program_ir", None)
-    if "main" in arguments or (program_ir is not None and "main" in program_ir.parameters):
+    has_main_argument = _class_has_main_argument if isinstance(program, type) and program_ir is not None else _has_main_argument
+    if has_main_argument(program) or (program_ir is not None and "main" in program_ir.parameters):
         return None
     if iscoroutine(main):
         main.close()  # Otherwise Python warns that nobody has awaited it.

@@ -25,6 +25,7 @@ Leaks: TypeAlias = frozenset[str]
 
 _NO_LEAKS: Leaks = frozenset()
 _KEEPING_ORDER = frozenset({"list", "tuple", "iter", "next", "enumerate", "zip", "map", "filter", "islice", "join", "str", "repr"})
+_WITHOUT_SET_OR_COLUMNS = frozenset({tuple, list, int, float, str, bytes, bool, type(None)})
 _MAX_KNOWN = 1024
 _KNOWN: dict[int, tuple[CodeType, Leaks | None]] = {}
 """The results of `order_leaks` by the id of the code, because hashing code is slow. Holding the code keeps its id unique."""
@@ -42,6 +43,8 @@ def order_leaks(code: CodeType) -> Leaks | None:
 
 def call_and_warn(function: Any, leaks: Leaks, /, *arguments: Any, **options: Any) -> Any:
     """Call a function. First give a RuntimeWarning if one of the parameters in `leaks` gets a set with several members."""
+    if not options and _WITHOUT_SET_OR_COLUMNS.issuperset(map(type, arguments)):  # This is the usual case, and only saves time.
+        return function(*arguments)
     code = function.__code__
     first = 1 if type(function) is MethodType else 0
     given = dict(zip(code.co_varnames[first : code.co_argcount], arguments, strict=False), **options)

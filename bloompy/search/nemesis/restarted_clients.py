@@ -211,6 +211,8 @@ class RestartedClients:
 
     def on_send(self, frame: SimFrame, link: Link) -> bool:
         """Keep a frame of a client, and let old frames echo if it is a request. Return whether we have given this frame a fault."""
+        if not self._clients:
+            return False
         sender = self._sending_client(frame)
         receiver = self._clients.get(frame.destination)
         if (sender is None and receiver is None) or frame.envelope is not None:

@@ -182,7 +182,8 @@ class TickSignatureReader:
         before = self._counts
         if self._tally is not None:
             self._counts = self._tally.committed
-        return self.signatures.signature_of(batch, tuple(grown_rules(before, self._counts)), start, self._is_server)
+        fired = () if before == self._counts else tuple(grown_rules(before, self._counts))  # Many ticks fire no rule.
+        return self.signatures.signature_of(batch, fired, start, self._is_server)
 
 
 def _is_user_statement(rule: Rule, program: Program) -> bool:

@@ -12,6 +12,7 @@ import threading
 import time
 from collections.abc import Callable
 from functools import partial, update_wrapper
+from operator import is_
 from pkgutil import resolve_name
 from types import ModuleType
 from typing import Any
@@ -90,6 +91,9 @@ class _ReplacedNames:
 
     def _exchange(self, old: Namespace, new: Namespace) -> None:
         namespace = self._namespace
+        if all(map(is_, map(namespace.get, old), old.values())):  # This is the usual case, and only saves time.
+            namespace.update(new)
+            return
         for name, function in old.items():
             if namespace.get(name) is function:
                 namespace[name] = new[name]
