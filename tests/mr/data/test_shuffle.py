@@ -144,7 +144,7 @@ SCALARS: list[Any] = [
 VALUES: list[Any] = [
     *SCALARS, math.nan, Decimal("NaN"), Decimal("sNaN12"), bytearray(b"ab"), [], {}, set(), (), Bag(a=1), UserDict(a=1),
     np.int64(-5), np.longlong(3), np.uint8(200), np.float32(0.1), np.float64(1 / 3), np.bool_(True), np.complex64(1 - 2j), np.str_("ü"), np.str_(""),
-    np.bytes_(b"x"), np.datetime64("2026-12-20T01:02:03.000000004"), np.datetime64("NaT"), np.timedelta64(3, "h"), np.longdouble(1) / 3,
+    np.bytes_(b"x"), np.datetime64("2026-12-20T01:02:03.000000004"), np.datetime64("NaT", "s"), np.timedelta64(3, "h"), np.longdouble(1) / 3,
     np.arange(6.0).reshape(2, 3).T, np.array(3), np.array(["a", "bc"]), np.array([], ">i4"), np.array([True, False]),
 ]  # fmt: skip
 
@@ -266,7 +266,7 @@ def test_what_is_not_a_number_is_one_key_after_all_numbers(tmp_path: Path, in_me
     def nan() -> float:
         return float("nan")
 
-    kinds: list[Callable[[], Any]] = [nan, lambda: Decimal("NaN"), lambda: (1, nan()), lambda: ((nan(),), "x"), lambda: np.float64("nan"), lambda: np.datetime64("NaT")]
+    kinds: list[Callable[[], Any]] = [nan, lambda: Decimal("NaN"), lambda: (1, nan()), lambda: ((nan(),), "x"), lambda: np.float64("nan"), lambda: np.datetime64("NaT", "s")]
     keys = [*map(float, range(50)), "text", (1, 2.5), (1, "x")]
     pairs = [(key, "a key") for key in keys] * 3 + [(kind(), number) for _ in range(3) for number, kind in enumerate(kinds)]
     random.Random(1).shuffle(pairs)
