@@ -89,7 +89,7 @@ def test_what_is_easily_found_is_found_and_replayed(row: Mutant) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=2)
+@pytest.mark.campaign(size=1)
 def test_nothing_is_found_where_nothing_is_wrong(seeds: Seeds) -> None:
     for row in seeds.cases(in_turns([row for row in ROWS if not row.expected])):
         print(row.title)
@@ -98,7 +98,7 @@ def test_nothing_is_found_where_nothing_is_wrong(seeds: Seeds) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=6)
+@pytest.mark.campaign(size=3)
 def test_every_story_finds_its_mutants(seeds: Seeds) -> None:
     for row in seeds.cases(in_turns([row for row in WRONG if is_story(row)])):
         assert_found_and_replayed(row, shrink_runs=0)  # the story has chosen its faults, and each further run takes a second

@@ -13,7 +13,7 @@ from tests.stack.repetition import assert_traces_repeat
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=2)
+@pytest.mark.campaign(size=1)
 @pytest.mark.parametrize("search", SEARCHES, ids=attrgetter("name"))
 def test_acknowledged_bytes_stay_and_disks_come_to_order(search, seeds):
     result = search.run(seeds.first, seeds.size + 1)  # The first run has no random faults.

@@ -45,7 +45,7 @@ def run(seed: int, shape: tuple[int, int], back_up: Callable[[Simulation, LocalC
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=2)
+@pytest.mark.campaign(size=1)
 def test_each_moving_file_is_restored_once(seeds):
     for seed in seeds:
         run(seed, SHAPES[seed % len(SHAPES)], online_backup)

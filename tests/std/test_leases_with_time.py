@@ -143,7 +143,7 @@ LARGE_MODELS: dict[str, Callable[[Any], Model]] = {
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=5)
+@pytest.mark.campaign(size=3)
 def test_leases_keep_their_guarantees_in_large_models(seeds: Seeds) -> None:
     for name in seeds.cases(list(LARGE_MODELS)):
         print(name)

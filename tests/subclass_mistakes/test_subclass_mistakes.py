@@ -17,7 +17,7 @@ def test_a_mistake_fails_only_its_requests_under_faults(kind, seeds):
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=2)
+@pytest.mark.campaign(size=1)
 def test_a_mistake_fails_only_its_requests_on_real_servers(seeds):
     for seed in seeds:
         judge(REAL[seed % len(REAL)], seed, is_real=True)

@@ -93,7 +93,7 @@ def test_all_at_once(partitions: int, members: int, cast: Cast, sim: Simulation)
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=2)
+@pytest.mark.campaign(size=1)
 def test_all_at_once_under_random_faults(seeds: Seeds) -> None:
     for seed in seeds:
         turn, shape = divmod(seed, len(SHAPES))

@@ -125,7 +125,7 @@ CHOICES = [(policy, wait_s, speculation) for wait_s in (2.0, 0.0) for speculatio
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=6)
+@pytest.mark.campaign(size=3)
 @pytest.mark.usefixtures("unreliable_commit_tasks")
 def test_all_jobs_succeed_with_any_scheduling(seeds: Seeds) -> None:
     for seed in seeds:

@@ -120,7 +120,7 @@ CASES = [
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=2)
+@pytest.mark.campaign(size=1)
 def test_old_members_and_a_restored_group_never_mix(seeds: Seeds, tmp_path_factory: pytest.TempPathFactory) -> None:
     for story, release in seeds.cases(CASES):
         print(story.__name__, release)

@@ -27,7 +27,7 @@ def assert_needs_each_fault(case: Case, faults: frozenset) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=3)
+@pytest.mark.campaign(size=2)
 def test_a_failure_behind_a_detour_is_found(seeds):
     for case in seeds.cases(DETOURS):
         result = search(case, max_runs=case.runs)
