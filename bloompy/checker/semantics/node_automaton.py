@@ -196,10 +196,6 @@ class NodeAutomaton:
         """
         return (frozenset(inbox), left) if self.has_ordered_links else None
 
-    def is_first_start(self, outcome: TickTransition | None) -> bool:
-        """Return whether a tick is the first of the node's life. A restart can have an equal result, so this compares identities."""
-        return any(outcome is first for firsts in self.local_states[self.unstarted].transitions.values() for first in firsts)
-
     # -- steps without a tick
 
     def crashed(self, local: LocalState) -> int:
