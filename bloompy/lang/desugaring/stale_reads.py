@@ -52,7 +52,7 @@ def warn_of_stale_reads(names: MethodNames, line: Line, changes: Sequence[Change
     for table, change in stale.items():
         place = line_text(change.span, file)
         message = f"self.{table} still has its old rows here, because the {change.operator} in {place} waits for the next tick"
-        hint = "if you mean the old rows, move this line above that one to end this warning; otherwise name the new value above it"
+        hint = "name the value that you mean, the old or the new one, above that line, and use the name here"
         if calls_of(change.span) != calls_of(names.statement_span(line.statement)):
             hint = "a call does not change that: read the old rows before the change, or name the new value and pass it as an argument"
         warn_at(names, line.statement, message, hint)
