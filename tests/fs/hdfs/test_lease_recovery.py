@@ -6,6 +6,7 @@ import subprocess
 import time
 import urllib.request
 from collections.abc import Iterator
+from contextlib import suppress
 from itertools import count
 from pathlib import Path
 from typing import Any
@@ -17,6 +18,7 @@ from bloompy.tools.serving.launchers import wait_for
 from bloompy_fs import ChunkLost, Client, NameNode
 from bloompy_fs.cluster import QUICK, LocalCluster
 from bloompy_fs.commands.supervisor import HEARTBEAT_S, LOOPBACK, ServedDirectory
+from bloompy_fs.dataport.packets import ERROR, SUCCESS
 from bloompy_fs.errors import FsTimeout
 from tests.fs.hdfs import hadoop
 from tests.fs.hdfs.datanode_client import APPEND
@@ -136,6 +138,8 @@ def test_each_way_of_recovery_keeps_the_flushes_and_stops_the_writer(way: str, s
         fs.append(b"", "/log")
     else:
         wait_for(lambda: "exception" not in call(served, "append", src="/log", client="another"), "the soft limit")
+    with suppress(ConnectionError):  # If the second DataNode ends its connection first, the first one reports that.
+        assert log.transfer.acks() == [[SUCCESS, ERROR]]
     with pytest.raises(ConnectionError):  # the DataNode has ended the connection, without waiting for a further packet
         log.transfer.acks()
     assert call(served, "updateBlockForPipeline", block=log.located["block"], client="writer")["exception"].endswith(".LeaseExpiredException")
