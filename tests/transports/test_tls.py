@@ -151,6 +151,7 @@ async def test_a_secret_is_still_checked_if_both_are_given(server_tls, ann_tls):
 @asynccontextmanager
 async def relay(target, seen, piece_bytes):
     """An address that passes bytes on to another in small pieces, and notes them."""
+    writers = []
 
     async def copy(reader, writer):
         while data := await reader.read(piece_bytes):
@@ -161,11 +162,14 @@ async def relay(target, seen, piece_bytes):
 
     async def serve(reader, writer):
         far_reader, far_writer = await asyncio.open_connection(*split_address(target))
+        writers.extend([writer, far_writer])
         await asyncio.gather(copy(reader, far_writer), copy(far_reader, writer), return_exceptions=True)
 
     server = await asyncio.start_server(serve, "127.0.0.1", 0)
     yield f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
     server.close()
+    for writer in writers:
+        writer.close()
 
 
 @pytest.mark.parametrize("piece_bytes", [7, 65_536])
