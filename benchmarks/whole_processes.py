@@ -43,9 +43,9 @@ class Work(NamedTuple):
 WORKS = [
     Work("a tiny program", "tiny", 1.25),
     Work("a small model", "explore_records 4", 1.15),
-    Work("a Raft with a log", "user_campaigns 60 tests.bugs.consensus.snapshot_anchor", 1.35),
-    Work("a protocol with retries", "user_campaigns 200 retried_calls", 1.15),
-    Work("small protocols", "user_campaigns 30 " + " ".join(f"tests.bugs.{name}" for name in _SMALL_PROTOCOLS), 1.15),
+    Work("a Raft with a log", "user_campaigns 60 tests.bugs.consensus.snapshot_anchor", 1.18),
+    Work("a protocol with retries", "user_campaigns 200 retried_calls", 1.05),
+    Work("small protocols", "user_campaigns 30 " + " ".join(f"tests.bugs.{name}" for name in _SMALL_PROTOCOLS), 1.14),
     Work("the README's test after an edit", _README_TEST, 1.44),
     Work("the README's test for the first time", _README_TEST, 2.19, has_caches=False),
 ]
