@@ -95,9 +95,15 @@ def _partition_text(fault: Decision, sim: SimulationCore) -> str:
 
 
 def _outage_text(fault: Decision, sim: SimulationCore) -> str:
-    """Describe a crash or a disk error with the real restart of its node."""
+    """Describe a crash or a disk error with the real last tick and the real restart of its node."""
     node = fault.at[0]
-    later = sim.trace.events[sim.notes.outages[fault.at] :]
+    position = sim.notes.outages[fault.at]
+    later = sim.trace.events[position:]
+    if fault.kind == "crash" and fault.at[1] == "tick":
+        # One event can run several ticks. A crash that is planned after any of them strikes after the last.
+        # The trace leaves out the ticks of single replicas, so their crashes keep the planned number.
+        shown_ticks = sum((event.kind, event.node) == ("tick", node) for event in sim.trace.events[:position])
+        fault = evolve(fault, at=(node, "tick", max(int(fault.at[2]), shown_ticks)))
     # If the trace shows replicas as one node, only the text of an event names the replica.
     restart = next((event for event in later if (event.kind, event.node) == ("restart", node) or event.text == f"{node} restarts"), None)
     down_s, endless = (fault.value[0], [None, fault.value[1]]) if fault.kind == "crash" else (fault.value[1], [fault.value[0], None])

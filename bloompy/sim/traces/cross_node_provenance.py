@@ -485,9 +485,19 @@ class CrossNodeProvenance(ABC):
         unsent = list(self._describe_unsent(channel, prover.node, known, now))
         if unsent:
             return unsent[:_MAX_MESSAGES_SHOWN], []
-        # A message of a node to itself has no frame.
-        own = [number for number, _ in self._ticks_that_sent(run, channel, prover.node, known) if number <= tick]
-        return [f"{prover.node} sent it to itself in tick {own[-1]}" if own else self.NOT_SENT], list(self._possible_senders(channel, now))
+        own = list(self._describe_own_messages(run, channel, known, tick))
+        return [own[-1] if own else self.NOT_SENT], list(self._possible_senders(channel, now))
+
+    def _describe_own_messages(self, asked: TracedIncarnation, channel: str, known: Mapping[int, Any], tick: int) -> Iterator[str]:
+        """Describe the matching messages that a node sent to itself up to a tick of `asked`, oldest first. They have no frames."""
+        for run in self.incarnations.values():
+            if run.node != asked.node or run.incarnation > asked.incarnation:
+                continue
+            for number, _ in self._ticks_that_sent(run, channel, run.node, known):
+                if run is not asked:
+                    yield f"{run.node} sent it to itself in tick {number} of incarnation {run.incarnation}"
+                elif number <= tick:
+                    yield f"{run.node} sent it to itself in tick {number}"
 
     def _rows_for(self, node: str, frame: TracedFrame, channel: str, known: Mapping[int, Any]) -> Iterator[PlainRow]:
         """Yield the messages of a frame that match `known`, if the frame went to this node or to another member of its group."""

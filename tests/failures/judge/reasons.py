@@ -207,9 +207,11 @@ def never_sent(record, above):
     return not any(event.no < above.ticks[-1].no for event in senders)
 
 
-@REASONS(rf"({NODE}) sent it to itself in tick (\d+)")
-def sent_to_itself(record, above, node, step):
-    return node == above.node and any(_derives_message(record, tick, above) for tick in record.numbered(node, step))
+@REASONS(rf"({NODE}) sent it to itself in tick (\d+)(?: of incarnation (\d+))?")
+def sent_to_itself(record, above, node, step, incarnation):
+    incarnations = {int(incarnation)} if incarnation else {tick.incarnation for tick in above.ticks}
+    ticks = [tick for tick in record.numbered(node, step) if tick.incarnation in incarnations]
+    return node == above.node and any(_derives_message(record, tick, above) for tick in ticks)
 
 
 @REASONS(rf"tick (\d+) of ({NODE}) produced it at ({TIME}), but \2 went down before sending it, at ({TIME})")

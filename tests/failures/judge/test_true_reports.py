@@ -91,6 +91,15 @@ def test_a_fault_is_described_as_it_has_happened(faults, phrase):
     assert "(lost)" not in text
 
 
+@pytest.mark.parametrize("test", [programs.message_for_another_node, programs.one_message_in_a_tick, programs.message_to_itself])
+def test_a_report_is_true_whichever_tick_a_crash_follows(test):
+    for node in run_once(test).sim.members.values():
+        for tick in range(1, node.tick_count + 1):
+            crash = Decision("crash", (node.address, "tick", tick), [0.01, "crash"])
+            _, text, objections = judged_run(test, Plan(schedule=Schedule((crash,))))
+            assert objections == [], text
+
+
 @pytest.mark.slow
 @pytest.mark.campaign(size=1)
 def test_a_cluster_has_a_report_and_a_page_whatever_hits_the_requests_of_its_client(seeds, tmp_path):
