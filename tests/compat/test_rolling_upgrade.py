@@ -28,7 +28,7 @@ from bloompy.stores.members.address_change import load_tables
 from bloompy.tools.serving.launchers import free_addresses, wait_for
 from bloompy.transports.addresses import split_address
 from bloompy_fs import Client as Files
-from bloompy_fs.common.log_entry_compatibility import FEATURES, PIPELINES
+from bloompy_fs.common.log_entry_compatibility import FEATURES
 from bloompy_fs.replicated import ReplicatedNameNode
 from bloompy_paxos import Client as Keys
 from bloompy_paxos.commands import leader_of
@@ -285,7 +285,7 @@ def check_upgrade_of_a_file_system(servers, old, first):
         if version_of(old) == "0.1.0":
             # There is no way back: the others refuse the earlier version, and say why.
             servers.restart(members[0], old)
-            refusal = f"the replica at {members[0]} has bloompy 0.1.0, and does not understand {PIPELINES}, "
+            refusal = f"the replica at {members[0]} has bloompy 0.1.0, and does not understand {', '.join(sorted(FEATURES))}, "
             refusal += f"which its group uses with bloompy {version()}"
             wait_for(lambda: any(refusal in servers.log_of(address).read_text() for address in members[1:]), "a refusal", PATIENCE_S)
             files.mkdir("/without-it")
