@@ -24,6 +24,7 @@ from bloompy.base.os_compat import thread_time
 from bloompy.engine.machine import Machine
 from bloompy.engine.rows.packed_pages import PackedPages
 from bloompy.recording.block_format import MAGIC, BlockKind, encode_block
+from bloompy.recording.clock_offset import ClockOffset
 from bloompy.recording.event_tuple_format import TAG, TICK, TIMES_ONLY_LENGTH, Note, without_rows
 from bloompy.recording.file_ring import OPEN_SHARE, FileRing, NoRoom
 from bloompy.recording.header import RecordingHeader
@@ -81,6 +82,7 @@ class RecordingWriter:
         self._header = redactor.header(header) if redactor else header
         self._ring = ring
         self._share = share
+        self._clock_offset = ClockOffset(time.time, time.monotonic)
         self._tables = [collection.name for collection in machine.program.collections if collection.kind == "table"]
         self.given: set[str] = set()
         self.gaps: deque[tuple[float, float | None, str]] = deque(maxlen=20)
@@ -297,7 +299,7 @@ class RecordingWriter:
         """Write the buffered notes, close the current file, and prepare the header of the next file."""
         self.write()
         self._block_since = min(self._block_since, since)
-        offset_s = time.time() - time.monotonic()
+        offset_s = self._clock_offset.current_s()
         self._set_left_out(left_out, since + offset_s)
         self._pieces = None
         self._checkpoint_bytes = 0
