@@ -24,8 +24,8 @@ def test_an_idiom_gets_its_verdict(heading):
 
 
 @pytest.mark.parametrize("heading", [heading for heading in IDIOMS if heading.endswith("-> same")])
-# No two t-strings are equal. So the evaluator cannot find an old one in a view, and concludes that a name has changed.
-@pytest.mark.filterwarnings("ignore:names that the rules use changed")
+# No two t-strings are equal. So the evaluator cannot find an old one in a view, and explanations warn of that.
+@pytest.mark.filterwarnings("ignore:.* a view holds a value that equals only itself")
 def test_an_idiom_is_printed_and_explained_and_both_evaluators_agree(heading):
     cls, _ = compiled(program_of(IDIOMS[heading]))
     for compiled_rule in written(cls.program_ir):

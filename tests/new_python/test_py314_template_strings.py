@@ -82,6 +82,16 @@ def test_an_explanation_shows_a_t_string_as_one():
     assert "Interpolation" not in explanation
 
 
+def test_an_explanation_does_not_blame_only_names_for_a_view_of_t_strings():
+    program = Texts(provenance=True)
+    program.given.insert((1, 2), (3, 6))
+    program.tick()
+    program.given.delete((1, 2))
+    program.tick()
+    with pytest.warns(UserWarning, match="or a view holds a value that equals only itself, such as a t-string"):
+        assert "given(k=3, v=6)" in str(program.why("large", (3,)))
+
+
 class Counts(Flow):
     given = files("given.csv", "x: int")
     result = interface.output("values -> count")

@@ -87,6 +87,11 @@ class BatchRecorder:
         """The ticks in which the evaluator detected a change to a global name that the rules use."""
         return self._evaluator.name_change_ticks if isinstance(self._evaluator, IncrementalEvaluator) else ()
 
+    @property
+    def missed_old_rows(self) -> bool:
+        """Whether the evaluator has failed to find an old row in a view. It takes that for a changed name, which is only a guess."""
+        return isinstance(self._evaluator, IncrementalEvaluator) and self._evaluator.stale_view_retries > 0
+
     def pending(self) -> bool:
         """Return whether the last tick's pending changes (`<+`, `<-`, `<+-`) would change anything in the next tick."""
         return self._evaluator.pending()

@@ -135,7 +135,11 @@ def prover_of(machine: Machine) -> Prover:
         recorder.world = SingleNodeWorld(replay, machine.me)
     if recorder.name_change_ticks:
         problem = f"names that the rules use changed in tick {recorder.name_change_ticks[-1]}"
-        warnings.warn(f"{problem}: earlier ticks are explained as if these names had always had their present values", stacklevel=3)
+        effect = "earlier ticks are explained as if these names had always had their present values"
+        if recorder.missed_old_rows:
+            problem += ", or a view holds a value that equals only itself, such as a t-string"
+            effect = f"if names changed, {effect}"
+        warnings.warn(f"{problem}: {effect}", stacklevel=3)
     return recorder.world.only
 
 
