@@ -14,6 +14,8 @@ from typing import TypeVar
 
 import pytest
 
+from bloompy import __version__
+
 Kind = TypeVar("Kind")
 
 ROOT = Path(__file__).parents[2]
@@ -27,14 +29,20 @@ def upgrades_from(oldest: str, kinds: Sequence[Kind]) -> list[tuple[str, Kind]]:
 
     The oldest and the last release come first. So a campaign of size 2 tries them with the first kind, and one of size 4 with two kinds.
     """
-    first, *between, last = releases_from(oldest)
-    return [(release, kind) for releases in ([first, last], between) for kind in kinds for release in releases]
+    first, last, *others = releases_from(oldest)
+    return [(release, kind) for releases in ([first, last], others) for kind in kinds for release in releases]
 
 
 def releases_from(oldest: str) -> list[str]:
-    """Return a release and all later ones."""
+    """Return a release, then the last one, and then all others after `oldest`.
+
+    A release with today's version does not count as the last one. It has today's formats, so an upgrade from it tests little.
+    """
     releases = list(VERSIONS)
-    return releases[releases.index(oldest) :]
+    later = releases[releases.index(oldest) + 1 :]
+    last = next(release for release in reversed(later) if VERSIONS[release] != __version__)
+    later.remove(last)
+    return [oldest, last, *later]
 
 
 def sources_of(release: str, tmp_path_factory: pytest.TempPathFactory) -> Path:

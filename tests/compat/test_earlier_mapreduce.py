@@ -105,8 +105,7 @@ def test_an_earlier_jobtracker_is_refused(earlier):  # noqa: F811
 @pytest.mark.campaign(size=2)
 def test_all_kinds_of_jobs_of_the_previous_version_run(tmp_path_factory, seeds):
     """Workers load all jobs from 0.2.0 on, also flows. These name inner modules, and lack later fields."""
-    oldest, *between, last = releases_from("b20e3aaa")
-    for release in seeds.cases([oldest, last, *between]):
+    for release in seeds.cases(releases_from("b20e3aaa")):
         check_all_kinds_of_jobs(sources_of(release, tmp_path_factory), tmp_path_factory.mktemp("jobs"))
 
 
