@@ -10,6 +10,7 @@ from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager, suppress
 from typing import TypeVar
 
+from bloompy.base.exception_groups import sole_error
 from bloompy.errors import UsageError
 from bloompy.runtime.event_loop_factory import run
 from bloompy.runtime.gc_freezing import freezing_growth
@@ -66,6 +67,10 @@ def run_until_signal(server: AbstractAsyncContextManager[T], started: Callable[[
             gc.set_threshold(max(thresholds[0], _GC_THRESHOLD), *thresholds[1:])
         with freezing_growth():
             run(serve())
+    except ExceptionGroup as group:
+        # A server's task group wraps the error of a background task. A command would show that group as a traceback.
+        error = sole_error(group)
+        raise error from error.__cause__
     finally:
         gc.set_threshold(*thresholds)
         # uvloop leaves its signal handlers in place, and they would swallow Ctrl-C.

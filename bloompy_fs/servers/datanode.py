@@ -184,6 +184,7 @@ class DataNodeServer:
         self._error: BaseException | None = None  # the error that has ended the background tasks
         self.data = ""  # "host:port" of the data port, once it listens
         self.refused_by: set[str] = set()  # the NameNodes that belong to another cluster
+        self._other_cluster_id = ""  # the cluster of the NameNode that has last set `_mismatch`
 
     async def __aenter__(self) -> Self:
         self._stack = AsyncExitStack()
@@ -453,6 +454,7 @@ class DataNodeServer:
         if not ack.registration:
             # After a restore, the old NameNodes may come up before the new ones. A rejection by them must not stop this DataNode.
             if not is_restored_from(self.identity.cluster, ack.cluster):
+                self._other_cluster_id = ack.cluster
                 self._mismatch.set()
             elif ack.nn not in self.refused_by:
                 log.warning(_OTHER_RESTORE, self.identity.node, self.identity.cluster, ack.nn, ack.cluster)
@@ -475,8 +477,9 @@ class DataNodeServer:
         await anyio.sleep(_GRACE_HEARTBEATS * self._heartbeat_s)
         if not len(self.program.member):
             raise ClusterMismatch(
-                f"{self.directory} belongs to cluster {self.identity.cluster!r}, but the NameNode at {self.namenode} to another one",
-                hint="if the NameNode was restored, run `bloompy fs attach` for this directory; otherwise "
+                f"{self.directory} belongs to cluster {self.identity.cluster!r}, "
+                f"but the NameNode at {self.namenode} belongs to {self._other_cluster_id!r}",
+                hint="if the NameNode was restored, run `bloompy fs attach` for this directory, with the new id as --cluster-id; otherwise "
                 "start the NameNode with its own store (for a copy, use `bloompy fs move`), or give the DataNode another directory; "
                 "keep this one, since it may have the only copy of some files",
             )
