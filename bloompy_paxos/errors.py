@@ -54,7 +54,7 @@ class LostStore(StoreError):
 def replacing(address: str) -> str:
     """Return the instructions for replacing the replica at this address, for hints in error messages."""
     return (
-        f"replace the replica: run `bloompy group remove {address} --group ADDRESS`, start a new one with an empty directory and --join, "
+        f"replace the replica: run `bloompy group remove {address} --group ADDRESS`, start a new one with --join and a new store, "
         "and add it by `bloompy group add`; if most replicas are lost, restore a new group from a survivor"
     )
 

@@ -110,7 +110,10 @@ def restored_group_of(backup: Backup, members: Sequence[str] | Sequence[Sequence
     ordered = tuple(sorted(member for group in groups for member in group))
     founding = RestoredGroup(name, checksum, ordered, tuple(groups) if backup.partitions else ())
     if token not in (None, founding.token):
-        hint = "give all members the same --members and a copy of the same file; `backup --from` makes one file of a member's data"
+        hint = (
+            "check that the token is the one that the first restore has printed; "
+            "give all members the same --members and a copy of the same file; `backup --from` makes one file of a member's data"
+        )
         raise WrongRestore(f"the token {token} was made for another source or for other members", hint=hint)
     return founding
 

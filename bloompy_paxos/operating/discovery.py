@@ -144,7 +144,8 @@ async def _ask_all(addresses: list[str], secret: Secret, timeout_s: float) -> di
                 await asyncio.gather(*(ask(address, limit) for address in dict.fromkeys(addresses)))
         if not answers:
             troubles = "; ".join(f"{address}: {transport.trouble(address) or 'no answer'}" for address in addresses)
-            raise GroupUnavailable(f"no member of the group answers ({troubles})", hint="check the address and the secret")
+            hint = "start the members if they have stopped; otherwise check the address and the secret"
+            raise GroupUnavailable(f"no member of the group answers ({troubles})", hint=hint)
     return {address: answers[address] for address in addresses if address in answers}
 
 

@@ -58,7 +58,8 @@ class OperatorClient:
         routes = await self._first_answers(self._known)
         if not routes:
             troubles = "; ".join(f"{member}: {self.query.trouble(member) or 'no answer'}" for member in self._known)
-            raise GroupUnavailable(f"no member of the group answers ({troubles})", hint="check the address and the secret")
+            hint = "start the members if they have stopped; otherwise check the address and the secret"
+            raise GroupUnavailable(f"no member of the group answers ({troubles})", hint=hint)
         partitions = self.address.count("/") + 1
         for route in routes.values():
             if route.partitions != partitions:
