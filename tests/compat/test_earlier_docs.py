@@ -24,7 +24,7 @@ from tests.campaigns.seeds import Seeds
 from tests.compat.outcomes import changed_outcomes, missing_results
 from tests.docs.pages import ROOT, Block, Ran, blocks, matches, run_blocks
 
-RELEASES = ["3c82df5", "2ff4188", "681e0285", "b20e3aaa", "91beeea6", "50eee616", "115a4db4", "35706f1e"]
+RELEASES = ["3c82df5", "2ff4188", "681e0285", "b20e3aaa", "91beeea6", "50eee616", "115a4db4", "011567ec"]
 
 FIRST_PAGES = [
     ("3c82df5", "docs/lattices.md"),
@@ -44,7 +44,7 @@ FIRST_PAGES = [
     ("91beeea6", "docs/language.md"),
     ("50eee616", "docs/values.md"),
     ("115a4db4", "docs/library.md"),
-    ("35706f1e", "docs/lattices.md"),
+    ("011567ec", "docs/lattices.md"),
 ]
 """CI runs these pages. They are cheap, and cover all releases and all four packages."""
 
