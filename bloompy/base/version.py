@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-__version__ = "0.6.0.dev2"
+__version__ = "0.6.0"
 
 
 def version() -> str:
