@@ -7,6 +7,7 @@ from collections import Counter
 from random import Random
 
 from bloompy.errors import DeadLetter, DoubtfulTest, InvariantViolation
+from bloompy.runtime.ticks.mailbox import Mailbox
 from bloompy.sim import EvaluatorPool
 from bloompy.testing.model_checker import Counterexample, Model
 from tests.testing.model_checker.judge.following import Follower
@@ -177,6 +178,11 @@ class _Repetition:
         if action.outcome.split_choices:
             self.random.shuffle(stimuli)
             self.draws[1:] = self.random.choices(self.scenario.draws, k=10)
+        # A node's messages to itself queue up behind any backlog in its mailbox, so the model also tries them last when it splits a tick.
+        # These runs are too small to build up a backlog, so the judge arranges that order itself.
+        is_overtaken = bool(action.outcome.split_choices) and self.random.random() < 0.5
+        mailbox = sim.hosts[address].driver.mailbox
+        own_messages = Mailbox.take(mailbox, mailbox.size) if is_overtaken else {}
         while stimuli:
             # A step need not list the messages of a "fifo" link in their order.
             no = next((no for no in stimuli if no < 0 or self._offered(address, no)), stimuli[0])
@@ -186,6 +192,8 @@ class _Repetition:
             else:
                 sim.deliver(self._held(address, no), stays=copies[no] > 0 or self.scenario.network == "set")
                 copies[no] -= 1
+        for channel, rows in own_messages.items():
+            mailbox.put(channel, rows)
         sim.take_turn(address)
         # A node needs one more tick to store a dead letter.
         while not sim.has_failed and sim.has_work(address) and (self.scenario.atomic or not sim.moves[-1].is_busy):
