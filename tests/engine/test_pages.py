@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 from contextlib import suppress
+from uuid import UUID
 
 import pytest
 
@@ -148,6 +149,12 @@ def test_a_value_without_an_order_fails_the_pages_of_its_group_while_it_is_there
     assert asked(program, None, 7) == [8, 9]
     with pytest.raises(TypeError):
         asked(program, None, "7")
+
+
+def test_an_index_can_sort_uuids():
+    assert ordered_index.is_plain(UUID(int=1))
+    assert ordered_index.is_plain((1, UUID(int=1)))
+    assert not ordered_index.is_plain((UUID(int=1), frozenset()))
 
 
 def test_an_index_follows_a_changed_function(monkeypatch):

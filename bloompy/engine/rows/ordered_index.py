@@ -6,6 +6,7 @@ be compared with those of its group, the index stops ordering that group until t
 
 from __future__ import annotations
 
+import sys
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator
 from datetime import date, datetime, timedelta, timezone
@@ -14,7 +15,6 @@ from itertools import islice
 from operator import itemgetter, lt
 from types import NoneType
 from typing import Any, NamedTuple
-from uuid import UUID
 
 from bloompy.engine.rows.sorted_ranges import Side, slices_within
 from bloompy.engine.rows.tick_types import PlainRow
@@ -29,7 +29,7 @@ LEFT_OUT = object()
 """The sort value of a row that no page can contain."""
 _UNSORTABLE = object()
 
-_PLAIN_TYPES = frozenset({str, bytes, int, bool, NoneType, date, timedelta, UUID})
+_PLAIN_TYPES = frozenset({str, bytes, int, bool, NoneType, date, timedelta})
 
 
 class Ordering(NamedTuple):
@@ -55,7 +55,10 @@ def is_plain(value: Any) -> bool:
         return _PLAIN_TYPES.issuperset(map(type, value)) or all(map(is_plain, value))
     if kind is datetime:  # Times in a zone with daylight saving have no transitive order.
         return type(value.tzinfo) in (NoneType, timezone)
-    return kind in _PLAIN_TYPES or (kind is float and value == value) or (kind is Decimal and not value.is_nan())
+    if kind in _PLAIN_TYPES or (kind is float and value == value) or (kind is Decimal and not value.is_nan()):
+        return True
+    # Importing `uuid` would slow the start of every program, and no value can be a UUID until somebody has imported it.
+    return kind is getattr(sys.modules.get("uuid"), "UUID", None)
 
 
 class OrderedIndex:
