@@ -5,7 +5,9 @@
 
 from __future__ import annotations
 
+import random
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from typing import Any
 
 import pytest
@@ -205,6 +207,36 @@ def test_the_changes_of_some_collections_are_those_of_the_whole_tick(at_once: No
             assert tick.changes_of({name}) == expected
             compared += 1
     assert compared > 100
+
+
+class Dividing(Bloom):
+    """Most ticks have only rows in variables. A zero makes a tick fail, and a row of `kept` makes it change a table."""
+
+    number, kept = interface.input("n: int"), interface.input("n: int")
+    share = scratch("n")
+    history = table("n")
+
+    @rule
+    def divide(self):
+        self.share <= (60 // one.n for one in self.number)
+        self.history <+ self.kept
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_a_tick_reports_the_same_changes_however_late_they_are_read(seed: int, at_once: None) -> None:
+    """The leader of a group reads the changes of several ticks after the last one, to hide those ticks from readers."""
+    draw = random.Random(seed)
+    machines = [machine_of(Dividing()), machine_of(Dividing(evaluator="naive"))]
+    ticks = []
+    for _ in range(100):
+        name, n = draw.choice(["number"] * 5 + ["kept"]), draw.randrange(6)
+        for machine in machines:
+            machine.stage(name, "insert", [(n,)])
+            with suppress(ZeroDivisionError):
+                ticks.append(machine.run(machine.take(0.0)))
+    changes = [(dict(tick.inserted), dict(tick.deleted)) for tick in ticks]
+    assert len(changes) > 100
+    assert changes[::2] == changes[1::2]
 
 
 class ReachingOverEvenNodes(Bloom):

@@ -27,7 +27,7 @@ The second item is None if the relation also has standing rows. In that case, th
 
 def row_changes(
     deltas: list[Difference],
-    emptied: list[Emptied],
+    emptied: Sequence[Emptied],
     previous_rows: VariableRows,
     current_rows: VariableRows,
     relations: Mapping[str, Relation],

@@ -74,12 +74,12 @@ def test_random_programs_that_take_one_input(seeds):
         assert min(counts["programs"], counts["takeovers"]) >= 1
 
 
-@pytest.mark.campaign(size=2)
+@pytest.mark.campaign(size=2, regressions=[621133945])
 def test_random_programs_with_classes(seeds):
     counts = compare(seeds, with_classes=True)
     print(dict(counts))
     if seeds.are_fixed:
-        assert counts["programs"] == 2
+        assert counts["programs"] == 3
         assert min(counts["snapshots"], counts["takeovers"], counts["changes of version"]) >= 1
 
 
