@@ -11,6 +11,7 @@ from unittest.mock import patch
 from attrs import define, field
 
 from bloompy import Bloom, BloomError
+from bloompy.engine.incremental.evaluator import IncrementalEvaluator
 from bloompy.engine.machine import Machine
 from bloompy.engine.rows.tick_types import DurableChanges, Tick
 from bloompy.program import machine_of
@@ -83,18 +84,33 @@ def compare_classes(
         if number == len(stream):  # only now: it has an evaluator leave the way of whole ticks
             for side, found in zip(sides, seen, strict=True):
                 found["waiting"] = side.machine.evaluator.waiting()  # type: ignore[attr-defined]
-        if not temporaries:
-            seen = [_without_temporaries(one) for one in seen]
+        names = {name for side in sides for name in (unfilled_twins(side.machine) if temporaries else _temporaries(side.machine))}
+        if names or not temporaries:
+            seen = [_without(names, one) for one in seen]
         if seen[0] != seen[1]:
             outcome.difference = f"tick {number}:\n" + "\n".join(_differences(evaluators, seen))
             return outcome
     return outcome
 
 
-def _without_temporaries(seen: dict[str, Any]) -> dict[str, Any]:
-    """Their names have a colon."""
+def unfilled_twins(machine: Machine) -> set[str]:
+    """Return the hidden temporaries that an evaluator leaves empty, because their readers use an equal subquery instead."""
+    if not isinstance(machine.evaluator, IncrementalEvaluator):
+        return set()
+    derivations = machine.evaluator._state.graph.prepared.derivations
+    names = {machine.program.rules[twin].head for derivation in derivations for twin in derivation.twins}
+    assert names <= _temporaries(machine)
+    return names
+
+
+def _temporaries(machine: Machine) -> set[str]:
+    return {name for name in machine.program.by_name if ":" in name}
+
+
+def _without(names: set[str], seen: dict[str, Any]) -> dict[str, Any]:
+    """Return what a tick has shown, except for some collections."""
     by_collection = {what: found for what, found in seen.items() if what in ("rows", "keys", "inserted", "deleted")}
-    declared = seen | {what: {name: rows for name, rows in found.items() if ":" not in name} for what, found in by_collection.items()}
+    declared = seen | {what: {name: rows for name, rows in found.items() if name not in names} for what, found in by_collection.items()}
     if "changed" in declared:
         declared["changed"] = bool(declared["inserted"] or declared["deleted"])
     return declared

@@ -38,6 +38,7 @@ from bloompy_paxos.replication.state import checkpoints
 from tests.groups.judge.one_node import OneNode, as_sets, differences
 from tests.groups.judge.programs import ME, Client, converted, random_versions, with_one_input
 from tests.pooled_simulations import POOL
+from tests.random.compare import unfilled_twins
 
 CLIENTS = ("ann", "bob", "listener")
 FAULTS = Faults(
@@ -130,7 +131,8 @@ class Run:
             has_led = replica.leader is not None and replica.state.progress.last_term == replica._term
             with suppress(UsageError):  # A view of the clock may fail without the input that the leader's tick had.
                 machine.read("probe.total")
-                names += [name for name in machine.program.by_name if has_led or name in machine.evaluator.standing_views]
+                filled = machine.program.by_name.keys() - unfilled_twins(machine)
+                names += [name for name in filled if has_led or name in machine.evaluator.standing_views]
                 expected |= {name: rows[name] for name in names if name in rows}
         shown = as_sets({name: map(tuple, shown) for name in names if (shown := machine.rows(name))})
         assert shown == expected, f"after tick {step}, {machine.member} shows other rows than one node: {differences(shown, expected)}"

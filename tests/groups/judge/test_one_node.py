@@ -49,7 +49,7 @@ def test_random_programs(seeds):
         assert counts["restless"] <= counts["programs"] / 3
 
 
-@pytest.mark.campaign(size=2, regressions=[10])
+@pytest.mark.campaign(size=2, regressions=[10, 120741647])
 def test_random_programs_whose_snapshots_go_in_slices(seeds, monkeypatch):
     monkeypatch.setattr(committed, "SNAPSHOT_SLICE_ROWS", 1)
     counts = compare(seeds)
