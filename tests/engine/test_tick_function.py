@@ -210,7 +210,7 @@ def test_the_changes_of_some_collections_are_those_of_the_whole_tick(at_once: No
 
 
 class Dividing(Bloom):
-    """Most ticks have only rows in variables. A zero makes a tick fail, and a row of `kept` makes it change a table."""
+    """Most ticks have only rows in variables. A zero fails its tick, `kept` changes a table, and input for `share` takes the general path."""
 
     number, kept = interface.input("n: int"), interface.input("n: int")
     share = scratch("n")
@@ -229,7 +229,7 @@ def test_a_tick_reports_the_same_changes_however_late_they_are_read(seed: int, a
     machines = [machine_of(Dividing()), machine_of(Dividing(evaluator="naive"))]
     ticks = []
     for _ in range(100):
-        name, n = draw.choice(["number"] * 5 + ["kept"]), draw.randrange(6)
+        name, n = draw.choice(["number"] * 5 + ["kept", "share"]), draw.randrange(6)
         for machine in machines:
             machine.stage(name, "insert", [(n,)])
             with suppress(ZeroDivisionError):
