@@ -151,6 +151,26 @@ def lost_request():
     return model
 
 
+class Inverting(Bloom):
+    invert = channel("@server, client, n")
+    inverted = channel("@client, n")
+    inverse = table("n -> value")
+
+    @rule
+    def divide(self):
+        self.inverse <= ((i.n, 1 / i.n) for i in self.invert)
+        self.inverted <~ ((i.client, i.n) for i in self.invert)
+
+
+def failed_call():
+    model = Model(dead_letters="drop")
+    model.add(Inverting, "a")
+    model.add(Inverting, "b")
+    model.client("a", [("invert", 0), ("invert", 2)], lambda client, number, function, n: Ask("invert", ("b", client, n), "inverted"))
+    model.always("no inverse", lambda view: not view["b"].inverse)
+    return model
+
+
 Level = enum.IntEnum("Level", {"ONE": 1})
 
 
@@ -227,7 +247,7 @@ def merged_copies():
 MODELS = {
     "lost": lost, "crashed": crashed, "timer": timer, "timed": lambda: alarm(until_s=3, skew_s=1), "real-timers": alarm,
     "partly-sent": partly_sent, "batched": batched, "between-steps": between_steps, "lost-request": lost_request,
-    "sent-values": sent_values, "timeouts": timeouts, "merged-copies": merged_copies,
+    "sent-values": sent_values, "timeouts": timeouts, "merged-copies": merged_copies, "failed-call": failed_call,
 }
 
 

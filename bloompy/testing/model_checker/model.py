@@ -44,8 +44,9 @@ class Model(ModelDescription):
       rows of a tick that is split, or the expiries or own messages of a class with `__batch__ = "message"`.
     - "channel order": a real frame could reorder the messages on a "fifo" link to a class with `__batch__ = "message"`.
     - "stateful predicate": an `always` or `at_end` keeps a variable between calls, and gives two answers for one state.
-    - "batch", "atomic", "whole steps", "row order", "no group commit", "no lost requests": an `every_step` fails in a second search, or
-      something fails only with `atomic=False`. Any other failure there is a counterexample. The name turns that second search off.
+    - "batch", "atomic", "whole steps", "row order", "no group commit", "no lost requests", "no failed calls": an `every_step` fails in a
+      second search, or something fails only with `atomic=False`. Any other failure there is a counterexample. The name turns that second
+      search off.
     - "no properties": there is no property and no invariant. Only `raise_if_failed` warns of this, and `@exhaustive` without `states`.
 
     Args:

@@ -163,6 +163,21 @@ def test_a_client_goes_on_after_its_request_has_become_a_dead_letter(program):
     relaxed(model, ["no lost requests"]).explore().raise_if_failed()
 
 
+@pytest.mark.parametrize("program", [races.Invoices, races.InvoicesWithQueue])
+def test_a_client_goes_on_after_its_request_has_become_a_dead_letter_at_another_node(program):
+    counterexample = races.invoices(program).explore().counterexample
+    assert counterexample.what.startswith("no gap")
+    assert_replays(counterexample, races.invoices(program))
+
+
+@pytest.mark.parametrize("numbers", [(1, 2), (1, 0)])
+def test_clients_never_give_up_unless_a_dead_letter_holds_back_an_operation(numbers):
+    """A client that gave up invoice 1 could have invoice 2 filed first."""
+    result = races.invoices(numbers=numbers).explore()
+    assert result.ok
+    assert "give up" not in str(result)
+
+
 def test_a_counterexample_never_has_the_row_order_of_another_run():
     counterexample = races.flusher(first=1).explore().counterexample
     assert [step.text.partition(";")[0] for step in counterexample.steps[:2]] == ["a gets put(n=2)", "a gets put(n=1)"]

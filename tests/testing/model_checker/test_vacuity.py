@@ -243,6 +243,7 @@ FAILING_IN_A_SECOND_SEARCH = {
     "row order": (races.flusher, "the expected row is first", "other orders of a tick's rows"),
     "no group commit": (races.journal, "at most one is lost", "ticks that share an fsync"),
     "no lost requests": (races.diary_with_a_property, "no gap", "lost requests"),
+    "no failed calls": (races.invoices, "no gap", "clients that give up"),
 }
 
 

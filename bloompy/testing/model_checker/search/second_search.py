@@ -27,6 +27,7 @@ from bloompy.testing.model_checker.checks.unmodeled_features import limited_time
 from bloompy.testing.model_checker.description.model import (
     ATOMIC,
     BATCH,
+    NO_FAILED_CALLS,
     NO_GROUP_COMMIT,
     NO_LOST_REQUESTS,
     REAL_TIMERS,
@@ -75,6 +76,9 @@ _WORDINGS = {
     ROW_ORDER: _Wording("it sends the rows of a tick in only one order", "other orders of a tick's rows"),
     NO_GROUP_COMMIT: _Wording("a crash loses the messages of only one tick in it", "ticks that share an fsync"),
     NO_LOST_REQUESTS: _Wording("no client loses a request to its own node in it", "lost requests"),
+    NO_FAILED_CALLS: _Wording(
+        "its clients keep waiting after their request has become a dead letter", "clients that give up", "pass may_time_out=True to client"
+    ),
     ATOMIC: _Wording("its nodes finish their pending work at once", "atomic=False", "write atomic=False"),
 }
 
@@ -274,6 +278,7 @@ def _assumptions_that_matter(space: StateSpace, is_thorough: bool) -> tuple[list
         ROW_ORDER: not model.relaxed and any(automaton.sends_in_order for automaton in automata),
         NO_GROUP_COMMIT: any(map(space.may_commit_in_groups, automata)),
         NO_LOST_REQUESTS: any(map(space.may_lose_requests, automata)),
+        NO_FAILED_CALLS: space.has_failed_calls,
         ATOMIC: any(automaton.has_follow_up_ticks for automaton in automata),
     }
     singles = [name for name in ASSUMPTIONS if matters[name] and (name == REAL_TIMERS or name not in model.allow)]

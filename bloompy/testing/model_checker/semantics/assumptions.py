@@ -11,6 +11,8 @@ A model is small because it assumes things that real nodes do not guarantee. Eac
   can lose the messages of all of them.
 - "no lost requests": if a client asks its own node, a tick reads the request before the client goes on. On a real node, a crash may come
   first, or the request may become a dead letter. Both end the call.
+- "no failed calls": a client keeps waiting after its request has become a dead letter at another node. A real client is told, and goes on.
+  A model has no such notice, so its copy lets the clients give up at any time instead, which any real call can do by timing out.
 
 `relaxed` returns a model without some of them. `model_checker/search/second_search.py` explores such copies.
 """
@@ -28,6 +30,7 @@ from bloompy.program.batching import takes_one_input
 from bloompy.testing.model_checker.description.model import (
     ATOMIC,
     BATCH,
+    NO_FAILED_CALLS,
     NO_GROUP_COMMIT,
     NO_LOST_REQUESTS,
     REAL_TIMERS,
@@ -35,13 +38,15 @@ from bloompy.testing.model_checker.description.model import (
     WHOLE_STEPS,
     ModelDescription,
 )
-from bloompy.testing.model_checker.description.stimuli import TimerFiring
+from bloompy.testing.model_checker.description.stimuli import ClientOperation, TimerFiring
 from bloompy.testing.model_checker.semantics.timing import lifetimes_s, reads_clock, timing_of
 
-ASSUMPTIONS = (REAL_TIMERS, BATCH, WHOLE_STEPS, ROW_ORDER, NO_GROUP_COMMIT, NO_LOST_REQUESTS, ATOMIC)
+ASSUMPTIONS = (REAL_TIMERS, BATCH, WHOLE_STEPS, ROW_ORDER, NO_GROUP_COMMIT, NO_LOST_REQUESTS, NO_FAILED_CALLS, ATOMIC)
 
 MIN_RELAXED_BATCH = 3
 """Without the assumption "batch", a tick takes up to this many stimuli, and at least one more than in the model."""
+
+_KINDS_OF_FINITE_RUNS = ("within", "always", "sometimes", "every_step", "every_history")
 
 
 def relaxed(model: ModelDescription, names: Iterable[str]) -> ModelDescription:
@@ -57,6 +62,8 @@ def relaxed(model: ModelDescription, names: Iterable[str]) -> ModelDescription:
     wider.relaxed = model.relaxed | names
     if REAL_TIMERS in names and model.until_s is None:
         _let_time_pass(wider)
+    if NO_FAILED_CALLS in names:
+        _let_clients_give_up(wider)
     if BATCH in names:
         wider.batch = max(MIN_RELAXED_BATCH, model.batch + 1)
         # An atomic step can now have the ticks of several inputs that never share a tick. An `every_step` need not hold for all together.
@@ -86,7 +93,18 @@ def _let_time_pass(model: ModelDescription) -> None:
         members.append(evolve(member, inputs=[evolve(stimulus, no=-1 - i) for i, stimulus in enumerate(inputs)]))
     model.members = members
     # Such runs do not end, and their messages may take any time. So we check only what a finite run can violate.
-    model.properties = [prop for prop in model.properties if prop.kind in ("within", "always", "sometimes", "every_step", "every_history")]
+    model.properties = [prop for prop in model.properties if prop.kind in _KINDS_OF_FINITE_RUNS]
+
+
+def _let_clients_give_up(model: ModelDescription) -> None:
+    """Change a copy of a model, so that all of its clients have `may_time_out=True`."""
+    members = []
+    for member in model.members:
+        inputs = [evolve(stimulus, may_time_out=True) if isinstance(stimulus, ClientOperation) else stimulus for stimulus in member.inputs]
+        members.append(evolve(member, inputs=inputs))
+    model.members = members
+    # A goal or an `at_end` may rightly expect the results of operations that these clients give up.
+    model.properties = [prop for prop in model.properties if prop.kind in _KINDS_OF_FINITE_RUNS]
 
 
 def with_only_limits(model: ModelDescription) -> ModelDescription:

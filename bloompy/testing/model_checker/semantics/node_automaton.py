@@ -79,6 +79,8 @@ class NodeAutomaton:
         timers: the node's timers and soft rows. It is None if no time passes in the model, or if time does not matter to this node.
         script: the operations that the node runs as a client, or None if it is not a client.
         own_requests: the numbers of those operations whose requests go to the node itself.
+        blocking_requests: the channel and row of each other request that the client never gives up, unless it is the last one.
+        dropped_rows: the rows that some step so far has dropped as dead letters, each with its collection.
         local_states: the local states so far, by number.
         unstarted: the number of the local state before the first start.
         read_by_conditions: the collections that the `when=` conditions of the inputs have read so far.
@@ -146,6 +148,11 @@ class NodeAutomaton:
         )
         self._rows = StimulusRows(self._parts, address_book, network)
         self.own_requests = frozenset(operation.no for operation in operations if not self._rows.is_remote_request(operation))
+        self.blocking_requests = frozenset(
+            (operation.collection, operation.rows[0])
+            for operation in operations[:-1]
+            if not (operation.may_time_out or operation.no in self.own_requests)
+        )
         self._losable_requests = self.own_requests if NO_LOST_REQUESTS in model.relaxed else frozenset()
         self._conditions = InputConditions(self._parts, self._rows, has_wider_batches=BATCH in model.relaxed)
         self._numbering = LocalStateNumbering(self.takes_one_input, self.has_ordered_links)
@@ -158,6 +165,7 @@ class NodeAutomaton:
         self.read_by_conditions = self._conditions.read_collections
         self.fired_rules = self._evaluator.fired_rules
         self.partly_ordered = self._evaluator.partly_ordered
+        self.dropped_rows = self._evaluator.dropped_rows
         self.local_states = self._numbering.states
         self.unstarted = self._intern(self.program_states.down({}), (), self.limits.at_start, NodeTime(), ClientProgress(), accepts=False)
 

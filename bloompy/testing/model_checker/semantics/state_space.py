@@ -133,6 +133,13 @@ class StateSpace:
         """Return whether a client asks its own node, and a crash or a dead letter can lose such a request."""
         return bool(automaton.own_requests) and (self.model.drops_letters or bool(self._crash_indexes[automaton.number]))
 
+    @property
+    def has_failed_calls(self) -> bool:
+        """Whether some step so far has dropped a request from another node, whose client then never begins its next operation."""
+        return any(
+            client.blocking_requests & server.dropped_rows for client in self.automata for server in self.automata if server is not client
+        )
+
     def _check_names(self, where: str, names: Iterable[str]) -> None:
         """Raise UsageError unless each name is a collection of some node. The message begins with `where`."""
         existing = {name for automaton in self.automata for name in automaton.program.by_name}

@@ -56,6 +56,7 @@ class StepEvaluator:
 
     Attributes:
         fired_rules: the positions in the evaluator's program of the rules that have derived a new row so far.
+        dropped_rows: the rows that some step so far has dropped as dead letters, each with its collection.
         has_follow_up_ticks: whether an atomic step has had more than one tick so far.
         partly_ordered: the collections whose rows some step so far has taken in only some of their possible orders.
         sends_in_order: whether a tick has sent several rows of one channel over one "fifo" link so far.
@@ -95,6 +96,7 @@ class StepEvaluator:
         self._step_ticks = ticks_class(
             node.address, node.router, model.drops_letters, always_splits, self._draws, model.lets_invariants_refuse
         )
+        self.dropped_rows = self._step_ticks.dropped_rows
 
     def outcomes(self, local: LocalState, stimuli: Stimuli) -> tuple[TickTransition, ...]:
         """Run a step with each draw of `self.rand`, and return its different results."""
@@ -191,6 +193,8 @@ class StepEvaluator:
                 self._node.program_states.take_back(machine, before.program_state)
             blames_stimuli = bool(stimuli) and not batches and not self._step_ticks.always_fails(error)
             blames_stimuli = blames_stimuli and not self._splits(before, stimuli, first_batch)
+            if blames_stimuli:  # The model drops these stimuli, or else it fails.
+                self.dropped_rows.update((self._messages[no].channel, self._messages[no].row) for no in stimuli if no >= 0)
             return TickTransition(
                 self._node.number,
                 stimuli,

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from itertools import permutations
 from typing import NamedTuple, TypeVar
 
-from attrs import evolve, frozen
+from attrs import evolve, field, frozen
 
 from bloompy.engine.machine import Machine
 from bloompy.engine.rows.tick_types import Expiry, PlainRow, Tick, TickBatch
@@ -95,6 +95,7 @@ class StepTicks:
         always_splits: whether every failed tick with several rows is split. Otherwise the caller of `run` decides for the first tick.
         draws: the possible values of `self.rand`.
         lets_invariants_refuse: whether a broken invariant is an error like any other.
+        dropped_rows: the rows that have been dropped so far, each with its collection.
     """
 
     address: str
@@ -103,6 +104,7 @@ class StepTicks:
     always_splits: bool
     draws: Sequence[float]
     lets_invariants_refuse: bool
+    dropped_rows: set[Event] = field(init=False, factory=set, eq=False)
 
     def always_fails(self, error: Exception) -> bool:
         """Return whether an error fails the model even if a real node would get around it."""
@@ -200,6 +202,7 @@ class StepTicks:
             # As on a real node, any error of the rules makes the row a dead letter.
             if not self.drops_letters or self.always_fails(error):
                 raise
+            self.dropped_rows.add((suspect.collection, suspect.row))
             if isinstance(suspect.change, Expiry):
                 machine.timetable.keep(suspect.collection, suspect.key, failed.now)
 

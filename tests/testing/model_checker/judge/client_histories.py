@@ -83,6 +83,8 @@ def judge_histories(scenario: Scenario, counts: Counter[str]) -> None:
         left = frozenset().union(*(move.leaves for move in (atomic_moves(run.moves) if scenario.atomic else run.moves)))
         if any(move.raised or not move.up for move in run.moves):
             left |= LOST_REQUESTS
+        if run.has_failed_call and not scenario.may_time_out:
+            left |= {"no failed calls"}
         if not left.issubset(ASSUMPTIONS) or not (searched := histories_without(left)):
             counts["runs that are skipped"] += 1
             continue

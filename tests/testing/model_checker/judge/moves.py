@@ -96,6 +96,7 @@ class SimulatedRun:
     moves: list[Move]
     is_final: bool
     history: History = field(factory=History)
+    has_failed_call: bool = False
 
 
 def joined_parts(moves: list[Move]) -> list[Move]:

@@ -13,6 +13,7 @@ from random import Random
 from attrs import define
 
 from bloompy.base.limits import Limits
+from bloompy.errors import RequestFailed
 from bloompy.sim import EvaluatorPool
 from bloompy.sim.tasks import Answer
 from bloompy.testing.fault_search.random_clients import Refused
@@ -50,6 +51,7 @@ class SteeredSimulation(ObservedSimulation):
     Attributes:
         held: the messages in flight, oldest first. The judge takes the frames apart, so that each row can arrive by itself.
         open_calls: the future reply of each client that waits for one.
+        has_failed_call: whether another node has told a client that its request is a dead letter.
     """
 
     def __init__(self, scenario: Scenario, draw: Callable[[], float], pool: EvaluatorPool, sync_ticks: int) -> None:
@@ -57,6 +59,7 @@ class SteeredSimulation(ObservedSimulation):
         self.held: list[HeldMessage] = []
         self._clocks_s = dict.fromkeys(scenario.addresses, 0.0)
         self.open_calls: dict[str, Answer] = {}
+        self.has_failed_call = False
         self._call_events: list[Event] = []
 
     def clocks(self) -> tuple[float, ...]:
@@ -84,7 +87,8 @@ class SteeredSimulation(ObservedSimulation):
         function, _ = call.invocation
         try:
             reply = self.open_calls.pop(call.address).result()
-        except Exception:  # The client has given up or crashed, or its request has made a tick fail.
+        except Exception as error:  # The client has given up or crashed, or its request has made a tick fail.
+            self.has_failed_call |= isinstance(error, RequestFailed)
             self._call_events.append(Event("info", call.address, function))
         else:
             result = call.ask().result(reply)
@@ -184,7 +188,8 @@ class _RandomSteering:
                 break
             weights, actions = zip(*choices, *self._faults(), strict=True)
             self.random.choices(actions, weights)[0]()
-        run = SimulatedRun(sim.finished_moves(), is_final=is_quiet and self.scenario.until_s is None, history=sim.history())
+        is_final = is_quiet and self.scenario.until_s is None
+        run = SimulatedRun(sim.finished_moves(), is_final=is_final, history=sim.history(), has_failed_call=sim.has_failed_call)
         sim.close()
         return run
 

@@ -256,3 +256,28 @@ def diary(program=Diary, **options):
     model.client("a", [("write", 1), ("write", 2)], lambda client, number, function, no: Ask("write", (no,), "written"))
     model.crash("a")
     return model
+
+
+class Invoices(Bloom):
+    """Raises an error for invoice 0 until it has a rate, and relies on having the first invoice before any other."""
+
+    send = channel("@server, client, no")
+    filed = channel("@client, no")
+    rate = table("value")
+    invoice = table("no")
+
+    @rule
+    def file(self):
+        self.invoice <= (s.no for s in self.send if 1 / (s.no + len(self.rate)))
+        self.filed <~ ((s.client, s.no) for s in self.send)
+
+
+class InvoicesWithQueue(Invoices):
+    __batch__ = "message"
+
+
+def invoices(program=Invoices, numbers=(0, 1), **options):
+    model = cluster(program, "ab", ("b", "rate", (1,)), dead_letters="drop", **options)
+    model.client("a", [("send", no) for no in numbers], lambda client, number, function, no: Ask("send", ("b", client, no), "filed"))
+    model.always("no gap", lambda view: not view["b"].invoice or numbers[0] in view["b"].invoice)
+    return model
