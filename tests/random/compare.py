@@ -84,33 +84,18 @@ def compare_classes(
         if number == len(stream):  # only now: it has an evaluator leave the way of whole ticks
             for side, found in zip(sides, seen, strict=True):
                 found["waiting"] = side.machine.evaluator.waiting()  # type: ignore[attr-defined]
-        names = {name for side in sides for name in (unfilled_twins(side.machine) if temporaries else _temporaries(side.machine))}
-        if names or not temporaries:
-            seen = [_without(names, one) for one in seen]
+        if not temporaries:
+            seen = [_without_temporaries(one) for one in seen]
         if seen[0] != seen[1]:
             outcome.difference = f"tick {number}:\n" + "\n".join(_differences(evaluators, seen))
             return outcome
     return outcome
 
 
-def unfilled_twins(machine: Machine) -> set[str]:
-    """Return the hidden temporaries that an evaluator leaves empty, because their readers use an equal subquery instead."""
-    if not isinstance(machine.evaluator, IncrementalEvaluator):
-        return set()
-    derivations = machine.evaluator._state.graph.prepared.derivations
-    names = {machine.program.rules[twin].head for derivation in derivations for twin in derivation.twins}
-    assert names <= _temporaries(machine)
-    return names
-
-
-def _temporaries(machine: Machine) -> set[str]:
-    return {name for name in machine.program.by_name if ":" in name}
-
-
-def _without(names: set[str], seen: dict[str, Any]) -> dict[str, Any]:
-    """Return what a tick has shown, except for some collections."""
+def _without_temporaries(seen: dict[str, Any]) -> dict[str, Any]:
+    """Their names have a colon."""
     by_collection = {what: found for what, found in seen.items() if what in ("rows", "keys", "inserted", "deleted")}
-    declared = seen | {what: {name: rows for name, rows in found.items() if name not in names} for what, found in by_collection.items()}
+    declared = seen | {what: {name: rows for name, rows in found.items() if ":" not in name} for what, found in by_collection.items()}
     if "changed" in declared:
         declared["changed"] = bool(declared["inserted"] or declared["deleted"])
     return declared
@@ -123,6 +108,15 @@ def _differences(evaluators: tuple[str, str], seen: list[dict[str, Any]]) -> Ite
         if mine != other:
             yield f"  {what}: {evaluators[0]} {_only(mine, other)}"
             yield f"  {' ' * len(what)}  {evaluators[1]} {_only(other, mine)}"
+
+
+def holders_of(machine: Machine) -> dict[str, str]:
+    """Map each collection to the one that holds its rows. They differ for a subquery that shares the view of an equal one."""
+    holders = {name: name for name in machine.program.by_name}
+    if isinstance(machine.evaluator, IncrementalEvaluator):
+        for derivation in machine.evaluator._state.graph.prepared.derivations:
+            holders |= {machine.program.rules[twin].head: derivation.head for twin in derivation.twins}
+    return holders
 
 
 @define
@@ -164,7 +158,11 @@ class Side:
         except Exception as error:
             return {"raised": type(error).__name__, "error": "", **self._state()}
         self._deliver(tick)
-        changed = {"inserted": _sets(tick.inserted), "deleted": _sets(tick.deleted)}
+        twins = {name: holder for name, holder in holders_of(self.machine).items() if name != holder}
+        changed = {
+            what: _sets({**rows, **{name: rows.get(holder) for name, holder in twins.items()}})
+            for what, rows in (("inserted", tick.inserted), ("deleted", tick.deleted))
+        }
         stored = [(_sets(one.deleted), _sets(one.upserted)) for one in durable]
         told = {"raised": None, "changed": bool(tick.inserted or tick.deleted), "sent": _sets(tick.sent), **changed, "committed": stored}
         return {**told, **self._state()}
@@ -186,8 +184,9 @@ class Side:
                     self.machine.deliver(name, row)
 
     def _state(self) -> dict[str, Any]:
-        rows = {one.name: set(self.machine.rows(one.name)) for one in self.machine.program.collections}
-        keys = {one.name: set(self.machine.evaluator.read(one.name)) for one in self.machine.program.collections}
+        holders = holders_of(self.machine)
+        rows = {name: set(self.machine.rows(holder)) for name, holder in holders.items()}
+        keys = {name: set(self.machine.evaluator.read(holder)) for name, holder in holders.items()}
         astray = getattr(self.machine.evaluator, "stale_view_retries", 0)  # it must not have to find out so
         return {"rows": rows, "keys": keys, "stored": self.stored, "pending": self.machine.pending(), "astray": astray}
 

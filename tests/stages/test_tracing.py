@@ -259,7 +259,7 @@ def _right_sides(program: Program) -> list[tuple[str, int]]:
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=2)
+@pytest.mark.campaign(size=2, regressions=[543406000])
 @pytest.mark.parametrize("read_by_rules", [False, True], ids=["read by Python", "read by rules"])
 @pytest.mark.parametrize("family", ["all", "classes"])
 def test_random_programs_do_the_same_with_it(seeds: Seeds, family: str, read_by_rules: bool) -> None:

@@ -38,7 +38,7 @@ from bloompy_paxos.replication.state import checkpoints
 from tests.groups.judge.one_node import OneNode, as_sets, differences
 from tests.groups.judge.programs import ME, Client, converted, random_versions, with_one_input
 from tests.pooled_simulations import POOL
-from tests.random.compare import unfilled_twins
+from tests.random.compare import holders_of
 
 CLIENTS = ("ann", "bob", "listener")
 FAULTS = Faults(
@@ -131,12 +131,12 @@ class Run:
             has_led = replica.leader is not None and replica.state.progress.last_term == replica._term
             with suppress(UsageError):  # A view of the clock may fail without the input that the leader's tick had.
                 machine.read("probe.total")
-                filled = machine.program.by_name.keys() - unfilled_twins(machine)
-                names += [name for name in filled if has_led or name in machine.evaluator.standing_views]
+                names += [name for name in machine.program.by_name if has_led or name in machine.evaluator.standing_views]
                 expected |= {name: rows[name] for name in names if name in rows}
-        shown = as_sets({name: map(tuple, shown) for name in names if (shown := machine.rows(name))})
+        holders = holders_of(machine)
+        shown = as_sets({name: map(tuple, shown) for name in names if (shown := machine.rows(holders[name]))})
         assert shown == expected, f"after tick {step}, {machine.member} shows other rows than one node: {differences(shown, expected)}"
-        assert all(machine.count(name) == len(shown.get(name, ())) for name in names)
+        assert all(machine.count(holders[name]) == len(shown.get(name, ())) for name in names)
         if replica.leader is None and replica.state.tables.lifetimes is not None:
             expiries = machine.timetable.dues().get("probe.hold", {})
             assert expiries == self.node.expiries[step], f"after tick {step}, {machine.member} would let rows expire at {expiries}"
