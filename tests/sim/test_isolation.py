@@ -134,7 +134,7 @@ ALLOWED = {
     "std/meter.py",  # measures a real process for `Gather`, whose rules do not import it
     "engine/machine.py",  # a lock for readers of other threads; draws from a seed
     "program/bloom.py", "runtime/counters.py", "runtime/observing/tick_rates.py",  # the default of a clock that a simulation replaces
-    "runtime/stores/migration/type_parser.py", "values/partition_hash.py", "engine/rows/ordered_index.py",  # the type UUID
+    "runtime/stores/migration/type_parser.py", "values/partition_hash.py",  # the type UUID
     "runtime/stores/canonical_key_bytes.py", "runtime/transports/classes/tagged_form.py", "runtime/transports/classes/untagged_check.py",  # the same
     "engine/rule_codegen/disk_cache.py", "engine/rule_codegen/cache_files.py", "engine/rule_codegen/installed_sources.py",  # cache compiled code, as Python does
     "engine/explain/profile.py", "engine/views/numpy_threshold.py", "engine/explain/explanation_builder.py", "language/analysis/report_format.py",  # only tell
