@@ -178,6 +178,13 @@ def test_clients_never_give_up_unless_a_dead_letter_holds_back_an_operation(numb
     assert "give up" not in str(result)
 
 
+def test_a_client_gives_up_only_the_requests_that_can_become_dead_letters():
+    """Invoice 1 never fails, so the client always waits for it, although it may give up invoice 0."""
+    result = races.invoices(numbers=(1, 0, 2)).explore()
+    assert result.ok
+    assert "clients that give up" in str(result)
+
+
 def test_a_counterexample_never_has_the_row_order_of_another_run():
     counterexample = races.flusher(first=1).explore().counterexample
     assert [step.text.partition(";")[0] for step in counterexample.steps[:2]] == ["a gets put(n=2)", "a gets put(n=1)"]

@@ -213,6 +213,7 @@ class _Runner:
 
     def __init__(self, first: ModelSearch, options: SearchOptions) -> None:
         self._model = first.space.model
+        self._failed_requests = first.space.failed_requests()
         self._options = evolve(options, reduce=False)
         self._time_allows = tuple(_uses_of_time(first.space, options.thorough))
         self._deadline = math.inf if options.limit_s is None else time.monotonic() + options.limit_s
@@ -223,7 +224,7 @@ class _Runner:
         """Search the model without some assumptions."""
         tried = _tried(names)
         try:
-            search, doubt = _search_without(self._model, names, self._limited(names))
+            search, doubt = _search_relaxed(relaxed(self._model, names, self._failed_requests), self._limited(names))
         except UsageError as error:  # For example, a timer that the model has left out sends to an address that the model lacks.
             return _Attempt(names, f"not tried with {tried}, because {error.message}")
         failed = doubt if search.failure is None else search
@@ -278,7 +279,7 @@ def _assumptions_that_matter(space: StateSpace, is_thorough: bool) -> tuple[list
         ROW_ORDER: not model.relaxed and any(automaton.sends_in_order for automaton in automata),
         NO_GROUP_COMMIT: any(map(space.may_commit_in_groups, automata)),
         NO_LOST_REQUESTS: any(map(space.may_lose_requests, automata)),
-        NO_FAILED_CALLS: space.has_failed_calls,
+        NO_FAILED_CALLS: bool(space.failed_requests()),
         ATOMIC: any(automaton.has_follow_up_ticks for automaton in automata),
     }
     singles = [name for name in ASSUMPTIONS if matters[name] and (name == REAL_TIMERS or name not in model.allow)]
@@ -305,12 +306,11 @@ def _has_events_between_steps(space: StateSpace) -> bool:
     return False
 
 
-def _search_without(model: ModelDescription, names: tuple[str, ...], options: SearchOptions) -> tuple[ModelSearch, ModelSearch | None]:
-    """Search a model without some assumptions. Return the last search, and an earlier one in which an `every_step` has failed, if any.
+def _search_relaxed(wider: ModelDescription, options: SearchOptions) -> tuple[ModelSearch, ModelSearch | None]:
+    """Search a relaxed copy of a model. Return the last search, and an earlier one in which an `every_step` has failed, if any.
 
     A property that fails without failing the model must not hide one that does. So the search then begins again without it.
     """
-    wider = relaxed(model, names)
     wider.properties = [prop for prop in wider.properties if prop.kind != "sometimes"]
     wider.allow |= {"asymmetry"}  # The first search has warned of it.
     if wider.network == "set" and any(prop.kind == "at_end" for prop in wider.properties):

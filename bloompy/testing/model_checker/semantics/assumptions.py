@@ -12,7 +12,7 @@ A model is small because it assumes things that real nodes do not guarantee. Eac
 - "no lost requests": if a client asks its own node, a tick reads the request before the client goes on. On a real node, a crash may come
   first, or the request may become a dead letter. Both end the call.
 - "no failed calls": a client keeps waiting after its request has become a dead letter at another node. A real client is told, and goes on.
-  A model has no such notice, so its copy lets the clients give up at any time instead, which any real call can do by timing out.
+  A model has no such notice, so its copy lets the client give up that request at any time, as a real call can by timing out.
 
 `relaxed` returns a model without some of them. `model_checker/search/second_search.py` explores such copies.
 """
@@ -21,7 +21,7 @@ from __future__ import annotations
 
 import copy
 import math
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 
 from attrs import evolve
 
@@ -39,6 +39,7 @@ from bloompy.testing.model_checker.description.model import (
     ModelDescription,
 )
 from bloompy.testing.model_checker.description.stimuli import ClientOperation, TimerFiring
+from bloompy.testing.model_checker.semantics.local_state import Event
 from bloompy.testing.model_checker.semantics.timing import lifetimes_s, reads_clock, timing_of
 
 ASSUMPTIONS = (REAL_TIMERS, BATCH, WHOLE_STEPS, ROW_ORDER, NO_GROUP_COMMIT, NO_LOST_REQUESTS, NO_FAILED_CALLS, ATOMIC)
@@ -49,8 +50,10 @@ MIN_RELAXED_BATCH = 3
 _KINDS_OF_FINITE_RUNS = ("within", "always", "sometimes", "every_step", "every_history")
 
 
-def relaxed(model: ModelDescription, names: Iterable[str]) -> ModelDescription:
+def relaxed(model: ModelDescription, names: Iterable[str], failed_requests: Container[Event] | None = None) -> ModelDescription:
     """Return a copy of a model that does without the named assumptions. It keeps those properties that still have a meaning.
+
+    Without "no failed calls", clients may give up the `failed_requests`. A replay doesn't know these, so by default they may give up any.
 
     Raises:
         UsageError: no step of time fits the copy.
@@ -63,7 +66,7 @@ def relaxed(model: ModelDescription, names: Iterable[str]) -> ModelDescription:
     if REAL_TIMERS in names and model.until_s is None:
         _let_time_pass(wider)
     if NO_FAILED_CALLS in names:
-        _let_clients_give_up(wider)
+        _let_clients_give_up(wider, failed_requests)
     if BATCH in names:
         wider.batch = max(MIN_RELAXED_BATCH, model.batch + 1)
         # An atomic step can now have the ticks of several inputs that never share a tick. An `every_step` need not hold for all together.
@@ -96,11 +99,16 @@ def _let_time_pass(model: ModelDescription) -> None:
     model.properties = [prop for prop in model.properties if prop.kind in _KINDS_OF_FINITE_RUNS]
 
 
-def _let_clients_give_up(model: ModelDescription) -> None:
-    """Change a copy of a model, so that all of its clients have `may_time_out=True`."""
+def _let_clients_give_up(model: ModelDescription, requests: Container[Event] | None) -> None:
+    """Change a copy of a model, so that its clients may give up the operations with these requests, or all of them for None."""
+
+    def widened(operation: ClientOperation) -> ClientOperation:
+        may_fail = requests is None or (operation.collection, operation.rows[0]) in requests
+        return evolve(operation, may_time_out=operation.may_time_out or may_fail)
+
     members = []
     for member in model.members:
-        inputs = [evolve(stimulus, may_time_out=True) if isinstance(stimulus, ClientOperation) else stimulus for stimulus in member.inputs]
+        inputs = [widened(stimulus) if isinstance(stimulus, ClientOperation) else stimulus for stimulus in member.inputs]
         members.append(evolve(member, inputs=inputs))
     model.members = members
     # A goal or an `at_end` may rightly expect the results of operations that these clients give up.

@@ -23,7 +23,7 @@ from bloompy.testing.model_checker.description.properties import LIVENESS_KINDS
 from bloompy.testing.model_checker.description.stimuli import Stimuli
 from bloompy.testing.model_checker.semantics.client_operations import HistoryEvent, HistoryTable
 from bloompy.testing.model_checker.semantics.intakes import Intake, first_tick_intakes, further_intakes, in_all_orders, single_intakes
-from bloompy.testing.model_checker.semantics.local_state import LocalState, TickTransition
+from bloompy.testing.model_checker.semantics.local_state import Event, LocalState, TickTransition
 from bloompy.testing.model_checker.semantics.message_delays import DelayedNetwork, DelayedSetNetwork
 from bloompy.testing.model_checker.semantics.message_routing import DISCARDED, AddressBook
 from bloompy.testing.model_checker.semantics.node_automaton import NodeAutomaton
@@ -133,12 +133,15 @@ class StateSpace:
         """Return whether a client asks its own node, and a crash or a dead letter can lose such a request."""
         return bool(automaton.own_requests) and (self.model.drops_letters or bool(self._crash_indexes[automaton.number]))
 
-    @property
-    def has_failed_calls(self) -> bool:
-        """Whether some step so far has dropped a request from another node, whose client then never begins its next operation."""
-        return any(
-            client.blocking_requests & server.dropped_rows for client in self.automata for server in self.automata if server is not client
-        )
+    def failed_requests(self) -> set[Event]:
+        """Return the requests that another node has dropped in some step so far, and whose client then never begins its next operation."""
+        return {
+            request
+            for client in self.automata
+            for server in self.automata
+            if server is not client
+            for request in client.blocking_requests & server.dropped_rows
+        }
 
     def _check_names(self, where: str, names: Iterable[str]) -> None:
         """Raise UsageError unless each name is a collection of some node. The message begins with `where`."""

@@ -87,7 +87,7 @@ class SteeredSimulation(ObservedSimulation):
         function, _ = call.invocation
         try:
             reply = self.open_calls.pop(call.address).result()
-        except Exception as error:  # The client has given up or crashed, or its request has made a tick fail.
+        except Exception as error:  # The client has given up or crashed, or its request has made a rule raise any error at all.
             self.has_failed_call |= isinstance(error, RequestFailed)
             self._call_events.append(Event("info", call.address, function))
         else:
