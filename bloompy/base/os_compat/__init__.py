@@ -43,7 +43,9 @@ LIMITS_MEMORY = sys.platform != "darwin"
 HAS_THREADS = sys.platform != "emscripten"
 """Whether Python can start threads. In a browser it cannot."""
 _UNSUPPORTED_ERRORS = frozenset({errno.EINVAL, errno.ENOTSUP, errno.ENOTTY})
-"""These error numbers mean that a file system, such as a network file system, does not support `F_FULLFSYNC`."""
+"""These error numbers mean that a file system, such as a network file system, does not support some kind of sync."""
+_devices_without_directory_sync: set[int] = set()
+"""The file systems that `fsync` has warned about."""
 _FADV_DONTNEED = getattr(os, "POSIX_FADV_DONTNEED", 0)
 
 thread_time: Callable[[], float] = getattr(time, "thread_time", time.process_time)
@@ -56,11 +58,18 @@ def fdatasync(file: int) -> None:
     Raises:
         OSError: the data may be lost. Do not retry: a second call can succeed although the data is not on disk.
     """
-    _flush_to_disk(file, os.fdatasync if hasattr(os, "fdatasync") else os.fsync)
+    try:
+        _flush_to_disk(file, os.fdatasync if hasattr(os, "fdatasync") else os.fsync)
+    except OSError as error:
+        name_file_in(error, file)
+        raise
 
 
 def fsync(file: int | str | os.PathLike[str]) -> None:
-    """Make a file or directory durable, including its metadata and, for a directory, its entries. Windows cannot sync a directory.
+    """Make a file or directory durable, including its metadata and, for a directory, its entries.
+
+    Windows can't sync a directory, so nothing happens there. Some file systems can't either, such as CIFS shares and the shared folders
+    of virtual machines. They are tolerated, with one warning for each file system.
 
     Args:
         file: a file descriptor, or a path.
@@ -70,14 +79,51 @@ def fsync(file: int | str | os.PathLike[str]) -> None:
     """
     if IS_WINDOWS and stat.S_ISDIR(os.stat(file).st_mode):
         return
-    if isinstance(file, int):
-        _flush_to_disk(file, os.fsync)
-        return
-    descriptor = portable_os.open(file, os.O_RDWR if IS_WINDOWS else os.O_RDONLY)
+    descriptor = file if isinstance(file, int) else portable_os.open(file, os.O_RDWR if IS_WINDOWS else os.O_RDONLY)
     try:
         _flush_to_disk(descriptor, os.fsync)
+    except OSError as error:
+        name_file_in(error, file)
+        if error.errno not in _UNSUPPORTED_ERRORS or not stat.S_ISDIR((status := os.fstat(descriptor)).st_mode):
+            raise
+        _warn_of_unsynced_directory(error, status.st_dev)
     finally:
-        os.close(descriptor)
+        if not isinstance(file, int):
+            os.close(descriptor)
+
+
+def _warn_of_unsynced_directory(error: OSError, device: int) -> None:
+    import logging  # Most programs never get here, and start faster without this module.
+
+    if device not in _devices_without_directory_sync:
+        _devices_without_directory_sync.add(device)
+        logging.getLogger("bloompy.node").warning(
+            "the file system of %s can't sync a directory (%s), so a power failure may lose the files that were created there most "
+            "recently; keep valuable data on a local disk",
+            error.filename or "a directory",
+            error.strerror,
+        )
+
+
+def name_file_in(error: OSError, file: int | str | os.PathLike[str]) -> None:
+    """Add a file's path to an error that names none, as the errors of `read`, `write` and `fsync` don't.
+
+    Args:
+        file: the path, or an open descriptor, whose path is then looked up.
+    """
+    if error.errno is not None and (error.filename is None or isinstance(error.filename, int)):
+        error.filename = path_of_descriptor(file) if isinstance(file, int) else os.fspath(file)
+
+
+def path_of_descriptor(file: int) -> str | None:
+    """Return the path of an open file or directory, or None if the system doesn't tell."""
+    with suppress(OSError):
+        if sys.platform == "win32":
+            return kernel.path_of(file)
+        if hasattr(fcntl, "F_GETPATH"):  # macOS, where a path has at most 1,024 bytes
+            return os.fsdecode(fcntl.fcntl(file, fcntl.F_GETPATH, bytes(1024)).rstrip(b"\0"))
+        return os.readlink(f"/proc/self/fd/{file}")
+    return None
 
 
 def _flush_to_disk(file: int, fallback: Callable[[int], None]) -> None:
