@@ -99,6 +99,26 @@ def test_the_variables_choose_the_folder(cache: Path, tmp_path: Path, monkeypatc
     assert [path.parents[1] for path in files_in(tmp_path)] == [tmp_path / default, tmp_path / "xdg/bloompy"]
 
 
+@needs_modes
+@pytest.mark.parametrize("existing_mode", [None, 0o755])
+@pytest.mark.parametrize("xdg_path", [None, "xdg", "new/parents/xdg"])
+def test_a_missing_cache_home_is_created_private(
+    cache: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, xdg_path: str | None, existing_mode: int | None
+) -> None:
+    monkeypatch.delenv("BLOOMPY_CACHE_DIR")
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / xdg_path) if xdg_path else "")
+    cache_home = tmp_path / (xdg_path or ("Library/Caches" if sys.platform == "darwin" else ".cache"))
+    umask = os.umask(0o022)
+    try:
+        if existing_mode:
+            cache_home.mkdir(existing_mode, parents=True)
+        assert entry(cache).save("kept")
+    finally:
+        os.umask(umask)
+    assert cache_home.stat().st_mode & 0o777 == (existing_mode or 0o700)
+
+
 def replace_by_link(path: Path) -> None:
     path.symlink_to(path.rename(path.with_name("moved")))
 
