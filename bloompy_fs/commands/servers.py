@@ -219,6 +219,7 @@ def datanode_command(
     stops placing chunks here and has the existing ones copied elsewhere, although clients can still read them. The DataNode returns to
     service after three successful writes, but you need to restart it if its directory was removed or replaced.
     """
+    from bloompy.commands.serving.name_wait import once_resolved
     from bloompy.runtime.foreground_server import run_until_signal
     from bloompy_fs.common.namenode_addresses import groups
     from bloompy_fs.servers import DataNodeServer  # slow to import, because it loads the rules
@@ -229,7 +230,8 @@ def datanode_command(
     settings = typed_settings(program, settings)
     check_datanode_settings(program, {name: value for name, value in settings.items() if name != "profile"})
     if click.get_current_context().get_parameter_source("listen") is ParameterSource.DEFAULT:
-        listen = _default_listen_address([member for group in groups(address) for member in group], secret)
+        namenodes = [member for group in groups(address) for member in group]
+        listen = once_resolved(lambda: _default_listen_address(namenodes, secret), f"the NameNode at {address}")
         if not typed("address"):  # An address in the configuration belongs to another server, which has a fixed port.
             ports["address"] = None
     for name, value in (("rack", rack), ("heartbeat_s", heartbeat_s)):

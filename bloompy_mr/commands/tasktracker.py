@@ -56,6 +56,8 @@ def tasktracker_command(
 
     Press Ctrl-C to stop the server.
     """
+    from bloompy.commands.serving.name_wait import once_resolved
+    from bloompy.runtime.transports.listening import worker_address
     from bloompy_mr.tracker.tasktracker import TaskTracker
     from bloompy_mr.tracker.worker_pool import Limits
     from bloompy_mr.ui.metrics import tasktracker_health, tasktracker_metrics
@@ -66,7 +68,11 @@ def tasktracker_command(
     options |= {"name": serving.name, **settings}
     if not (options["listen"] or typed("address")):  # An address in the configuration belongs to another server, which has a fixed port.
         options["address"] = None
-    tracker = TaskTracker(require_jobtracker(jobtracker), secret=require_secret(secret), directory=data_dir, limits=limits, **options)
+    master = require_jobtracker(jobtracker)
+    cluster_secret = require_secret(secret)
+    if not options["listen"]:
+        options["listen"] = once_resolved(lambda: worker_address([master], cluster_secret), f"the JobTracker at {master}")
+    tracker = TaskTracker(master, secret=cluster_secret, directory=data_dir, limits=limits, **options)
     last_warning = ""
     with (
         StopSignal() as stop,

@@ -16,7 +16,7 @@ from bloompy.base import os_compat
 from bloompy.base.os_compat import sockets
 from bloompy.runtime.machine.files import Files
 from bloompy.runtime.machine.interface import ALL_INTERFACES, Machine
-from bloompy.runtime.machine.name_lookup import addresses_to_try, family_of, ip_addresses_of, socket_address_of
+from bloompy.runtime.machine.name_lookup import addresses_to_bind, addresses_to_try, family_of, socket_address_of
 from bloompy.runtime.machine.unix_only import REAL_JOBS, require_unix
 
 if TYPE_CHECKING:
@@ -172,7 +172,7 @@ class RealMachine(Machine):
     def listen(self, host: str, port: int, backlog: int) -> socket.socket:
         if host == ALL_INTERFACES and socket.has_dualstack_ipv6():
             return socket.create_server(("::", port), family=socket.AF_INET6, backlog=backlog, dualstack_ipv6=True)
-        ip_address = "0.0.0.0" if host == ALL_INTERFACES else ip_addresses_of(host)[0]
+        ip_address = "0.0.0.0" if host == ALL_INTERFACES else addresses_to_bind(host)[0]
         return socket.create_server(socket_address_of(ip_address, port), family=family_of(ip_address), backlog=backlog)
 
     def sockets_towards(self, host: str, port: int) -> Iterator[tuple[socket.socket, Any]]:

@@ -17,6 +17,7 @@ from typing import Any
 
 from bloompy.errors import CertificateError
 from bloompy.runtime.machine.interface import ALL_INTERFACES
+from bloompy.runtime.machine.name_lookup import addresses_to_bind
 from bloompy.runtime.transports.addresses import join_address, local_host_towards, own_address, split_address
 from bloompy.runtime.transports.credentials import Secret, credentials_of
 from bloompy.runtime.transports.loopback_names import is_loopback_in_disguise, is_own_name_on_loopback
@@ -72,8 +73,9 @@ def host_to_bind(host: str, port: int, *, authenticates: bool, option: str, addr
 
 
 async def create_server(protocol: Callable[[], asyncio.Protocol], host: str, port: int, **options: Any) -> asyncio.Server:
-    """Do what asyncio's `create_server` does, but with the same port for IPv4 and IPv6 even if `port` is 0."""
-    listen = partial(asyncio.get_running_loop().create_server, protocol, None if host == ALL_INTERFACES else host, **options)
+    """Do what asyncio's `create_server` does, but only at `addresses_to_bind`, and with the same port for all even if `port` is 0."""
+    ip_addresses = None if host == ALL_INTERFACES else addresses_to_bind(host)
+    listen = partial(asyncio.get_running_loop().create_server, protocol, ip_addresses, **options)
     for _ in range(_ATTEMPTS_FOR_A_COMMON_PORT):
         server = await listen(port)
         ports = {listener.getsockname()[1] for listener in server.sockets}

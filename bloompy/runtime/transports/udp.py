@@ -23,6 +23,7 @@ from msgspec.msgpack import Decoder
 from bloompy.errors import AuthenticationError, TransportError, WireError
 from bloompy.runtime.interfaces import Receiver
 from bloompy.runtime.machine.interface import ALL_INTERFACES
+from bloompy.runtime.machine.name_lookup import addresses_to_bind
 from bloompy.runtime.transports.addresses import cannot_listen, check_listen_address, join_address, split_address
 from bloompy.runtime.transports.column_names import attach, detach
 from bloompy.runtime.transports.connections.authentication_handshake import TAG_BYTES, VERSION
@@ -78,8 +79,8 @@ class UdpTransport:
         """Open the port, and return the address at which peers reach this node."""
         host, port = check_listen_address(self._listen, bool(self._keys), self.address)
         bound_host = host_to_bind(host, port, authenticates=bool(self._keys), option="--listen", address_option="--address")
-        local_address = ("0.0.0.0" if bound_host == ALL_INTERFACES else bound_host, port)
         try:
+            local_address = ("0.0.0.0" if bound_host == ALL_INTERFACES else addresses_to_bind(bound_host)[0], port)
             self._socket, _ = await asyncio.get_running_loop().create_datagram_endpoint(
                 lambda: _UdpProtocol(self), local_addr=local_address
             )

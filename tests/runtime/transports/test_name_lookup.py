@@ -13,7 +13,7 @@ from bloompy import Node
 from bloompy.base.limits import Limits
 from bloompy.runtime.machine import REAL_MACHINE, name_lookup
 from bloompy.runtime.transports.addresses import join_address, own_address, split_address
-from bloompy.runtime.transports.connections import link_watch
+from bloompy.runtime.transports.connections import dialing, link_watch
 from bloompy_fs.dataport.connection import DataConnection
 from bloompy_fs.servers import DataNodeServer
 from bloompy_mr.data.shuffle_transfer import ShuffleServer
@@ -101,15 +101,17 @@ def block(names, monkeypatch):
     monkeypatch.setattr(name_lookup, "is_loopback_address", lambda ip_address: False)
     monkeypatch.setattr(name_lookup, "HEAD_START_S", 0.01)
     monkeypatch.setattr(name_lookup, "RACE_S", 60)
+    monkeypatch.setattr(name_lookup, "_silent_until", {})
 
     def drop_packets(ip_address, port):
         # The kernel ignores further attempts once the queue of a port is full.
         family = name_lookup.family_of(ip_address)
-        stack.enter_context(socket.create_server((ip_address, port), family=family, backlog=0))
+        blocker = stack.enter_context(socket.create_server((ip_address, port), family=family, backlog=0))
         for _ in range(3):
             filler = stack.enter_context(socket.socket(family))
             filler.setblocking(False)
             filler.connect_ex((ip_address, port))
+        return blocker
 
     with ExitStack() as stack:
         yield drop_packets
@@ -130,7 +132,7 @@ def test_data_takes_the_family_that_works(block, blocked, working):
     with REAL_MACHINE.listen(working, 0, 10) as server:
         port = server.getsockname()[1]
         block(blocked, port)
-        assert name_lookup.addresses_to_try("server", port) == [working, blocked]
+        assert name_lookup.addresses_to_try("server", port) == [working]
         with REAL_MACHINE.connect("server", port, FOREVER_S) as connection:
             assert connection.getpeername()[0] == working
         with closing(DataConnection(FOREVER_S)) as data_connection:
@@ -140,12 +142,74 @@ def test_data_takes_the_family_that_works(block, blocked, working):
         assert name_lookup.family_of(announced_host) == name_lookup.family_of(working)
 
 
-def test_a_worker_that_starts_before_its_master_announces_the_family_that_refuses(block, monkeypatch):
+def dial_socket(port):
+    REAL_MACHINE.connect("server", port, FOREVER_S).close()
+
+
+def dial_data_port(port):
+    with closing(DataConnection(FOREVER_S)) as connection:
+        connection.open(f"server:{port}")
+
+
+def dial_node(port):
+    async def dial():
+        await dialing.connect_to_first(asyncio.Protocol, await dialing.look_up("server", port), port)
+
+    asyncio.run(dial())
+
+
+@pytest.fixture
+def refusing_port():
+    """Return a function that reserves a port at an IP address without listening there."""
+    with ExitStack() as stack:
+
+        def reserve(ip_address):
+            unused = stack.enter_context(socket.socket(name_lookup.family_of(ip_address)))
+            unused.bind((ip_address, 0))
+            return unused.getsockname()[1]
+
+        yield reserve
+
+
+@BLOCKED_AND_WORKING
+@pytest.mark.parametrize("dial", [dial_socket, dial_data_port, dial_node])
+def test_a_refusal_ends_the_dialing(block, refusing_port, blocked, working, dial, monkeypatch):
+    port = refusing_port(working)
+    block(blocked, port)
+    monkeypatch.setattr(name_lookup, "SILENT_S", FOREVER_S)
+    for race_s in (0.02, FOREVER_S):  # Only the first attempt waits for the silent address at all.
+        monkeypatch.setattr(name_lookup, "RACE_S", race_s)
+        with pytest.raises(ConnectionRefusedError):
+            dial(port)
+
+
+def test_only_the_first_connection_gives_a_silent_address_its_head_start(block, monkeypatch):
+    monkeypatch.setattr(name_lookup, "SILENT_S", FOREVER_S)
+    with REAL_MACHINE.listen("127.0.0.1", 0, 10) as server:
+        port = server.getsockname()[1]
+        block(IPV6, port)
+        for head_start_s in (0.01, FOREVER_S):
+            monkeypatch.setattr(name_lookup, "HEAD_START_S", head_start_s)
+            assert name_lookup.addresses_to_try("server", port) == ["127.0.0.1"]
+
+
+@BLOCKED_AND_WORKING
+def test_a_silent_address_gets_another_chance(block, refusing_port, blocked, working, monkeypatch):
+    port = refusing_port(working)
+    blocker = block(blocked, port)
+    monkeypatch.setattr(name_lookup, "SILENT_S", 0)
+    monkeypatch.setattr(name_lookup, "RACE_S", 0.02)
+    assert name_lookup.addresses_to_try("server", port) == [working]
+    blocker.listen(100)
+    monkeypatch.setattr(name_lookup, "RACE_S", 60)
+    assert name_lookup.addresses_to_try("server", port) == [blocked]
+
+
+def test_a_worker_that_starts_before_its_master_announces_the_family_that_refuses(block, refusing_port, monkeypatch):
     monkeypatch.setattr(name_lookup, "RACE_S", 0.1)
-    with socket.socket() as unused:  # Nobody listens at its port, and nobody else gets it.
-        unused.bind(("127.0.0.1", 0))
-        block(IPV6, unused.getsockname()[1])
-        assert own_address([f"server:{unused.getsockname()[1]}"]) == "127.0.0.1:0"
+    port = refusing_port("127.0.0.1")
+    block(IPV6, port)
+    assert own_address([f"server:{port}"]) == "127.0.0.1:0"
 
 
 async def test_a_server_listens_on_both_addresses_of_its_name(names, tmp_path):
