@@ -14,6 +14,11 @@ def is_shortage(error: BaseException) -> bool:
     return isinstance(error, MemoryError) or isinstance(error, RuntimeError) and "can't start new thread" in str(error)
 
 
+def is_out_of_space(error: BaseException) -> bool:
+    """Return whether the error means that a disk has no bytes or inodes left, or that a quota is exhausted."""
+    return isinstance(error, OSError) and error.errno in (errno.ENOSPC, errno.EDQUOT)
+
+
 def described(error: BaseException) -> str:
     """Return "ClassName: message", or only the class name for an error without a message, such as a MemoryError."""
     return f"{type(error).__name__}: {error}" if str(error) else type(error).__name__

@@ -38,12 +38,13 @@ class ThrottledFailureLog:
     def __call__(self, error: BaseException) -> None:
         """Log the error, unless one was logged in the last minute.
 
-        A resource shortage is logged without a traceback. Any other error is a bug, so its traceback is logged too.
+        A resource shortage or the failure of a named file is logged without a traceback. Any other error is a bug, and gets one.
         """
         with suppress(Exception):  # Logging can fail too, for example if memory has run out.
             if time.monotonic() >= self._quiet_until:
                 self._quiet_until = time.monotonic() + QUIET_S
-                self._log.warning("%s: %s", self._prefix, described(error), exc_info=None if is_shortage(error) else error)
+                is_explained = is_shortage(error) or (isinstance(error, OSError) and error.filename is not None)
+                self._log.warning("%s: %s", self._prefix, described(error), exc_info=None if is_explained else error)
 
 
 def only_watches(function: Callable[P, T]) -> Callable[P, T | None]:

@@ -6,14 +6,13 @@ The file's header lists an extent for each chunk: its number and its length. The
 
 from __future__ import annotations
 
-import errno
-import os
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Self
 
+from bloompy.base.file_errors import naming_file
+from bloompy.base.os_compat import name_file_in
 from bloompy.runtime.machine import Machine
-from bloompy.runtime.machine.files import Files
 from bloompy_fs.chunks.checksums import PIECE_BYTES, SUM_BYTES, sums_of
 from bloompy_fs.chunks.file_format import (
     BLOCK_BYTES,
@@ -24,11 +23,10 @@ from bloompy_fs.chunks.file_format import (
     sums_offset,
     write_head,
 )
+from bloompy_fs.chunks.free_space import FreeSpace
 
 _WRITE_BACK_BYTES = 8 * BLOCK_BYTES
 """Each time the chunk's length reaches a multiple of this, the writer asks the OS to start writing the new data to disk."""
-_RESERVED_BYTES = 64 * 1024 * 1024
-"""Writers leave this much of the disk free, or a twentieth of the disk if that is less."""
 
 
 class ChunkTaken(Exception):
@@ -44,6 +42,7 @@ class ChunkWriter:
 
     Args:
         machine: the machine that has opened the file.
+        free_space: guards the disk's reserve, and learns of the writes that the disk refuses.
         file: an open file descriptor, which the writer now owns.
         chunk: the number of the chunk.
         name: a callback that renames the file to the chunk's number. The first flush calls it.
@@ -67,6 +66,7 @@ class ChunkWriter:
     def __init__(
         self,
         machine: Machine,
+        free_space: FreeSpace,
         file: int,
         chunk: int,
         name: Callable[[], None],
@@ -78,6 +78,7 @@ class ChunkWriter:
     ) -> None:
         self._machine = machine
         self._files = machine.files
+        self._free_space = free_space
         self.file = file
         self.chunk = chunk
         self.tail = tail
@@ -134,9 +135,9 @@ class ChunkWriter:
         start = self.length - len(self.tail)
         if not data.startswith(self.tail) or start % BLOCK_BYTES + len(data) > BLOCK_BYTES:
             raise ValueError(f"{len(data)} bytes do not fit on chunk {self.chunk} at byte {self.length}")
-        _check_free_space(self._files, self.file)
         tail_bytes = len(data) % PIECE_BYTES
         with self.held():
+            self._free_space.check_reserve(self.file)
             self._files.write_at(self.file, data, data_offset(start))
             # Crash recovery (`salvage`) relies on the checksums being written last.
             self._files.write_at(self.file, sums, sums_offset(start))
@@ -194,7 +195,7 @@ class ChunkWriter:
 
     def take(self) -> None:
         """Make the shared data durable, and stop this writer permanently. Any thread may call this."""
-        with self._lock:
+        with self._lock, naming_file(self.file):
             self._flush_shared()
             self._is_taken = True
             self.on_stopped()
@@ -218,7 +219,13 @@ class ChunkWriter:
         with self._lock:
             if self._is_taken:
                 raise ChunkTaken(f"chunk {self.chunk} goes on under another number")
-            yield
+            try:
+                yield
+            except OSError as error:
+                name_file_in(error, self.file)
+                # Closing the writer will free the unflushed bytes, so a retry needs room for those too.
+                self._free_space.note_failure(error, self.length - self.flushed + BLOCK_BYTES)
+                raise
 
     def _write_back(self) -> None:
         """Ask the OS to start writing the newest data to disk, so that the final fsync is shorter.
@@ -233,7 +240,7 @@ class ChunkWriter:
 
     def __exit__(self, *exception: object) -> None:
         try:
-            with self._lock:
+            with self._lock, naming_file(self.file):
                 self._flush_shared()
         finally:
             try:
@@ -245,17 +252,12 @@ class ChunkWriter:
 
     def _discard_unflushed(self) -> None:
         """Truncate the data that the header does not list, and tell the store that this writer is done."""
-        with self._lock:
-            # `flushed` may be too small: a flush that failed may have written its header already.
-            header_length = max((extent.length for extent in self.extents), default=self.flushed)
-            # After a takeover, the file belongs to the new writer and must not be truncated.
-            if not self._is_taken and self.length > header_length:
-                self._files.ftruncate(self.file, file_size_for(header_length))
-        self._leave(self)
-
-
-def _check_free_space(files: Files, file: int) -> None:
-    """Raise ENOSPC if the disk that holds `file` has less free space than the reserve."""
-    space = files.space(file)
-    if space.free < min(_RESERVED_BYTES, space.total // 20):
-        raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+        try:
+            with self._lock, naming_file(self.file):
+                # `flushed` may be too small: a flush that failed may have written its header already.
+                header_length = max((extent.length for extent in self.extents), default=self.flushed)
+                # After a takeover, the file belongs to the new writer and must not be truncated.
+                if not self._is_taken and self.length > header_length:
+                    self._files.ftruncate(self.file, file_size_for(header_length))
+        finally:
+            self._leave(self)

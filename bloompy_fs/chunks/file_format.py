@@ -21,11 +21,13 @@ import struct
 from collections.abc import Iterator
 from copy import copy
 from hashlib import md5
+from pathlib import Path
 from typing import Self
 
 import msgspec
 from google_crc32c import value
 
+from bloompy.base.os_compat import name_file_in
 from bloompy.runtime.machine import Machine
 from bloompy_fs.chunks.checksums import PIECE_BYTES, SUM_BYTES, sums_of, wrong_piece
 
@@ -50,7 +52,11 @@ _RESOURCE_ERRNOS = frozenset({errno.EMFILE, errno.ENFILE, errno.ENOMEM})
 
 
 class ChunkDamaged(Exception):
-    """A chunk on disk cannot be read, or differs from what was written."""
+    """A chunk on disk cannot be served. Unless the error is a `ChunkUnreadable`, it differs from what was written."""
+
+
+class ChunkUnreadable(ChunkDamaged):
+    """The system has failed to read a chunk. The data may well be intact, so nothing may be truncated or discarded because of this."""
 
 
 class ChunkExtent(msgspec.Struct, frozen=True, array_like=True):
@@ -95,7 +101,11 @@ def read_head(machine: Machine, file: int) -> tuple[ChunkExtent, ...] | None:
         ChunkDamaged: the header is corrupt.
     """
     for _ in range(_HEAD_TRIES):
-        sector = machine.files.pread(file, _SECTOR_BYTES, 0)
+        try:
+            sector = machine.files.pread(file, _SECTOR_BYTES, 0)
+        except OSError as error:
+            name_file_in(error, file)
+            raise
         if sector[: len(_MAGIC)] != _MAGIC:
             return None
         if len(sector) == _SECTOR_BYTES:
@@ -173,7 +183,7 @@ class ChunkReader:
             except OSError as error:
                 if error.errno != errno.EIO:  # Only EIO comes from the disk. All other errors concern the connection.
                     raise
-                raise damaged(error, f"byte {stop - count} of chunk {self.chunk} cannot be read") from error
+                raise read_failure(error, self.file, f"byte {stop - count} of chunk {self.chunk}") from error
             if not sent:
                 raise ChunkDamaged(f"chunk {self.chunk} is cut off")
             place = place + sent
@@ -190,11 +200,13 @@ class ChunkReader:
     def whole(self, length: int) -> int:
         """Verify the bytes from offset `length` to the end of the chunk.
 
-        Return the chunk's full length if they match their checksums, and `length` otherwise.
+        Return the chunk's full length if they match their checksums, and `length` otherwise. Raise ChunkUnreadable if that is unknown.
         """
         try:
             for start, stop in self.stretches(length, self.length):
                 self.checked(start, stop)
+        except ChunkUnreadable:
+            raise
         except ChunkDamaged:
             return length
         return self.length
@@ -240,7 +252,7 @@ class ChunkReader:
         try:
             data = self._machine.files.pread(self.file, count, place)
         except OSError as error:
-            raise damaged(error, f"byte {position} of chunk {self.chunk} cannot be read") from error
+            raise read_failure(error, self.file, f"byte {position} of chunk {self.chunk}") from error
         if len(data) < count:
             raise ChunkDamaged(f"chunk {self.chunk} is cut off")
         return data
@@ -252,6 +264,9 @@ class ChunkReader:
         self._machine.files.close(self.file)
 
 
-def damaged(error: OSError, what: str) -> Exception:
-    """Return the exception to raise for an OS error: ChunkDamaged, or `error` itself if the process has run out of resources."""
-    return error if error.errno in _RESOURCE_ERRNOS else ChunkDamaged(f"{what}: {error.strerror}")
+def read_failure(error: OSError, file: int | Path, what: str) -> Exception:
+    """Return the exception to raise if reading `what` from `file` fails: ChunkUnreadable, or `error` if the process lacks resources."""
+    name_file_in(error, file)
+    if error.errno in _RESOURCE_ERRNOS:
+        return error
+    return ChunkUnreadable(f"{what} cannot be read from {error.filename or 'its file'}: {error.strerror}")

@@ -19,8 +19,10 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
+from bloompy.base.file_errors import exists, naming_file, paths_in
 from bloompy_fs.chunks.crash_recovery import salvage
 from bloompy_fs.chunks.disk_file_writer import ChunkTaken, ChunkWriter
+from bloompy_fs.chunks.file_format import ChunkUnreadable
 from bloompy_fs.chunks.store import ChunkDamaged, ChunkStore
 from bloompy_fs.common.hdfs_tickets import VALID_S
 
@@ -78,7 +80,7 @@ class PipelineReplicas:
         writer.share()
         # `recover` sets the fence and then looks for a writer that has called `share`. So either `recover` finds this writer, or this
         # writer finds the fence.
-        if self._fence(writer.chunk).exists():
+        if exists(self._fence(writer.chunk)):
             raise ChunkTaken(f"block {writer.chunk} cannot be written: its writer has lost the lease of the file")
         self._store.acknowledged[writer.chunk] = min(acknowledged, writer.length)
 
@@ -116,6 +118,9 @@ class PipelineReplicas:
         Normally this is the length that this DataNode has acknowledged. That length includes every byte for which the client got an
         acknowledgement, and every DataNode of the pipeline has that many bytes.
         If the acknowledged length is unknown or exceeds the replica, return the replica's length, marked as not intact.
+
+        Raises:
+            ChunkUnreadable: the replica's length is unknown.
         """
         acknowledged = self._store.acknowledged.get(chunk)
         length = self._store.length(chunk)
@@ -145,7 +150,9 @@ class PipelineReplicas:
             with store.open(generation) as reader:
                 acknowledged = store.acknowledged.get(chunk)
                 # One intact answer lets the NameNode outdate the replicas of silent DataNodes, so a rotten replica must not give it.
-                is_intact = acknowledged is not None and acknowledged <= reader.whole(0)
+                is_intact = False
+                with suppress(ChunkUnreadable):
+                    is_intact = acknowledged is not None and acknowledged <= reader.whole(0)
                 return ReplicaState(reader.length, is_intact)
 
     def _set_fence(self, chunk: int) -> None:
@@ -169,7 +176,7 @@ class PipelineReplicas:
         A writer needs a ticket (an access token) from the NameNode. Once the old writer's ticket has expired, the fence is no longer
         needed.
         """
-        for fence in sorted(self._folder.glob(f"*{_FENCED}")):
+        for fence in paths_in(self._folder, f"*{_FENCED}"):
             if self._store.machine.time() - self._files.stat(fence).st_mtime > VALID_S:
                 self._files.unlink(fence)
 
@@ -177,7 +184,7 @@ class PipelineReplicas:
 
     def restore(self) -> None:
         """Recover the data that pipelines had written when the previous process was killed. Call this before any write."""
-        numbers = {marker: marker.name.partition(".")[0] for marker in sorted(self._folder.glob(f"*{_OPEN}"))}
+        numbers = {marker: marker.name.partition(".")[0] for marker in paths_in(self._folder, f"*{_OPEN}")}
         chunks = {marker: int(number) for marker, number in numbers.items() if number.isascii() and number.isdigit()}
         # Several generations may share a file. Its last bytes belong to the latest generation, so we restore that generation first.
         for marker in sorted(chunks, key=chunks.__getitem__, reverse=True):
@@ -195,7 +202,7 @@ class PipelineReplicas:
 
         Do nothing if an append has already continued the chunk under a newer number.
         """
-        with self._files.open_file(marker, "r+b") as file:
+        with naming_file(marker), self._files.open_file(marker, "r+b") as file:
             if salvage(self._store.machine, file.fileno(), chunk, is_named=self._store.has(chunk)):
                 with suppress(FileExistsError):
                     self._store.adopt(marker, chunk)

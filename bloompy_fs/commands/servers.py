@@ -217,7 +217,8 @@ def datanode_command(
 
     The DataNode also makes a test write every two seconds, and reports a failure in /health, the metrics and the log. The NameNode then
     stops placing chunks here and has the existing ones copied elsewhere, although clients can still read them. The DataNode returns to
-    service after three successful writes, but you need to restart it if its directory was removed or replaced.
+    service after three successful writes, but you need to restart it if its directory was removed or replaced. A DataNode that is out of
+    space, inodes or quota is also unhealthy and gets no new chunks until it has room again, but the existing ones stay where they are.
     """
     from bloompy.commands.serving.name_wait import once_resolved
     from bloompy.runtime.foreground_server import run_until_signal

@@ -20,6 +20,7 @@ from attrs import define, field
 from bloompy.errors import ParameterError
 from bloompy.runtime.machine import Machine
 from bloompy_fs.chunks.background_error_handling import BackgroundTask
+from bloompy_fs.chunks.file_format import ChunkUnreadable
 from bloompy_fs.chunks.store import ChunkDamaged, ChunkFileStamp
 from bloompy_fs.dataport.server import DataPortServer
 
@@ -67,7 +68,8 @@ class ChunkScanner:
     async def look(self) -> None:
         """Compare the files on disk with the known chunks.
 
-        Verify a chunk if its file is missing, if the rules do not know it, or if its file has changed since the last scan.
+        Verify a chunk if its file is missing, if the rules do not know it, if its file has changed since the last scan, or if it
+        couldn't be read earlier.
         """
         store = self.plane.store
         await self._machine.run_in_thread(store.clean)
@@ -75,6 +77,8 @@ class ChunkScanner:
         # The store's own writes change the metadata too, and must not count as outside changes.
         written, store.written = store.written, {}
         stamps, missing, changed = await self._machine.run_in_thread(self._compare_files, written)
+        for chunk in sorted(store.unreadable):
+            await self.plane.verify(chunk, self._pace)
         for chunk in missing:
             if not store.has(chunk):  # If the store has the chunk, it is still being written or has just appeared.
                 await self.plane.verify(chunk)
@@ -108,6 +112,8 @@ class ChunkScanner:
             length = await self._machine.run_in_thread(self.plane.store.verify, chunk)
         except FileNotFoundError:
             return
+        except ChunkUnreadable as error:  # The file may be valid, so the next scan reads it again.
+            log.warning("DataNode %s: %s", self.plane.node, error)
         except ChunkDamaged as error:
             self._invalid_files[chunk] = stamp
             path = self.plane.store.directory / str(chunk)

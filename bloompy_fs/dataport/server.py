@@ -10,6 +10,7 @@ import asyncio
 import socket
 import threading
 from collections.abc import AsyncGenerator, Awaitable, Callable
+from contextlib import suppress
 
 import anyio
 from anyio.abc import TaskGroup
@@ -24,6 +25,7 @@ from bloompy.errors import BloomError
 from bloompy.runtime.transports.connections.connection_admission import AdmissionControl, ConnectionSlot
 from bloompy.runtime.transports.credentials import Secret, credentials_of
 from bloompy_fs.chunks.disk_file_writer import ChunkTaken
+from bloompy_fs.chunks.file_format import ChunkUnreadable
 from bloompy_fs.chunks.store import ChunkDamaged, ChunkStore
 from bloompy_fs.dataport.authentication import AuthenticatedStream
 from bloompy_fs.dataport.client import ChainHop, ChainSender
@@ -50,7 +52,7 @@ class DataPortEvents:
         checked: a chunk has passed verification. The second argument is its current length. A chunk file that has lost whole blocks at its
             end still passes, but with a smaller length.
         gone: a chunk no longer exists.
-        damaged: a chunk has failed verification. The second argument is its length according to its file.
+        damaged: a chunk has failed verification, or can't be read for now. The second argument is its length according to its file.
         written: like `stored`, for a new chunk whose writer will itself tell the NameNode. So its report is not urgent.
     """
 
@@ -173,7 +175,7 @@ class DataPortServer:
         except Exception as error:  # One failed connection must not stop the DataNode.
             if is_shortage(error):
                 self._log_failure(error)
-            elif isinstance(error, BloomError | WireFault | ChunkTaken | OSError):
+            elif isinstance(error, BloomError | WireFault | ChunkTaken | ChunkUnreadable | OSError):
                 log.warning("DataNode %s dropped the connection of %s: %s", self.node, peer, error)
             else:
                 log.exception("DataNode %s failed to serve %s", self.node, peer)
@@ -308,22 +310,40 @@ class DataPortServer:
     async def verify(self, chunk: int, pace: Callable[[int], Awaitable[None]] | None = None) -> bool:
         """Verify all checksums of a chunk, and report the result to the rules. Return whether the chunk exists and is intact.
 
+        If the system fails to read the chunk, we try once more. After a second failure, the NameNode must stop counting the replica,
+        so that it restores the redundancy. The report "damaged" achieves that, and never costs a chunk its last replica.
+        The scanner keeps retrying such a chunk, and takes the report back as soon as it can be read.
+
         Args:
             pace: a rate limiter, which is awaited after each block with the number of bytes read.
         """
         try:
-            length = await self._read_all(chunk, pace)
+            try:
+                length = await self._read_all(chunk, pace)
+            except ChunkUnreadable:
+                length = await self._read_all(chunk, pace)
         except FileNotFoundError:
             self._report_missing(chunk)
+        except ChunkUnreadable as error:
+            self.store.note_unreadable(chunk, error)
+            await self._report_damaged(chunk)
         except ChunkDamaged as error:
-            log.error("DataNode %s: chunk %d is damaged: %s", self.node, chunk, error)
-            self.events.damaged(chunk, await self._machine.run_in_thread(self.store.length, chunk))
+            self.store.unreadable.discard(chunk)
+            log.error("DataNode %s: chunk %d is damaged (%s): %s", self.node, chunk, self.store.directory / str(chunk), error)
+            await self._report_damaged(chunk)
         else:
             # The chunk may have been deleted during the read. In that case, the code that deleted the chunk informs the rules.
             if self.store.stamp(chunk) is not None:
+                self.store.unreadable.discard(chunk)
                 self.events.checked(chunk, length)
                 return True
         return False
+
+    async def _report_damaged(self, chunk: int) -> None:
+        length = 0
+        with suppress(ChunkUnreadable):
+            length = await self._machine.run_in_thread(self.store.length, chunk)
+        self.events.damaged(chunk, length)
 
     async def _read_all(self, chunk: int, pace: Callable[[int], Awaitable[None]] | None) -> int:
         """Read and verify every block of a chunk, and return the chunk's length."""
@@ -337,5 +357,11 @@ class DataPortServer:
 
     def _report_missing(self, chunk: int) -> None:
         """Report a chunk as gone, unless it has been stored again in the meantime."""
-        if self.store.stamp(chunk) is None:
+        try:
+            is_gone = self.store.stamp(chunk) is None
+        except OSError as error:  # If the chunk is gone, the scanner will report it.
+            log.warning("DataNode %s cannot tell whether it still has chunk %d: %s", self.node, chunk, error)
+            return
+        if is_gone:
+            self.store.unreadable.discard(chunk)
             self.events.gone(chunk)

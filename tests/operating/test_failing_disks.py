@@ -76,7 +76,7 @@ async def test_the_chunks_of_a_failed_datanode_are_repaired_elsewhere(tmp_path, 
 @pytest.mark.parametrize("shortage", [errno.ENOSPC, errno.EDQUOT, errno.EMFILE])
 def test_a_shortage_is_not_a_failed_disk(tmp_path, errors, shortage):
     errors[tmp_path.name] = shortage
-    assert disk_watch.DiskWatch(tmp_path, print)._probe() == ""
+    assert disk_watch.DiskWatch(tmp_path, print)._probe().fault == ""
 
 
 @pytest.mark.slow

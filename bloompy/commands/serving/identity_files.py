@@ -13,6 +13,7 @@ from typing import Any, TypeVar
 
 from attrs import frozen
 
+from bloompy.base.file_errors import naming_file
 from bloompy.base.version import version
 from bloompy.errors import UsageError
 from bloompy.runtime.machine import current_machine
@@ -45,7 +46,7 @@ class MetadataFileFormat:
             parse: converts the file's JSON object. It raises ValueError, KeyError or TypeError if the object is invalid.
 
         Raises:
-            UsageError: if the file is damaged, has a newer version, or is of another kind.
+            UsageError: if the file is unreadable or damaged, has a newer version, or is of another kind.
         """
         try:
             document = json.loads(path.read_bytes())  # Bytes may have the byte-order mark of an editor.
@@ -53,9 +54,11 @@ class MetadataFileFormat:
             return parse(document)
         except FileNotFoundError:
             return None
+        except OSError as error:  # The file may be intact, so `remedy` would be bad advice.
+            raise UsageError(f"cannot read {path}: {error.strerror}", hint="check the file's permissions and its disk") from error
         except KeyError as error:
             raise UsageError(f"{path} does not say {self.content_description}: {error} is missing", hint=self.remedy) from error
-        except (OSError, ValueError, TypeError, AttributeError, RecursionError) as error:
+        except (ValueError, TypeError, AttributeError, RecursionError) as error:
             raise UsageError(f"{path} does not say {self.content_description}: {error}", hint=self.remedy) from error
 
     def _check(self, path: Path, document: object) -> None:
@@ -93,7 +96,7 @@ class MetadataFileFormat:
     def _replace(self, files: Files, path: Path, document: Mapping[str, Any], mode: int) -> None:
         """Write and fsync a temporary file, rename it to `path`, and fsync the directory. A crash leaves the old or the new file."""
         temporary = path.with_name(f".{path.name}")
-        with files.open_file(temporary, "wb", mode) as file:
+        with naming_file(temporary), files.open_file(temporary, "wb", mode) as file:
             file.write(json.dumps(document, indent=1).encode() + b"\n")
             file.flush()
             files.fsync(file.fileno())

@@ -17,6 +17,8 @@ FileMode: TypeAlias = Literal["rb", "r+b", "wb", "ab"]
 
 _BOOT_ID_FILE = Path("/proc/sys/kernel/random/boot_id")
 """The Linux boot id. Unlike a host name, it is the same in all containers of a machine, and differs between any two machines."""
+_PROBE_WRITE_BYTES = 1024 * 1024
+"""`probe` writes this much in one call."""
 
 
 class DiskSpace(NamedTuple):
@@ -190,10 +192,12 @@ class Files:
             machine = socket.gethostname()
         return f"{machine}:{portable_os.stat(directory).st_dev:x}"
 
-    def probe(self, directory: Path) -> None:
-        """Write and sync a small file without a name in a directory. Raise OSError if the disk fails."""
+    def probe(self, directory: Path, size_bytes: int = 1) -> None:
+        """Write and sync a file without a name in a directory. Raise OSError if the disk fails, or has no room for the file."""
         import tempfile
 
+        data = os.urandom(min(size_bytes, _PROBE_WRITE_BYTES))  # A file system that compresses would need no room for zeros.
         with tempfile.TemporaryFile(dir=directory, buffering=0) as file:
-            file.write(b"probe")
+            for offset in range(0, size_bytes, _PROBE_WRITE_BYTES):
+                self.write_at(file.fileno(), data[: size_bytes - offset], offset)
             os_compat.fdatasync(file.fileno())

@@ -133,7 +133,7 @@ def test_a_chunk_that_cannot_be_read_is_damaged(looked: Looked, monkeypatch: pyt
         raise OSError(5, "Input/output error")
 
     monkeypatch.setattr(os, "pread", broken)
-    with pytest.raises(ChunkDamaged, match="chunk 5 cannot be read: Input/output error"):
+    with pytest.raises(ChunkDamaged, match=r"chunk 5 cannot be read from .*5: Input/output error"):
         looked.store.verify(5)
     monkeypatch.setattr(os, "pread", lambda *_: (_ for _ in ()).throw(OSError(24, "Too many open files")))
     with pytest.raises(OSError, match="Too many open files"):  # which says nothing of the chunk
