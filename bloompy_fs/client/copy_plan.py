@@ -83,6 +83,7 @@ class CopyPlan(Generic[S]):
         copy: Copy[S],
         copy_attributes: CopyAttributes[S] | None,
         progress: Progress | None,
+        sync_names: Callable[[], Awaitable[int]] | None = None,
     ) -> int:
         """Create the directories, then copy the files, and return how many files were copied.
 
@@ -91,6 +92,7 @@ class CopyPlan(Generic[S]):
             copy: copies one file.
             copy_attributes: gives a copy the attributes of its source; None to leave the defaults.
             progress: called with the number of bytes copied so far, for all files together.
+            sync_names: makes the new names durable, and returns the number of files for which that has failed.
         """
         failed_directories = set[str]()
         copied = 0
@@ -120,6 +122,8 @@ class CopyPlan(Generic[S]):
         targets = [target for target in self._files if parent_of(target) not in failed_directories]
         for batch in _batches_without_aliases(targets) if self._is_local else [targets]:
             await for_each(copy_file, batch, self._on_error)
+        if sync_names:  # This comes first, because a directory's new mode may not let us open it.
+            copied = max(copied - await sync_names(), 0)
         if copy_attributes:
             # Set the attributes of directories last, because copying into a directory changes its times.
             for target in sorted(self._directories, key=_depth, reverse=True):

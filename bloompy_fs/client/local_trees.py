@@ -38,45 +38,38 @@ def local_tree(source: str, on_error: Callable[[OSError], object]) -> Iterator[L
     Symbolic links are followed. A link that forms a cycle is reported to `on_error`, and skipped. A pipe or a device inside a directory is
     also reported and skipped, because reading it could block forever. `source` itself may be a pipe.
     """
-    if not os.path.isdir(source):
-        info = os.stat(source)
+    info = os.stat(source)
+    if not stat.S_ISDIR(info.st_mode):
         yield LocalEntry(source, "", False, info.st_size if stat.S_ISREG(info.st_mode) else 0)
         return
-    # Maps each directory not yet visited to the (device, inode) pairs of itself and its ancestors. They reveal cycles of links.
-    ancestors_by_path: dict[str, tuple[tuple[int, int], ...]] = {source: (_identity(source),)}
-    for directory, subdirectories, files in os.walk(source, onerror=on_error, followlinks=True):
-        ancestors = ancestors_by_path.pop(directory)
-        candidates = sorted(subdirectories)
-        # Refill this list in place: `os.walk` descends only into the directories that remain in it.
-        subdirectories.clear()
-        for name in candidates:
-            path = os.path.join(directory, name)
-            try:
-                if (identity := _identity(path)) in ancestors:
-                    raise OSError(errno.ELOOP, "a link to a directory above it", path)
-            except OSError as error:
-                on_error(error)
-            else:
-                ancestors_by_path[path] = *ancestors, identity
-                subdirectories.append(name)
-        relative = os.path.relpath(directory, source)
-        yield LocalEntry(directory, "" if relative == "." else with_slashes(relative), True, 0)
-        for name in sorted(files):
-            path = os.path.join(directory, name)
+    # Each directory comes with the (device, inode) pairs of itself and its ancestors. They reveal cycles of links.
+    pending = [(LocalEntry(source, "", True, 0), frozenset({(info.st_dev, info.st_ino)}))]
+    while pending:
+        directory, ancestors = pending.pop()
+        try:
+            names = sorted(os.listdir(directory.path))
+        except OSError as error:
+            on_error(error)
+            continue
+        yield directory
+        subdirectories = []
+        for name in names:
+            path = os.path.join(directory.path, name)
             try:
                 info = os.stat(path)
-                if not stat.S_ISREG(info.st_mode):
+                if (identity := (info.st_dev, info.st_ino)) in ancestors:
+                    raise OSError(errno.ELOOP, "a link to a directory above it", path)
+                if not stat.S_ISREG(info.st_mode) and not stat.S_ISDIR(info.st_mode):
                     raise OSError(errno.EINVAL, "neither a file nor a directory", path)
             except OSError as error:
                 on_error(error)
+                continue
+            relative = posixpath.join(directory.name, name)
+            if stat.S_ISDIR(info.st_mode):
+                subdirectories.append((LocalEntry(path, relative, True, 0), ancestors | {identity}))
             else:
-                yield LocalEntry(path, with_slashes(os.path.normpath(os.path.join(relative, name))), False, info.st_size)
-
-
-def _identity(path: str) -> tuple[int, int]:
-    """Return (device, inode), which identifies a directory no matter which path leads to it."""
-    info = os.stat(path)
-    return info.st_dev, info.st_ino
+                yield LocalEntry(path, relative, False, info.st_size)
+        pending += reversed(subdirectories)
 
 
 def check_name(name: str, path: str) -> None:

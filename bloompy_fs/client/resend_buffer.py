@@ -7,8 +7,10 @@ import os
 import stat
 import tempfile
 from collections.abc import Callable
+from functools import partial
 from typing import BinaryIO
 
+from bloompy.base.file_errors import naming_file
 from bloompy.base.os_compat import portable_os
 
 _MEMORY_BYTES = 8 * 1024 * 1024
@@ -82,6 +84,13 @@ def resend_buffer_for(file: BinaryIO, is_whole: bool) -> ResendBuffer:
     if is_whole and isinstance(file, io.BytesIO):
         data = file.getvalue()
         return SourceResendBuffer(lambda position, count: data[position : position + count])
-    if is_whole and stat.S_ISREG(os.fstat(file.fileno()).st_mode):
-        return SourceResendBuffer(lambda position, count: portable_os.pread(file.fileno(), count, position))
+    if is_whole:
+        with naming_file(file.name):
+            if stat.S_ISREG(os.fstat(file.fileno()).st_mode):
+                return SourceResendBuffer(partial(_read_again, file))
     return ResendBuffer()
+
+
+def _read_again(file: BinaryIO, position: int, count: int) -> bytes:
+    with naming_file(file.name):
+        return portable_os.pread(file.fileno(), count, position)

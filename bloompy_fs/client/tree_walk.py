@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator, Iterator
+from collections.abc import AsyncGenerator, Callable, Iterator
 from contextlib import aclosing, suppress
 from functools import partial
 
@@ -28,7 +28,15 @@ class TreeWalkOperations(LinkChecks):
             path: a directory, or a single file.
             on_error: called with the error if a directory cannot be listed; without it, the first error ends the walk.
         """
-        list_directory = partial(self._list_or_empty, on_error=on_error)
+        async with aclosing(self._walk(path, on_error, lambda entry: True)) as entries:
+            async for entry in entries:
+                yield entry
+
+    async def _walk(self, path: str, on_error: OnError | None, is_wanted: Callable[[Status], bool]) -> AsyncGenerator[Status, None]:
+        """Like `walk`, but leave out the entries below `path` that aren't wanted. Such a directory is never listed."""
+
+        async def list_directory(directory: str) -> list[Status]:
+            return list(filter(is_wanted, await self._list_or_empty(directory, on_error)))
 
         def new_level(entries: list[Status]) -> tuple[Iterator[Status], AsyncGenerator[list[Status], None]]:
             """Return an iterator over the entries, and a stream of the listings of those that are directories.
@@ -62,6 +70,9 @@ class TreeWalkOperations(LinkChecks):
                 `[a-z]` matches one character in a set, and `[!a-z]` one outside it. `{old,new}` matches either text.
                 The name `**` stands for any number of directories. A backslash before one of these characters escapes it.
                 A hidden name matches only if the pattern spells out its leading dot.
+
+        Raises:
+            PermissionError: you may not list or enter a directory in which the pattern could match something.
         """
         matches = {status.path: status for expanded in alternatives(pattern) for status in await self._match_pattern(path_of(expanded))}
         return [matches[path] for path in sorted(matches)]
@@ -92,12 +103,9 @@ class TreeWalkOperations(LinkChecks):
 
     async def _visible_tree(self, path: str, only_directories: bool) -> list[Status]:
         """Return the matches of `**`: a directory and everything below it, except hidden names and their contents."""
-        prefix_length = len(path.rstrip("/"))
         with suppress(FsNotFound, FsNotADirectory):
-            async with aclosing(self.walk(path)) as entries:
-                return [
-                    entry async for entry in entries if (entry.is_dir or not only_directories) and "/." not in entry.path[prefix_length:]
-                ]
+            async with aclosing(self._walk(path, None, lambda entry: not entry.name.startswith("."))) as entries:
+                return [entry async for entry in entries if entry.is_dir or not only_directories]
         return []
 
     async def _list_or_empty(self, path: str, on_error: OnError | None = None) -> list[Status]:

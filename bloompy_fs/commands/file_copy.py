@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from bloompy.base.file_errors import is_directory, status_of
 from bloompy.base.human_readable_text import printable
 from bloompy.commands.options import RenamedOption
 from bloompy_fs.commands.byte_sizes import ByteSize
@@ -49,7 +50,7 @@ def put(client: Client, sources: tuple[str, ...], target: str, remove_sources: b
     """
     if not sources:
         raise click.UsageError(f"TARGET is missing: say where to copy {target}, for example to /{Path(target).name}")
-    if remove_sources and any(map(os.path.isdir, sources)):
+    if remove_sources and any(map(is_directory, sources)):
         raise click.UsageError("--remove-sources is only for files; copy a directory with put, check the copy, then remove the original")
     target = resolve_path(target)
     force = options.pop("force")
@@ -70,10 +71,10 @@ def put(client: Client, sources: tuple[str, ...], target: str, remove_sources: b
 
 def _local_version(path: str) -> tuple[int, int, int] | None:
     """Return values that change when a local file is replaced or written to, or None if there is no regular file."""
-    with suppress(OSError):
-        if stat.S_ISREG((info := os.stat(path)).st_mode):
-            return info.st_ino, info.st_size, info.st_mtime_ns
-    return None
+    info = status_of(path)
+    if info is None or not stat.S_ISREG(info.st_mode):
+        return None
+    return info.st_ino, info.st_size, info.st_mtime_ns
 
 
 def _remove_local_if_unchanged(path: str, copied_version: tuple[int, int, int] | None) -> None:

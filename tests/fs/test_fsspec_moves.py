@@ -106,3 +106,12 @@ def test_files_that_cannot_be_renamed_to_another_partition_are_copied(spec: Bloo
         spec.mv("/a/*", "/c", recursive=True)
         raise ZeroDivisionError
     assert moved(spec) == WHOLE_TREE
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("options", [{}, {"recursive": True}, {"recursive": True, "maxdepth": 1}, {"maxdepth": 1}])
+def test_a_missing_source_moves_nothing(spec: BloompyFileSystem, options: dict[str, Any]) -> None:
+    for sources, targets in [("/a/tpo", "/c/"), (["/a/top", "/a/tpo"], "/c/"), (["/a/*", "/a/tpo"], "/c/"), (["/a/top", "/a/tpo"], ["/c", "/d"])]:
+        with pytest.raises(FileNotFoundError, match="/a/tpo"):
+            spec.mv(sources, targets, **options)
+        assert moved(spec) == {}
