@@ -11,7 +11,7 @@ import os
 import sys
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, suppress
 from functools import partial
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Self
@@ -290,7 +290,8 @@ class Client:
                 jobid = self.submit_file(job.name, file, hosts, job.reduce_tasks, priority, identity["user"])
             except JobError:
                 # The job will never run, so remove the side files that are already in its working directory.
-                jobfile.output_of(file.settings, self.fs_secret).discard()
+                with suppress(OSError):  # It must not hide why the job was rejected.
+                    jobfile.output_of(file.settings, self.fs_secret).discard()
                 raise
         if output:
             self._own_outputs[jobid] = output

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import re
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any
@@ -265,5 +264,6 @@ def _commands(role: str, text: str | None) -> list[StreamingCommand]:
 def _split_paths(values: Iterable[str]) -> list[str]:
     """Split each value at its commas, and return all paths. A value that names an existing file is not split."""
     from bloompy_mr.io.input_patterns import split_at_commas
+    from bloompy_mr.io.local_globs import exists_literally
 
-    return [path for text in values for path in ([text] if os.path.lexists(text) else split_at_commas(text)) if path]
+    return [path for text in values for path in ([text] if exists_literally(text) else split_at_commas(text)) if path]

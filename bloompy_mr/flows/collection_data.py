@@ -12,6 +12,7 @@ from typing import Any
 
 from attrs import define, field, frozen
 
+from bloompy.base.file_errors import naming_file
 from bloompy.engine.split_evaluation import unique
 from bloompy.language.ir.nodes import Collection
 from bloompy.schema import PlainRow
@@ -212,7 +213,7 @@ def stored_columns(collection: Collection, columns: Sequence[Any], directory: st
 
     count = len(columns[0])
     descriptor, path = tempfile.mkstemp(".rows", dir=directory)
-    with open(descriptor, "wb") as out:
+    with naming_file(path), open(descriptor, "wb") as out:
         for first in range(0, count, _BLOCK_ROWS):
             out.write(block_of([dictionary_decoded(column.slice(first, _BLOCK_ROWS)) for column in columns], first))
         out.write(END)
@@ -236,5 +237,5 @@ def stored_bytes(data: bytes | memoryview, place: WorkDirectory) -> PlacedSplit:
         temporary = f"{path}.{token_hex(4)}"
         with files.create(temporary) as out:
             out.write(data)
-        files.commit(temporary, path)
+        files.commit(temporary, path)  # The name needs no sync, because a later run writes the file again if it is missing.
     return PlacedSplit(Split(path, 0, len(data)))

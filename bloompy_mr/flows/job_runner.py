@@ -25,7 +25,7 @@ from bloompy_mr.flows.work import RuleWork
 from bloompy_mr.io.file_systems import files_of, join
 from bloompy_mr.io.input_listing import SUCCESS
 from bloompy_mr.io.output_checks import remove_abandoned
-from bloompy_mr.io.output_commit import leftovers, part_name
+from bloompy_mr.io.output_commit import OCCUPIED, leftovers, part_name
 from bloompy_mr.io.splits import PlacedSplit, Split
 from bloompy_mr.jobs.caller_state import CallerState
 from bloompy_mr.jobs.machine_needs import need_settings
@@ -121,8 +121,8 @@ class FlowJobRunner:
             except KeyboardInterrupt:
                 client.kill(jobid)
                 raise
-            except JobFailed:
-                if not self._kept or not files.exists(join(output, SUCCESS)):
+            except JobFailed as error:
+                if not self._kept or OCCUPIED not in error.message or not files.exists(join(output, SUCCESS)):
                     raise
                 # Another run with the same step and work directory committed its output first. That output is as good as ours.
                 status = None

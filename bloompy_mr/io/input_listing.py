@@ -12,6 +12,8 @@ from bloompy_mr.text.input_warnings import InputWarnings
 
 FILE = "a file"
 DIRECTORY = "a directory"
+HIDDEN = "hidden"
+"""The kind of an entry that a listing hasn't looked at, because its name is hidden."""
 SUCCESS = "_SUCCESS"
 """The empty file that marks a directory as the complete output of a job."""
 MOVING = "_moving"
@@ -50,6 +52,11 @@ def is_partition(name: str) -> bool:
     return name.find("=") > 0
 
 
+def is_hidden(name: str) -> bool:
+    """Return whether jobs skip an entry with this name when they read a directory."""
+    return name.startswith((".", "_"))
+
+
 def files_of(
     matches: Mapping[str, ListedPath], list_directory: Callable[[str], list[ListedPath]], is_literal: bool, as_table: bool
 ) -> list[ListedFile]:
@@ -80,14 +87,16 @@ def files_of(
             if named_by_user or not as_table or entry.name != SUCCESS:
                 files.append(ListedFile(entry.path, listed_path))
             continue
-        children = list_directory(entry.path) if entry.kind == DIRECTORY else []
+        # A hidden directory is skipped whatever it holds, so it needn't be readable.
+        is_entered = entry.kind == DIRECTORY and (named_by_user or not is_hidden(entry.name))
+        children = list_directory(entry.path) if is_entered else []
         if not named_by_user and (reason := _reason_to_skip(entry, children, as_table)):
             warnings.add(entry.path, f"skipped, because it is {reason}", WARNING)
             continue
         parents |= {entry.path}
-        pending += [(child, f"{listed_path.rstrip('/')}/{child.name}", parents) for child in children if not _is_hidden(child)]
+        pending += [(child, f"{listed_path.rstrip('/')}/{child.name}", parents) for child in children if not is_hidden(child.name)]
         for child in children:
-            if _is_hidden(child) and child.name != SUCCESS:
+            if is_hidden(child.name) and child.name != SUCCESS:
                 warnings.add(child.path, "skipped, because the name begins with . or _")
     warnings.log()
     return sorted(files, key=attrgetter("path", "listed_path"))
@@ -101,8 +110,4 @@ def _reason_to_skip(entry: ListedPath, children: list[ListedPath], as_table: boo
     is_complete_partition = as_table and is_partition(entry.name) and SUCCESS in names
     if names & {SUCCESS, MOVING} and not is_complete_partition:
         return "the output of a job; to read it, add it as an input"
-    return "a directory whose name begins with . or _" if _is_hidden(entry) else ""
-
-
-def _is_hidden(entry: ListedPath) -> bool:
-    return entry.name.startswith((".", "_"))
+    return "a directory whose name begins with . or _" if is_hidden(entry.name) else ""

@@ -13,10 +13,10 @@ from bloompy_fs.common.globs import is_pattern, name_matcher
 from bloompy_mr.credentials import FsSecret
 from bloompy_mr.errors import JobError
 from bloompy_mr.io.file_systems import FS_SCHEME, TaskFileSystem, files_of
-from bloompy_mr.io.input_listing import SUCCESS
+from bloompy_mr.io.input_listing import SUCCESS, is_hidden
+from bloompy_mr.io.local_globs import exists_literally
 from bloompy_mr.text.input_warnings import InputWarnings
 
-_HIDDEN_PREFIXES = (".", "_")
 # Matches a pair of unescaped braces that contains no further braces.
 _INNERMOST_BRACES = re.compile(r"(?<!\\)\{([^{}]*)(?<!\\)\}")
 
@@ -44,9 +44,10 @@ def paths_matching(pattern: str, secret: FsSecret) -> list[str]:
 
     Raises:
         JobError: the glob matches no file.
+        OSError: a directory in which the glob could match something can't be read.
     """
     files = files_of(pattern, secret)
-    if not is_pattern(pattern) or files.exists(pattern):
+    if not is_pattern(pattern) or (files.exists(pattern) if pattern.startswith(FS_SCHEME) else exists_literally(pattern)):
         return [pattern]
     warnings = InputWarnings()
     matches = dict.fromkeys(path for choice in without_braces(pattern) for path in _matches(files, choice, warnings))
@@ -86,7 +87,7 @@ def _matches(files: TaskFileSystem, pattern: str, warnings: InputWarnings) -> li
     paths = []
     for prefix in prefixes:
         for name in _names(files, prefix, last):
-            if name.startswith(_HIDDEN_PREFIXES) and not last.startswith(_HIDDEN_PREFIXES):
+            if is_hidden(name) and not is_hidden(last):
                 if name != SUCCESS:
                     warnings.add(prefix + name, "skipped, because the name begins with . or _", WARNING)
             elif is_pattern(last) or files.exists(prefix + name):
@@ -108,7 +109,7 @@ def _names(files: TaskFileSystem, directory: str, part: str) -> list[str]:
 
 def _holds_input(files: TaskFileSystem, path: str) -> bool:
     """Return whether a path is a file, or a directory with something to read."""
-    if any(not name.startswith(_HIDDEN_PREFIXES) for name in files.names(path)):
+    if any(not is_hidden(name) for name in files.names(path)):
         return True
     try:
         return bool(files.expand(path))

@@ -18,6 +18,7 @@ from msgspec.structs import replace
 from bloompy.base.os_compat.paths import real_path, with_slashes
 from bloompy_mr.credentials import FsSecret
 from bloompy_mr.io.file_systems import FS_SCHEME, files_of, join
+from bloompy_mr.io.local_globs import exists_literally
 from bloompy_mr.io.output_commit import part_name
 from bloompy_mr.io.splits import PlacedSplit, files_in, tasks_of
 
@@ -104,7 +105,7 @@ class JobInput(msgspec.Struct, frozen=True, tag="functions"):
         if pattern.startswith(FS_SCHEME) or os.path.isabs(pattern):
             return pattern
         directory = with_slashes(os.getcwd())
-        return join(self._escaped(directory) if self._is_glob(pattern) and not os.path.lexists(pattern) else directory, pattern)
+        return join(self._escaped(directory) if self._is_glob(pattern) and not exists_literally(pattern) else directory, pattern)
 
     def _rests(self, parts: list[str], names: list[str]) -> Iterator[list[str]]:
         """Yield the remaining parts of a glob, for each way in which its first parts match the names in a path."""

@@ -6,19 +6,20 @@ For example, `No space left on device` alone names neither the disk nor the mach
 from __future__ import annotations
 
 import errno
-import os
 import shutil
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from types import TracebackType
 from typing import BinaryIO, cast
 
 from bloompy.runtime.machine import current_machine
 from bloompy_mr.errors import OutputFailed
-from bloompy_mr.io.file_systems import FS_SCHEME
+from bloompy_mr.io.file_systems import FS_SCHEME, SyncFailed
 
 _FULL = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})
+DISK_FAILURES = _FULL | {errno.EIO, errno.EROFS, errno.ESTALE}
+"""The errors that say nothing about a job's code or input, because the disk is full, broken or gone."""
 
 
 class TaskOutputFile:
@@ -61,7 +62,15 @@ def reporting_write_errors(path: str) -> Iterator[None]:
         hint = "free some space there, or choose another directory" if error.errno in _FULL else None
         if error.errno == errno.EACCES and not path.startswith(FS_SCHEME):
             hint = "if the TaskTrackers run as another user than you, write below a directory of a common group, with `chmod g+ws`"
+        if isinstance(error, SyncFailed):
+            why = f"{why}, while syncing {error.filename}"
+        why = "; ".join([why, *getattr(error, "__notes__", ())])
         raise OutputFailed(f"cannot write output to {path} from {current_machine().host_name()}: {why}", hint=hint) from error
+
+
+def is_failed_sync(error: BaseException) -> bool:
+    """Return whether an error comes from a failed fsync of the output, which must end the job at once."""
+    return isinstance(error, OutputFailed) and isinstance(error.__cause__, SyncFailed)
 
 
 def note_full_memory(error: BaseException, limit_bytes: int) -> None:
@@ -78,11 +87,18 @@ def memory_notes(limit_bytes: int) -> Iterator[str]:
     yield "to need less memory, process values one by one, add a combine function, or use smaller splits (--split-mb)"
 
 
-def note_full_disk(error: BaseException, work: Path) -> None:
-    """If the error reports a full disk, add a note with the free space in `work`.
+def disk_failure_text(error: OSError, work: Path | None) -> str:
+    """Describe one of the `DISK_FAILURES` with the file, the host and the system's reason.
 
-    That directory holds map output and the temporary files for sorting.
+    Args:
+        work: the TaskTracker's work directory, which holds map output and the temporary files for sorting, or None outside a task.
     """
-    if isinstance(error, OSError) and not isinstance(error, OutputFailed) and error.errno in _FULL:
-        free = shutil.disk_usage(work if os.path.exists(work) else "/").free
-        error.add_note(f"the TaskTracker's work directory, {work} on {current_machine().host_name()}, has {free >> 20:,} MiB left")
+    host = current_machine().host_name()
+    if work is None or (error.filename and not Path(error.filename).absolute().is_relative_to(work)):
+        return f"{error.filename or 'a disk'} on {host}: {error.strerror}"
+    # Errors of the input and the output always name their file, so one without a name is from the work directory.
+    text = f"{error.filename or work} on {host}: {error.strerror}"
+    if error.errno in _FULL:
+        with suppress(OSError):
+            text += f"\nthe TaskTracker's work directory, {work} on {host}, has {shutil.disk_usage(work).free >> 20:,} MiB left"
+    return text

@@ -257,7 +257,8 @@ def examined_files(
         return
     forms = _examine_all(partial(_examine_file, examine, files, encoding, warnings), paths, machine_for_path(paths[0]))
     for path, form in zip(paths, forms, strict=True):
-        blocks = files.blocks(path)
+        with input_errors(path):
+            blocks = files.blocks(path)
         whole = whole_files or bool(form.packing)
         if whole:
             blocks = [BlockLocation(0, sum(block.length for block in blocks), blocks[0].hosts if blocks else ())]

@@ -13,7 +13,7 @@ from bloompy_mr.credentials import FsSecret
 from bloompy_mr.io.file_systems import BlockLocation
 from bloompy_mr.io.input_patterns import paths_matching, without_braces
 from bloompy_mr.io.job_input import JobInput
-from bloompy_mr.io.splits import LEAST_BYTES, SPLIT_SLACK, InputFile, PlacedSplit, files_in, tasks_of
+from bloompy_mr.io.splits import LEAST_BYTES, SPLIT_SLACK, InputFile, PlacedSplit, files_in, input_errors, tasks_of
 from bloompy_mr.text.file_format_detection import TextFormat, form_of_bytes
 from bloompy_mr.text.input_warnings import InputWarnings
 
@@ -44,7 +44,9 @@ class StreamingInput(JobInput, frozen=True, tag="streaming"):
         first_patterns = dict[str, str]()
         warnings = InputWarnings()
         for pattern in self.patterns:
-            for file in files_in(paths_matching(pattern, secret), secret, self.whole_files, examine=examine):
+            with input_errors(pattern):
+                paths = paths_matching(pattern, secret)
+            for file in files_in(paths, secret, self.whole_files, examine=examine):
                 files.append(file)
                 # An input that is repeated exactly is meant to be read twice.
                 if (first := first_patterns.setdefault(file.path, pattern)) != pattern:

@@ -7,13 +7,16 @@ import re
 import traceback
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
+from pathlib import Path
 from traceback import FrameSummary, StackSummary, TracebackException
 from typing import Any
 
 from bloompy.base.user_code.ownership import is_our_file, is_standard_file
 from bloompy.errors import BloomError
+from bloompy_mr.errors import OutputFailed
 from bloompy_mr.io.file_systems import TaskFileSystem
 from bloompy_mr.io.line_reader import line_number
+from bloompy_mr.io.resource_error_context import DISK_FAILURES, disk_failure_text
 from bloompy_mr.io.splits import Split
 
 MAX_CHARACTERS = 20_000
@@ -23,13 +26,23 @@ The limit is needed because the message is sent to the JobTracker, and from ther
 """
 
 
-def reason(error: BaseException) -> str:
-    """Format an exception for the user, with only the frames of the user's code. Long text is shortened in the middle."""
+def reason(error: BaseException, work: Path | None = None) -> str:
+    """Format an exception for the user, with only the frames of the user's code. Long text is shortened in the middle.
+
+    A failure of a disk that bloompy itself uses gets neither frames nor notes, because the code and the record aren't to blame.
+
+    Args:
+        work: the TaskTracker's work directory, if the error is from a task.
+    """
     if isinstance(error, SystemExit):
         return shortened(f"the job's code called sys.exit({_safe_repr(error.code)})")
+    if isinstance(error, OutputFailed):
+        return shortened("\n".join([str(error), *([f"hint: {error.hint}"] if error.hint else [])]))
+    if isinstance(error, OSError) and error.errno in DISK_FAILURES and _was_raised_by_bloompy(error):
+        return shortened(disk_failure_text(error, work))
     try:
         summary = TracebackException.from_exception(error)
-        if _remove_bloompy_frames(summary) or isinstance(error, BloomError) or hasattr(error, "__notes__"):
+        if _remove_bloompy_frames(summary) or _needs_no_frames(error):
             text = "".join(summary.format()).rstrip()
         else:
             # No user code is involved, so the error is in bloompy. Show all frames.
@@ -37,6 +50,17 @@ def reason(error: BaseException) -> str:
     except BaseException as format_error:  # formatting may itself run out of memory or stack
         text = f"{type(error).__name__}, whose message cannot be shown ({type(format_error).__name__})"
     return shortened(text)
+
+
+def _was_raised_by_bloompy(error: BaseException) -> bool:
+    """Return whether the innermost frame of an error is bloompy's, leaving out those of the standard library."""
+    files = [frame.f_code.co_filename for frame, _ in traceback.walk_tb(error.__traceback__)]
+    return next((is_our_file(file) for file in reversed(files) if is_our_file(file) or not is_standard_file(file)), False)
+
+
+def _needs_no_frames(error: BaseException) -> bool:
+    """Return whether an error's own text says what has gone wrong, and where."""
+    return isinstance(error, BloomError) or hasattr(error, "__notes__") or (isinstance(error, OSError) and bool(error.filename))
 
 
 def shortened(text: str) -> str:

@@ -27,7 +27,7 @@ from bloompy_mr.credentials import FsSecret
 from bloompy_mr.data.private_files import create_private, make_private
 from bloompy_mr.errors import InputError, JobError, OutputFailed
 from bloompy_mr.io.file_systems import FS_SCHEME, TaskFileSystem, files_of, join
-from bloompy_mr.io.resource_error_context import TaskOutputFile, reporting_write_errors
+from bloompy_mr.io.resource_error_context import DISK_FAILURES, TaskOutputFile, reporting_write_errors
 from bloompy_mr.jobs.jobfile import SideFile
 from bloompy_mr.jobs.work_interface import RenamedSideFile
 
@@ -64,7 +64,8 @@ def sent(given: Sequence[str | RenamedSideFile], workplace: str, secret: FsSecre
             side_files.append(_upload(path, (name, *unique_aliases), workplace, secret))
         return tuple(side_files)
     except BaseException:
-        files_of(workplace, secret).remove(workplace)
+        with suppress(OSError):  # It must not hide the first error.
+            files_of(workplace, secret).remove(workplace)
         raise
 
 
@@ -97,14 +98,17 @@ def _upload(path: str, names: tuple[str, ...], workplace: str, secret: FsSecret)
                 copy = files_of(workplace, secret).create(target)
             # The copy gets only the permission bits that both the original and the workplace have. This keeps a private file private.
             if not target.startswith(FS_SCHEME):
-                os.chmod(target, os.stat(path).st_mode & os.stat(workplace).st_mode & 0o777)
+                source_mode = os.stat(path).st_mode
+                with reporting_write_errors(workplace):
+                    os.chmod(target, source_mode & os.stat(workplace).st_mode & 0o777)
             with TaskOutputFile(copy, workplace) as out:
                 return SideFile(names, target, _copy_and_hash(source, out.write))
     except OutputFailed:
         raise
     except OSError as error:
         hint = "name a local file, or one in a file system: fs://host:port/path; for a directory, list the files in it"
-        raise JobError(f"the side file {path} cannot be read: {error.strerror or error}", hint=hint) from error
+        message = f"the side file {path} cannot be read: {error.strerror or error}"
+        raise JobError(message, hint=None if error.errno in DISK_FAILURES else hint) from error
 
 
 def _copy_and_hash(source: BinaryIO, write: Callable[[bytes], object]) -> str:
@@ -169,6 +173,8 @@ class SideFileCache:
             with files.open(side_file.path) as source, create_private(temporary) as out:
                 digest = _copy_and_hash(source, lambda data: (out.write(data), self._waiting()))
         except OSError as error:
+            if error.errno in DISK_FAILURES:  # It may be this machine's disk, which says nothing about the side file.
+                raise
             raise InputError(
                 f"the side file {side_file.names[0]} cannot be copied from {side_file.path}: {error.strerror or error}"
             ) from error

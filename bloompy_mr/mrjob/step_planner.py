@@ -13,6 +13,7 @@ from typing import Any
 
 from attrs import frozen
 
+from bloompy.base.file_errors import exists
 from bloompy_mr.errors import JobError
 from bloompy_mr.jobs.work_interface import RenamedSideFile
 from bloompy_mr.mrjob.job_base_class import MRJobDefinition, python_roles
@@ -176,7 +177,7 @@ def _sent_files(job: MRJobDefinition, others: Sequence[RenamedSideFile]) -> dict
         for argument in filter(None, value if isinstance(value, list) else [value]):
             path, name = path_and_name(os.path.expanduser(argument))
             # If the option still has its default value, skip a file that is already a side file or does not exist on this machine.
-            if value == job.arg_parser.get_default(dest) and (argument in paths_by_name or not os.path.exists(path)):
+            if value == job.arg_parser.get_default(dest) and (argument in paths_by_name or not exists(path)):
                 continue
             # Try NAME, 1-NAME, 2-NAME and so on. Claim the first that is free or already belongs to this file.
             candidates = (f"{number}-{name}" if number else name for number in count())

@@ -12,11 +12,14 @@ from typing import Any
 
 from attrs import evolve, frozen
 
+from bloompy.base.file_errors import is_directory
 from bloompy_mr.client import Client
 from bloompy_mr.data.default_sizes import SPLIT_BYTES
 from bloompy_mr.errors import JobError
 from bloompy_mr.io.file_systems import FS_SCHEME
+from bloompy_mr.io.local_globs import exists_literally
 from bloompy_mr.io.output_checks import absolute_output, check_output, remove_superseded
+from bloompy_mr.io.splits import input_errors
 from bloompy_mr.io.streaming_input import StreamingInput
 from bloompy_mr.jobs.status import JobStatus
 from bloompy_mr.jobs.work_interface import RenamedSideFile
@@ -118,7 +121,7 @@ def submission_of(
 def path_of(uri: str) -> str:
     """Convert a URI to a local or fs:// path, by removing the scheme file:. Raise JobError for a scheme other than file: and fs://."""
     path = re.sub("^file:(//|(?=/))", "", uri)
-    if "://" in path and not path.startswith(FS_SCHEME) and not os.path.lexists(path):
+    if "://" in path and not path.startswith(FS_SCHEME) and not exists_literally(path):
         raise JobError(f"jobs cannot read or write {uri}", hint="use a local path, or one in a bloompy file system: fs://HOST:PORT/PATH")
     return path
 
@@ -140,7 +143,7 @@ def side_files_of(given: Iterable[str]) -> list[RenamedSideFile]:
 def path_and_name(text: str) -> tuple[str, str]:
     """Split PATH#NAME into the absolute path and the name under which tasks find the file. The name defaults to the path's last part."""
     # If a file with this exact name exists, the "#" is part of its path.
-    if "#" not in text or os.path.lexists(text):
+    if "#" not in text or exists_literally(text):
         path = text
         name = ""
     else:
@@ -154,8 +157,10 @@ def path_and_name(text: str) -> tuple[str, str]:
 
 def _files_at(path: str, name: str) -> Iterator[RenamedSideFile]:
     """Yield the file at `path` under `name`. For a local directory, yield all files below it, with names that begin with `name/`."""
-    if not os.path.isdir(path):
+    with input_errors(path):
+        entries = sorted(os.listdir(path)) if not path.startswith(FS_SCHEME) and is_directory(path) else None
+    if entries is None:
         yield RenamedSideFile(path, name)
         return
-    for entry in sorted(os.listdir(path)):
+    for entry in entries:
         yield from _files_at(os.path.join(path, entry), f"{name}/{entry}")

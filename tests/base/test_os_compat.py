@@ -59,6 +59,7 @@ def test_what_is_stored_reaches_the_disk_on_macos(tmp_path: Path, synchronised: 
             (tmp_path / "work" / "written").write_bytes(b"some")
             assert LocalFiles().commit(str(tmp_path / "work" / "written"), str(tmp_path / "work" / "part"))
             assert LocalFiles().move(str(tmp_path / "work" / "part"), str(path))
+            LocalFiles().sync(str(tmp_path))
     assert {path.stat().st_ino, tmp_path.stat().st_ino} <= set(synchronised)
 
 

@@ -41,6 +41,7 @@ from bloompy_mr.flows.formats.type_inference import TYPES, infer_types, type_of
 from bloompy_mr.flows.formats.value_notation import ValueNotation, as_source
 from bloompy_mr.io.file_systems import files_of
 from bloompy_mr.io.line_reader import END
+from bloompy_mr.io.splits import input_errors
 
 _SAMPLE_FIELDS = 500_000
 """The types of the columns are inferred from about this many fields. The files share this number."""
@@ -115,7 +116,8 @@ def infer_schema(path: str, secret: FsSecret = b"", encoding: str | None = None,
         JobError: the path matches no file, a file cannot be read, or none of its columns can be declared.
     """
     schema = _infer_from_records(path, secret, encoding, format)
-    folders = [folder_columns(file.path, file.listed_path) for file in files_of(path, secret).expand(path, as_table=True)]
+    with input_errors(path):
+        folders = [folder_columns(file.path, file.listed_path) for file in files_of(path, secret).expand(path, as_table=True)]
     columns = list(schema.columns)
     taken = {identifier(name) for name in (*dict(columns), *schema.left_out, *schema.repeated_names)}
     names = list(dict.fromkeys(name for texts in folders for name in texts))

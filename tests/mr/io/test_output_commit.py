@@ -42,11 +42,11 @@ class Steps:
         if name in LOOKING and not self.looking:
             return method
 
-        def step(*arguments: Any) -> Any:
+        def step(*arguments: Any, **options: Any) -> Any:
             self.left -= 1
             if self.left == -1:
                 self.then()
-            return method(*arguments)
+            return method(*arguments, **options)
 
         return step
 

@@ -61,6 +61,8 @@ def warn_if_unexpected(error: Exception) -> None:
 
     An unexpected error means a bug in bloompy. The caller falls back to row-by-row evaluation, so the result is still right.
     """
+    if isinstance(error, OSError) and error.errno is not None:  # It is the disk's or the network's. If it lasts, the rows report it.
+        return
     # The caller's decimal context and numpy's error state can make an error of any rounding.
     if not isinstance(error, RowFallback | ChangedArgument | BloomError | MemoryError | DecimalException | FloatingPointError):
         message = (

@@ -13,6 +13,7 @@ from typing import NamedTuple
 import numpy as np
 import pyarrow as pa
 
+from bloompy.base.file_errors import naming_file
 from bloompy_mr.data.serialization import encoded
 from bloompy_mr.flows.columns.arrays.array_conversion import (
     Array,
@@ -91,7 +92,7 @@ class HashPartitions:
             return
         descriptor, path = tempfile.mkstemp(dir=self._directory)
         self._paths.append(path)
-        with open(descriptor, "wb") as out:
+        with naming_file(path), open(descriptor, "wb") as out:
             for number, piece in pieces.items():
                 self._pieces[number][place] = _Spilled(path, out.tell())
                 out.write(block_of(piece, 0))
@@ -159,7 +160,7 @@ def _size_of(columns: Sequence[Array]) -> int:
 
 
 def _read(place: _Spilled) -> list[Array]:
-    with open(place.path, "rb") as source:
+    with naming_file(place.path), open(place.path, "rb") as source:
         source.seek(place.offset)
         *columns, _serial_numbers = columns_in(next(read_blocks(source, place.path)))
     return columns
