@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import errno
 import os
+import shutil
 import subprocess
 import tempfile
 from contextlib import AsyncExitStack, contextmanager
@@ -34,8 +35,9 @@ def no_bytes(disk):
 
 @contextmanager
 def room_for_half_a_file(disk):
-    fill(disk / "ballast")
-    os.truncate(disk / "ballast", (disk / "ballast").stat().st_size - DISK_MB * MIB // 20 - FILE_BYTES // 2)
+    reserve_bytes = DISK_MB * MIB // 20
+    with (disk / "ballast").open("wb") as ballast:
+        os.posix_fallocate(ballast.fileno(), 0, shutil.disk_usage(disk).free - reserve_bytes - FILE_BYTES // 2)
     yield
     (disk / "ballast").unlink()
 
