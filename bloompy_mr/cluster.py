@@ -421,17 +421,18 @@ class LocalCluster(InProcessCluster, RestartableCluster):
                 stack.callback(self.tasktrackers.pop(name).stop)
 
     def _check_can_run_jobs(self) -> None:
-        """Raise ClusterError if an error has ended a TaskTracker, and no other one is left to take over its tasks."""
+        """Raise ClusterError if a TaskTracker has ended with an error or lost its disk, and no other one can take over its tasks."""
         started = [self._latest[name] for name in list(self.tasktrackers)]
-        failed = [tracker for tracker in started if tracker.node.error is not None]
-        if not failed or any(tracker.node.state == "running" for tracker in started):
+        failed = [tracker for tracker in started if tracker.node.error is not None or tracker.disk.fault]
+        if not failed or any(tracker.node.state == "running" and tracker not in failed for tracker in started):
             return
         own_addresses = set(self._addresses.values())
         if all(tracker.name in own_addresses for tracker in self.client.trackers()):  # Other TaskTrackers may have joined.
-            error = failed[0].node.error
-            assert error is not None
             thing = f"no TaskTracker is left; the one at {failed[0].address}"
-            raise ended_by(thing, error, "mend the cause, and start a new cluster", ClusterError)
+            if (error := failed[0].node.error) is not None:
+                raise ended_by(thing, error, "mend the cause, and start a new cluster", ClusterError)
+            hint = "check that disk, or set TMPDIR to a directory on another one"
+            raise ClusterError(f"{thing} cannot write to {failed[0].pool.directory}: {failed[0].disk.fault}", hint=hint)
 
     def _await_trackers(self, timeout_s: float = 10.0) -> None:
         """Wait until all TaskTrackers have registered with the JobTracker. Raise ClusterError after `timeout_s`."""

@@ -1,4 +1,4 @@
-"""Makes new names durable in directories that the user has chosen, such as the target of a download or the output of a job."""
+"""Creates and syncs directories that the user has chosen, such as the target of a download or the output of a job."""
 
 from __future__ import annotations
 
@@ -6,7 +6,17 @@ import os
 from collections.abc import Callable
 from pathlib import Path
 
-from bloompy.base import os_compat
+from bloompy.base import file_errors, os_compat
+
+
+def make_directories(directory: str) -> None:
+    """Create a directory and its missing parents, unless it exists. The new names are durable only after `sync_parents`."""
+    try:
+        os.makedirs(directory or ".", exist_ok=True)
+    except FileExistsError:
+        # `makedirs` also says this if it has failed to find out what is there. Looking again reveals the real error.
+        if not file_errors.is_directory(directory or "."):
+            raise
 
 
 def sync_directory(directory: str, fsync: Callable[[str], None] = os_compat.fsync) -> None:

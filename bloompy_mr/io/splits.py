@@ -289,7 +289,9 @@ def input_errors(path: str) -> Iterator[None]:
     try:
         yield
     except OSError as error:
-        raise InputError(f"{error.filename or path} cannot be read: {error.strerror or error}") from error
+        unreadable = str(error.filename or path)
+        hint = None if path.endswith(unreadable) else f"the input {path} leads there; make it readable, or name an input that leaves it out"
+        raise InputError(f"{unreadable} cannot be read: {error.strerror or error}", hint=hint) from error
 
 
 def _cut(block: BlockLocation, split_bytes: int) -> Iterator[BlockLocation]:

@@ -52,8 +52,11 @@ class ForkServerProcess:
         self.socket.close()
         self._process.kill()
         self._process.wait()
-        with self._output_file:
-            return portable_os.pread(self._output_file.fileno(), 1 << 16, 0).decode(errors="replace").strip()
+        try:
+            with self._output_file:
+                return portable_os.pread(self._output_file.fileno(), 1 << 16, 0).decode(errors="replace").strip()
+        except OSError as error:
+            return f"(its output can't be read from {tempfile.gettempdir()}: {error.strerror})"
 
 
 def start_fork_servers(count: int) -> list[ForkServerProcess]:

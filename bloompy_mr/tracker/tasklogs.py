@@ -107,7 +107,7 @@ class TaskLogStore:
 
     def printed(self, jobid: int) -> bool:
         """Return whether a log has been stored for any finished attempt of the job."""
-        return (self._directory / f"{jobid}").exists()
+        return os.path.exists(self._directory / f"{jobid}")  # If the disk has failed, there is no log that anybody could read.
 
     def forget(self, jobid: int) -> None:
         """Mark a job as finished, and delete the logs of all but the newest `KEPT_JOBS` jobs."""

@@ -479,8 +479,9 @@ class WorkerPool:
             worker.running = False
             worker.process.kill()
             self.logs.end(worker.key)
-            worker.log.unlink(missing_ok=True)
-            breadcrumb_path(worker.log).unlink(missing_ok=True)
+            for path in (worker.log, breadcrumb_path(worker.log)):
+                with suppress(OSError):  # Even if the disk has failed, the attempts below must run, or their job would wait forever.
+                    path.unlink()
             self._requeue_assigned_maps(worker, len(worker.ahead))
             if worker.tickets:
                 worker.tickets.remove()
