@@ -44,6 +44,7 @@ class Store(Protocol):
 
         Raises:
             WireError: a value cannot be stored. Then nothing of this tick is written, and the store still works.
+            StoreError: the store has failed. The node stops.
         """
 
     def sync(self) -> None:

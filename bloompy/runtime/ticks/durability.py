@@ -33,6 +33,7 @@ from typing import Protocol
 from bloompy.base.limits import Limits
 from bloompy.engine.machine import Machine
 from bloompy.engine.rows.tick_types import DurableChanges, Expiry, PlainRow, TickBatch
+from bloompy.errors import StoreError
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.interfaces import Clock, Store, StoreFull, TendedStore
 from bloompy.runtime.recording.recorder import Recorder
@@ -101,10 +102,13 @@ class Durability:
         if change.empty:
             return
         assert self.store is not None
-        if self._results.follower is None:
-            self.store.write(change)
-        else:
-            self._results.follower.write_with(change, self.store.write)
+        try:
+            if self._results.follower is None:
+                self.store.write(change)
+            else:
+                self._results.follower.write_with(change, self.store.write)
+        except OSError as error:  # A user's own store may let this through. Only a StoreError keeps the driver from blaming the input.
+            raise StoreError(f"the store cannot be written: {error}") from error
         self.tick_wrote = True
         if self._undelayed_tables.isdisjoint(change.upserted) and self._undelayed_tables.isdisjoint(change.deleted):
             self.delayed_sync.schedule()

@@ -122,7 +122,9 @@ class StoreMaintenance:
         self.shortage = self._store.shortage
         logged_recently = previous_shortage and 0 <= now - self._logged_at < _REMIND_S
         if self.shortage and not logged_recently:
-            _LOG.error("node %s cannot store new data: %s. It stays up, and continues when there is room", me, self.shortage)
+            # Unlike `shortage`, which `/health` shows to anybody, the log may name the file.
+            details = f" ({details})" if (details := getattr(self._store, "shortage_details", "")) else ""
+            _LOG.error("node %s cannot store new data: %s%s. It stays up, and continues when there is room", me, self.shortage, details)
             self._logged_at = now
         if bool(previous_shortage) == bool(self.shortage):
             return
