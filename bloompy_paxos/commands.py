@@ -15,6 +15,7 @@ from bloompy.base.human_readable_text import counted, printable
 from bloompy.base.plain_text import encoding_of, escaped, has_unicode
 from bloompy.commands.command_base import CommandGroup, DefaultListGroup
 from bloompy.commands.credential_options import server_secret_option
+from bloompy.commands.existing_path import ExistingPath
 from bloompy.commands.options import settings_option, typed
 from bloompy.commands.output import data_of, json_option, write_json, write_table
 from bloompy.commands.serving.options import ServerOptions, address_option, notify_systemd, serving_options
@@ -366,7 +367,7 @@ def _check_is_new(directory: Path, address: str, members: Sequence[str], secret:
 
 
 @paxos.command()
-@click.argument("directory", type=click.Path(file_okay=False, exists=True, path_type=Path))
+@click.argument("directory", type=ExistingPath(file_okay=False))
 @click.option("--to", "places", metavar="OLD=NEW,…", help="New addresses of all members. Without it, a local group moves to free ports.")
 @click.option("--token", help="The token printed by the first `move`. All other members need it.")
 def move(directory: Path, places: str | None, token: str | None) -> None:

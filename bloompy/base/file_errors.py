@@ -32,6 +32,12 @@ def naming_file(file: int | str | os.PathLike[str]) -> Iterator[None]:
         raise
 
 
+def read_file(path: Path) -> bytes:
+    """Return the contents of a file. Unlike with `Path.read_bytes`, an error in reading names the file."""
+    with naming_file(path):
+        return path.read_bytes()
+
+
 def is_missing(error: OSError) -> bool:
     """Return whether an error just means that there is no file at the path."""
     return error.errno in _NOT_THERE or getattr(error, "winerror", None) == _BAD_NAME_ON_WINDOWS

@@ -8,14 +8,16 @@ from typing import TYPE_CHECKING
 
 import click
 
+from bloompy.base.file_errors import exists, is_directory
 from bloompy.base.human_readable_text import printable
 from bloompy.commands.command_base import CommandGroup
+from bloompy.commands.existing_path import ExistingPath
 
 if TYPE_CHECKING:  # This import needs the optional package cryptography.
     from bloompy.runtime.certificates.authority import Authority
 
 _NEW_DIRECTORY = click.Path(file_okay=False, path_type=Path)
-_DIRECTORY = click.Path(exists=True, file_okay=False, path_type=Path)
+_DIRECTORY = ExistingPath(file_okay=False)
 _DAYS = click.IntRange(1, 36_500)
 
 _authority_option = click.option(
@@ -101,10 +103,10 @@ def revoke(certificate: str, by_name: bool, authority_directory: Path) -> None:
         if not (certificate.strip() and certificate.isprintable()) or " #" in certificate:
             raise click.UsageError(f"the list cannot hold the name {certificate!r}: give the user's certificate, without --by-name")
         add_revocation(authority_directory, f"user {certificate.strip()}", "all certificates of this user")
-    elif not path.exists():
+    elif not exists(path):
         raise click.UsageError(f"there is no file or directory {certificate!r}: if that is the name of a user, add --by-name")
     else:
-        revoked = read_certificates(path / CERTIFICATE if path.is_dir() else path)[0]
+        revoked = read_certificates(path / CERTIFICATE if is_directory(path) else path)[0]
         if revoked in authorities or revoked.issuer not in [trusted.subject for trusted in authorities]:
             raise click.UsageError(f"{certificate} is not a user or a server of {authority_directory}: name the authority that signed it")
         add_revocation(authority_directory, f"serial {revoked.serial_number:X}", f"{revoked.subject.rfc4514_string()!r}")
@@ -128,7 +130,7 @@ def show(directory: Path) -> None:
     def write(label: str, text: str) -> None:
         click.echo(f"{label:<8} {printable(text)}")
 
-    is_authority = (directory / AUTHORITY_KEY).exists()
+    is_authority = exists(directory / AUTHORITY_KEY)
     for trusted in read_certificates(directory / AUTHORITIES):
         write("is" if is_authority else "trusts", f"{trusted.subject.rfc4514_string()}, until {trusted.not_valid_after_utc:%Y-%m-%d}")
     if is_authority:

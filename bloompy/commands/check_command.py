@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from bloompy.commands.command_base import ConfigurableCommand
+from bloompy.commands.existing_path import ExistingPath
 from bloompy.commands.options import ProgramTargetParam
 from bloompy.commands.output import json_option, prints_to_stderr, write_json, write_out, write_page
 from bloompy.commands.text_file_decoding import read_text
@@ -36,7 +37,7 @@ _WIDTH = 120
 )
 @click.option(
     "--allow-file",
-    type=click.Path(exists=True, dir_okay=False, path_type=Path),
+    type=ExistingPath(dir_okay=False),
     help="A file of accepted points of order, one per line, each followed by `# reason`.",
 )
 @click.option("--changing", multiple=True, metavar="TABLE", help="A table that your Python code also modifies while the program runs.")

@@ -11,11 +11,14 @@ from typing import TYPE_CHECKING, Any
 import click
 from click.core import ParameterSource
 
+from bloompy.base.file_errors import read_file
+from bloompy.commands.existing_path import ExistingPath
+
 if TYPE_CHECKING:  # Slow imports are deferred, so that --help is fast.
     from bloompy.runtime.transports.credentials import Secret
 
-_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
-_DIRECTORY = click.Path(exists=True, file_okay=False, path_type=Path)
+_FILE = ExistingPath(dir_okay=False)
+_DIRECTORY = ExistingPath(file_okay=False)
 
 _FOR_ALL = [
     click.option(
@@ -127,7 +130,7 @@ def read_secret(path: Path) -> bytes:
     """
     from bloompy.commands.text_file_decoding import decoded
 
-    data = path.read_bytes()
+    data = read_file(path)
     # Text is converted to plain UTF-8, so the secret does not depend on the editor that saved it. Binary data stays as it is.
     with suppress(UnicodeDecodeError):
         text = decoded(data)

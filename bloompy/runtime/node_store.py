@@ -8,6 +8,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from bloompy.base.file_errors import exists
 from bloompy.errors import StoreError, UsageError
 from bloompy.program import Bloom, machine_of
 from bloompy.runtime.interfaces import Store
@@ -45,7 +46,7 @@ class NodeStore:
         if self._machine.step:
             return False
         path = getattr(self.store, "path", None)
-        return self.store is None or (isinstance(path, str | os.PathLike) and not os.path.exists(path))
+        return self.store is None or (isinstance(path, str | os.PathLike) and not exists(path))
 
     def open(self, group: MemberStart | None, adopt: bool) -> None:
         """Open the store, and load the durable tables from it. Warn if there are durable tables but no store, or the reverse."""

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from bloompy.base.human_readable_text import counted, printable
+from bloompy.commands.existing_path import ExistingPath
 from bloompy.commands.options import client_options, settings_option
 from bloompy.commands.serving.program_option import typed_settings
 from bloompy.commands.serving.stop_signals import termination
@@ -21,7 +22,7 @@ if TYPE_CHECKING:  # these modules are slow to import, and --help does not need 
     from bloompy_paxos.backups.snapshot_data_types import Backup
 
 _FILE = click.Path(dir_okay=False, path_type=Path)
-_EXISTING_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
+_EXISTING_FILE = ExistingPath(dir_okay=False)
 _settings_option = settings_option("Set a param that your class needs to apply the log in a replica's store.", runs_nodes=False)
 
 
@@ -165,7 +166,7 @@ def restore(
 
 
 @fs.command()
-@click.argument("directories", nargs=-1, required=True, type=click.Path(exists=True, file_okay=False, path_type=Path))
+@click.argument("directories", nargs=-1, required=True, type=ExistingPath(file_okay=False))
 @click.option("--cluster-id", metavar="ID", required=True, help="The id that `restore` printed.")
 def attach(directories: tuple[Path, ...], cluster_id: str) -> None:
     """Attach stopped DataNodes to restored NameNodes.

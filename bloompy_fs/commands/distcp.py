@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 import click
 
 from bloompy.commands.credential_options import read_secret
+from bloompy.commands.existing_path import ExistingPath
 from bloompy.commands.options import RenamedOption
 from bloompy.commands.output import number_of
 from bloompy.commands.serving.stop_signals import termination
@@ -22,8 +23,8 @@ if TYPE_CHECKING:
 
 _HINTS = {EEXIST: "--update replaces files that differ, --overwrite replaces all"}
 
-_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
-_DIRECTORY = click.Path(exists=True, file_okay=False, path_type=Path)
+_FILE = ExistingPath(dir_okay=False)
+_DIRECTORY = ExistingPath(file_okay=False)
 
 
 @fs.command()

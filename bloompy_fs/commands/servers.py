@@ -10,6 +10,7 @@ import click
 from click.core import ParameterSource
 
 from bloompy.commands.credential_options import server_secret_option
+from bloompy.commands.existing_path import ExistingPath
 from bloompy.commands.options import RenamedOption, setting_texts, settings_option, typed
 from bloompy.commands.serving.options import ServerOptions, address_option, data_address_option, data_listen_option, serving_options
 from bloompy.commands.serving.program_option import program_option, typed_settings
@@ -284,7 +285,7 @@ def _hdfs_suffix(server: NameNodeServer) -> str:
 
 
 @fs.command()
-@click.argument("path", type=click.Path(exists=True, path_type=Path))
+@click.argument("path", type=ExistingPath())
 @click.option("--to", "places", metavar="OLD=NEW,…", help="New address of every NameNode, if there are several.")
 @click.option("--token", help="Token that the first `move` printed.")
 @stored_program_option

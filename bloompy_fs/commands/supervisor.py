@@ -20,6 +20,7 @@ from typing import IO, Any
 
 from attrs import evolve, frozen
 
+from bloompy.base.file_errors import exists, paths_in
 from bloompy.base.human_readable_text import counted
 from bloompy.base.os_compat import file_locks
 from bloompy.commands.serving.launchers import ProcessServer, Server
@@ -196,7 +197,7 @@ class ServedDirectory(LocalCluster):
         self._plan = read_layout(self.directory)
         listen = self._listen
         existing_count = sum(len(group) for group in self._plan.members) if self._plan else 1
-        if self._requested_namenodes not in (None, existing_count) and (self._plan or store_of(self.directory, "").exists()):
+        if self._requested_namenodes not in (None, existing_count) and (self._plan or exists(store_of(self.directory, ""))):
             message = f"{self.directory} has {counted(existing_count, 'NameNode')}, not {self._requested_namenodes}"
             raise UsageError(message, hint="leave out --namenodes")
         if self._plan is None and self._requested_namenodes in (None, 1):
@@ -232,7 +233,7 @@ class ServedDirectory(LocalCluster):
 
     def _existing_datanodes(self) -> list[str]:
         """Return the sorted names of the DataNode directories that have an identity file."""
-        names = (path.parent.name for path in self.directory.glob("datanode*/identity.json"))
+        names = (path.name for path in paths_in(self.directory, "datanode*") if exists(path / "identity.json"))
         return sorted(name for name in names if _DATANODE_NAME.fullmatch(name))
 
     def _emptied_datanodes(self) -> list[str]:
@@ -248,7 +249,7 @@ class ServedDirectory(LocalCluster):
         if served and not existing:
             hint = f"mount their disks, or restore them from a backup; to continue without the contents of all files, remove {SERVED}"
             raise StoreGone(f"{self.directory} has lost the chunks of all its DataNodes: {', '.join(served)}", hint=hint)
-        emptied = [name for name in served if name not in existing and (self.directory / name).exists()]
+        emptied = [name for name in served if name not in existing and exists(self.directory / name)]
         for name in emptied:
             log.warning(_EMPTIED, self.directory / name)
         return emptied

@@ -14,6 +14,8 @@ from typing import Any
 
 from attrs import evolve
 
+from bloompy.base.file_errors import exists, naming_file
+from bloompy.commands.serving.identity_files import undone_on_failure
 from bloompy.commands.serving.private_directories import private_directory
 from bloompy.errors import UsageError
 from bloompy.runtime.event_loop_factory import run
@@ -44,7 +46,7 @@ from bloompy_fs.servers.relocation import set_cluster, stopped_datanode
 from bloompy_fs.servers.remote_tables import RemoteTables
 from bloompy_fs.servers.restored_state import cluster_of, number_in, successor_tables
 from bloompy_fs.servers.shared_chunks import check_can_share
-from bloompy_fs.servers.store_owner import NameNodeStoreOwner, owner_of, program_of, save_owner
+from bloompy_fs.servers.store_owner import NameNodeStoreOwner, owner_file_of, owner_of, program_of, save_owner
 from bloompy_paxos.backups.errors import BackupFailed, WrongRestore
 from bloompy_paxos.backups.file_format import PARTITIONED, has_partitions, read_backup, write_backup
 from bloompy_paxos.backups.offline_backup import survivor_backup
@@ -286,7 +288,7 @@ def _is_store(path: Path) -> bool:
     Most stores are recognized by the owner file beside them. This check finds the others: copies made by `bloompy store backup`, and stores
     of earlier versions.
     """
-    with path.open("rb") as file:
+    with naming_file(path), path.open("rb") as file:
         return file.read(len(_SQLITE_HEADER)) == _SQLITE_HEADER
 
 
@@ -309,7 +311,7 @@ def check_target(store: Path) -> None:
     longer exists.
     """
     owner = owner_of(store)
-    store_exists = any(Path(f"{store}{ending}").exists() for ending in STORE_ENDINGS)
+    store_exists = any(exists(f"{store}{ending}") for ending in STORE_ENDINGS)
     if not store_exists or (owner is not None and owner.restoring):
         return
     if owner is not None and owner.restored:
@@ -350,7 +352,8 @@ def restore_store(backup: Backup, founding: RestoredGroup, store: Path, address:
     # While the owner file says `restoring`, no NameNode starts on this store. So a half-written store is never served after a crash.
     save_owner(store, evolve(owner, restoring=founding.token))
     write_store(store, rules, tables, None if owner.is_replica else store_extensions(program))
-    save_owner(store, evolve(owner, restored=founding.token))
+    with undone_on_failure(owner_file_of(store)):
+        save_owner(store, evolve(owner, restored=founding.token))
     return restored_id(cluster_of(backup.tables), founding.name)
 
 

@@ -17,6 +17,7 @@ from pathlib import Path
 
 from attrs import evolve
 
+from bloompy.base.file_errors import is_directory, paths_in
 from bloompy.commands.serving.launchers import free_addresses, wait_for
 from bloompy.runtime.stores.main_file_creation import has_data
 from bloompy.runtime.transports.addresses import split_address
@@ -131,4 +132,4 @@ def members_by_leaders(client: Client) -> list[set[str]]:
 
 def is_founded(directory: Path) -> bool:
     """Return whether any DataNode has joined the file system. If so, all NameNodes once had stores."""
-    return any((identity := identity_in(path.parent)) and identity.cluster for path in directory.glob("datanode*/identity.json"))
+    return any((identity := identity_in(path)) and identity.cluster for path in filter(is_directory, paths_in(directory, "datanode*")))

@@ -14,6 +14,7 @@ from typing import Any
 
 from attrs import asdict, field, frozen
 
+from bloompy.base.file_errors import exists, paths_in
 from bloompy.commands.serving.identity_files import MetadataFileFormat
 from bloompy.errors import UsageError
 from bloompy_fs.common.namenode_addresses import Groups
@@ -114,7 +115,7 @@ def store_of(directory: Path, address: str) -> Path:
 
 def check_is_new(directory: Path) -> None:
     """Raise UsageError if the directory has a file system with a single NameNode, because more NameNodes cannot be added to it."""
-    if store_of(directory, "").exists():
+    if exists(store_of(directory, "")):
         message = f"{directory} has a file system with a single NameNode, and you cannot add more"
         raise UsageError(message, hint="use namenodes=1, or another directory")
 
@@ -145,7 +146,7 @@ def _layout_from_owner_files(directory: Path) -> NameNodeLayout | None:
     This is needed for directories from earlier versions, which did not write `cluster.json`. If the directory has the stores of several
     groups, the oldest group is used, because the DataNodes belong to that group.
     """
-    files = sorted(directory.glob(f"namenode-*.db{SUFFIX}"), key=lambda path: path.stat().st_mtime_ns)
+    files = sorted(paths_in(directory, f"namenode-*.db{SUFFIX}"), key=lambda path: path.stat().st_mtime_ns)
     owners = [owner for path in files if (owner := owner_of(path.with_name(path.name.removesuffix(SUFFIX))))]
     groups = next((owner.groups for owner in owners if owner.groups), ())
     if not groups:

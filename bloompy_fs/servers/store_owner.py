@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import asdict, field, frozen
 
+from bloompy.base.file_errors import exists
 from bloompy.commands.serving.identity_files import MetadataFileFormat
 from bloompy.runtime.stores.main_file_creation import has_data
 from bloompy.runtime.stores.members import owner_file
@@ -188,7 +189,7 @@ def small_store_error(path: Path) -> WrongStore:
 
 def is_owned(path: Path) -> bool:
     """Return whether the store at `path` has an owner file. The store itself may be missing."""
-    return owner_file_of(path).exists()
+    return exists(owner_file_of(path))
 
 
 def _parse_owner(fields: Any) -> NameNodeStoreOwner:

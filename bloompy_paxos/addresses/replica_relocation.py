@@ -11,6 +11,7 @@ from pathlib import Path
 
 from attrs import evolve
 
+from bloompy.base.file_errors import exists
 from bloompy.commands.serving.launchers import free_addresses
 from bloompy.engine.rows.tick_types import DurableChanges
 from bloompy.errors import UsageError
@@ -91,7 +92,7 @@ def move_group(directory: Path) -> GroupAddresses:
     places = dict(zip(group.replicas, new_addresses, strict=True))
     for old, address in places.items():
         replica_path = replica_directory(directory, old)
-        if replica_path.exists():
+        if exists(replica_path):
             # A replica without its store cannot be moved. The next start of the group replaces it.
             if not has_lost_store(replica_path):
                 move_replica(replica_path, places, token)

@@ -9,8 +9,10 @@ from typing import IO, TYPE_CHECKING, Any
 
 import click
 
+from bloompy.base.file_errors import naming_file
 from bloompy.base.human_readable_text import counted
 from bloompy.commands.command_base import ConfigurableCommand
+from bloompy.commands.existing_path import ExistingPath
 from bloompy.commands.options import settings_option, typed
 from bloompy.commands.serving.program_option import program_option, typed_settings
 from bloompy.commands.serving.stop_signals import termination
@@ -33,7 +35,7 @@ _settings_option = settings_option("Set a param that your class needs to apply t
 @click.command(cls=ConfigurableCommand)
 @click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
 @click.option(
-    "--from", "survivor", type=click.Path(exists=True, file_okay=False, path_type=Path), metavar="DIRECTORY",
+    "--from", "survivor", type=ExistingPath(file_okay=False), metavar="DIRECTORY",
     help="Read the directory of one replica instead, for when the majority is lost.",
 )  # fmt: skip
 @_program_option
@@ -82,7 +84,7 @@ def _save(file: Path, read_state: Callable[[], Backup], program: type[Replicated
 
 
 @click.command(cls=ConfigurableCommand)
-@click.argument("source", type=click.Path(exists=True, path_type=Path))
+@click.argument("source", type=ExistingPath())
 @click.argument("directory", type=click.Path(file_okay=False, path_type=Path))
 @click.option("--listen", metavar="HOST:PORT", help="The address of the new replica. You may reuse the address of an old one.")
 @click.option("--members", metavar="ADDRESSES", help="All members of the new group, separated by commas.  [default: only this one]")
@@ -217,7 +219,9 @@ def import_keys(file: IO[bytes], at: str | None, secret: Secret, timeout_s: floa
     from bloompy_paxos.client import AsyncClient
 
     replicas, credentials = replicas_at(at, secret)
-    items = items_in(file.read(), getattr(file, "name", "<stdin>"))
+    name = getattr(file, "name", "<stdin>")
+    with naming_file(name):
+        items = items_in(file.read(), name)
 
     async def store() -> None:
         async with AsyncClient(replicas, credentials, timeout_s=timeout_s) as client:

@@ -27,6 +27,7 @@ from attrs import asdict
 from msgspec import MsgspecError, Raw
 from msgspec.msgpack import decode
 
+from bloompy.base.file_errors import read_file
 from bloompy.base.version import version
 from bloompy.errors import RowError, WireError
 from bloompy.program import Bloom
@@ -149,7 +150,7 @@ def _checked_body(path: Path) -> memoryview:
     if not is_backup(path):
         problem = "is not a backup" if path.stat().st_size else "is empty"
         raise BadBackup(f"{path} {problem}", hint="name a file from `bloompy group backup`; if it is packed, unpack it")
-    data = memoryview(path.read_bytes())
+    data = memoryview(read_file(path))
     line = _FIRST_LINE.match(data)
     # The version is checked before the checksum, because a later format may end differently.
     if line is not None and int(line[1]) > FORMAT:

@@ -12,7 +12,9 @@ from typing import Any
 
 from attrs import evolve
 
+from bloompy.base.file_errors import exists, is_directory
 from bloompy.base.human_readable_text import counted
+from bloompy.commands.serving.identity_files import undone_on_failure
 from bloompy.commands.serving.launchers import free_addresses
 from bloompy.commands.serving.private_directories import private_directory
 from bloompy.errors import UsageError
@@ -75,11 +77,11 @@ def backup_at(source: Path, program: type[ReplicatedState] | None = None, parame
     """
     replica_class = replica_class_of(program)
     schemas = tables_of(replica_class)
-    if not source.is_dir():
+    if not is_directory(source):
         if source.name == STORE:
             raise UsageError(f"{source} is the store of a replica, not a backup", hint=f"name its directory, {source.parent}")
         return read_backup(source, SYSTEM, schemas, replica_class)
-    if not (source / STORE).exists():
+    if not exists(source / STORE):
         replica_directories = sorted(str(store.parent) for store in source.glob(f"*/{STORE}"))
         hint = (
             f"name one replica: {' or '.join(replica_directories)}"
@@ -111,7 +113,7 @@ def backup_without(retire: Sequence[str], source: Path, program: type[Replicated
         UsageError: if the source is a directory, or the program still has one of these classes.
         BadBackup, WrongProgram: as for `backup_at`.
     """
-    if source.is_dir():
+    if is_directory(source):
         hint = f"first run `bloompy paxos backup FILE --from {source}`, with the --program that has the class"
         raise UsageError(f"--retire needs a backup file, but {source} is a directory", hint=hint)
     replica_class = replica_class_of(program)
@@ -140,7 +142,7 @@ def content_text(backup: Backup, program: type[ReplicatedState] | None) -> str:
 
 def check_target(directory: Path) -> None:
     """Raise WrongRestore unless the directory is missing, is empty, or has only the files of an interrupted restore."""
-    identity = identity_of(directory) if directory.is_dir() else None
+    identity = identity_of(directory) if is_directory(directory) else None
     if identity is not None and identity.restored:
         message = f"{directory} already has a replica, which was restored with the token {identity.restored}"
         raise WrongRestore(message, hint=f"start it with `bloompy paxos serve {directory}`, or restore into a new directory")
@@ -157,12 +159,13 @@ def restore_replica(
     evolve(identity, restoring=founding.token).save(directory)
     log = founding.log_tables(backup.origin.slot, backup.origin.index)
     write_store(directory / STORE, replica_class, {**backup.tables, **log})
-    evolve(identity, started=True, restored=founding.token).save(directory)
+    with undone_on_failure(directory / IDENTITY):
+        evolve(identity, started=True, restored=founding.token).save(directory)
 
 
 def check_local_target(directory: Path) -> None:
     """Raise WrongRestore unless the directory for a local group is missing, is empty, or was left by an interrupted restore."""
-    group = local.load(directory, unfinished=True) if directory.is_dir() else None
+    group = local.load(directory, unfinished=True) if is_directory(directory) else None
     replicas = {local.replica_directory(directory, address).name for address in group.replicas} if group else set()
     _check_has_only(directory, {local.NAME, *replicas} if group is not None and group.restoring else set())
 
@@ -184,13 +187,14 @@ def restore_local_group(backup: Backup, directory: Path, count: int, program: ty
     for address in group.replicas:
         restore_replica(backup, founding, local.replica_directory(directory, address), address, program)
     group = evolve(group, restoring=False)
-    group.save(directory)
+    with undone_on_failure(directory / local.NAME):
+        group.save(directory)
     return group
 
 
 def _check_has_only(directory: Path, allowed: set[str]) -> None:
     """Raise WrongRestore if the directory contains a name that is not in `allowed`."""
-    names = {path.name for path in directory.iterdir()} if directory.exists() else set()
+    names = {path.name for path in directory.iterdir()} if exists(directory) else set()
     # A new disk has lost+found, and an interrupted write may leave a hidden file.
     if others := sorted(name for name in names - allowed if name != "lost+found" and not name.startswith(".")):
         hint = "restore into a new or empty directory; keep the old data until the new group runs"

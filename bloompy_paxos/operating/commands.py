@@ -8,9 +8,11 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from bloompy.base.file_errors import is_directory, paths_in
 from bloompy.base.human_readable_text import printable
 from bloompy.commands.command_base import CommandGroup
 from bloompy.commands.credential_options import secret_option
+from bloompy.commands.existing_path import ExistingPath
 from bloompy.commands.options import ProgramTargetParam, settings_option
 from bloompy.commands.output import json_option, write_json, write_table
 
@@ -152,7 +154,7 @@ def backup(program: str | None, targets: tuple[str, ...], path: Path, **connecti
 def _new_group_options(command: Callable[..., Any]) -> Callable[..., Any]:
     for option in reversed([
         click.argument("target", type=ProgramTargetParam(), metavar="FILE:CLASS"),
-        click.argument("sources", nargs=-1, required=True, type=click.Path(exists=True, path_type=Path)),
+        click.argument("sources", nargs=-1, required=True, type=ExistingPath()),
         click.option("--into", required=True, type=click.Path(file_okay=False, path_type=Path), help="A new directory for the stores."),
         click.option("--new-group", metavar="ADDRESS", help="The address of the new group.  [default: free ports on this machine]"),
         click.option("--partitions", type=click.IntRange(1, 256), help="Instead of --new-group: the number of partitions on this machine."),
@@ -221,7 +223,7 @@ def _make_group(target: str, sources: tuple[Path, ...], into: Path, new_group: s
         raise click.UsageError("give --new-group or --partitions, not both")
     if any(source.resolve() == into.resolve() for source in sources):
         raise click.UsageError(f"--into {into} is also a source; give a new directory")
-    stores = [store for source in sources for store in (sorted(source.glob("*.db")) if source.is_dir() else [source])]
+    stores = [store for source in sources for store in (paths_in(source, "*.db") if is_directory(source) else [source])]
     new_group = new_group and normalized(new_group)
     wanted = len(checked_layout(new_group)) if new_group is not None else partitions or shape.partitions
     # A repeated run must go on with the ports that the first one has chosen.

@@ -12,6 +12,7 @@ from typing import Any
 
 from attrs import frozen
 
+from bloompy.base.file_errors import exists
 from bloompy.errors import StoreError, UsageError
 from bloompy.language.ir.migration_rules import is_migrations_table
 from bloompy.program import Bloom
@@ -110,7 +111,7 @@ def read_stopped(program: type[Bloom], path: Path, unsealed: bool = False, param
         StoreError, GroupMismatch: the store is in use, is damaged, or does not fit the program.
         UsageError: the store is that of a replica that is not sealed, or that has never met its group.
     """
-    if path.exists() and is_in_use(os.path.realpath(path)):
+    if exists(path) and is_in_use(os.path.realpath(path)):
         raise StoreError(f"{path} is in use, so its rows may still change", hint="stop its node first")
     rows, unread = rows_in(program, path)
     identity = identity_in(rows, str(path)) or GroupIdentity(1, 1, {}, is_replica=False)

@@ -12,6 +12,7 @@ import click
 
 from bloompy.commands.command_base import ConfigurableCommand
 from bloompy.commands.demo.progress_output import Screen
+from bloompy.commands.existing_path import ExistingPath
 from bloompy.commands.output import as_click_error
 from bloompy.commands.serving.stop_signals import Terminated, termination
 from bloompy.errors import BloomError
@@ -20,7 +21,7 @@ _EXIT_AFTER_SIGNAL = 128
 
 
 @click.command(cls=ConfigurableCommand)
-@click.argument("files", nargs=-1, type=click.Path(exists=True, dir_okay=False, readable=True, path_type=Path))
+@click.argument("files", nargs=-1, type=ExistingPath(dir_okay=False))
 @click.option("--in-process", is_flag=True, help="Run the servers as threads of this process.")
 @click.option("--replicated", is_flag=True, help="Run three NameNodes instead of one, and also kill their leader, twice.")
 @click.option("--encoding", help="The encoding of FILES, such as cp1252. The default is Unicode.")

@@ -10,6 +10,7 @@ from typing import Any
 
 from attrs import frozen
 
+from bloompy.base.file_errors import paths_in
 from bloompy.commands.serving.identity_files import MetadataFileFormat
 from bloompy.commands.serving.launchers import free_addresses
 from bloompy.commands.serving.private_directories import private_directory
@@ -100,7 +101,7 @@ def checked_layout(address: str) -> Layout:
 
 def repair_hint(path: Path) -> str:
     """Say how to replace the lost or damaged file of a directory. The stores in the directory know the address of their group."""
-    for store_path in sorted(path.glob("partition*.db")):
+    for store_path in paths_in(path, "partition*.db"):
         with suppress(BloomError), private_copy(store_path) as (copy, _), closing(EmbeddedStore(copy)) as store:
             store.open({IDENTITY: IDENTITY_SCHEMA})
             identity = identity_in(store.load(), str(store_path))

@@ -7,7 +7,9 @@ from __future__ import annotations
 
 import errno
 import json
-from collections.abc import Callable, Mapping
+import os
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -102,6 +104,29 @@ class MetadataFileFormat:
             files.fsync(file.fileno())
         files.replace(temporary, path)
         files.fsync(path.parent)
+
+
+@contextmanager
+def undone_on_failure(path: Path) -> Iterator[None]:
+    """Put a metadata file back as it was if the `with` block fails to replace it durably.
+
+    A write can fail at its last fsync, when the new file is already in place. If that file says that some work is finished, it would keep
+    the user from running the failed command again.
+    """
+    earlier = path.with_name(f".{path.name}.earlier")
+    # A hard link takes no space, so this works on a full disk too. Some file systems have none, and then the new file stays.
+    with suppress(OSError):
+        earlier.unlink(missing_ok=True)
+        os.link(path, earlier)
+    try:
+        yield
+    except OSError:
+        with suppress(OSError):
+            os.replace(earlier, path)
+        raise
+    finally:
+        with suppress(OSError):
+            earlier.unlink()
 
 
 def _this_program() -> str:

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 
 from attrs import evolve
 
+from bloompy.base.file_errors import exists, paths_in
 from bloompy.commands.program_loader import load_class
 from bloompy.commands.serving.group_directory import GROUP_FILE, GroupDirectory, local_address, repair_hint
 from bloompy.commands.serving.launchers import ProcessServer
@@ -56,11 +57,11 @@ class LocalGroup(LocalServers):
     def _start(self) -> None:
         self._make_directory()
         group = GroupDirectory.read(self.directory)
-        if group is None and any(self.directory.glob("partition*.db")):
+        if group is None and paths_in(self.directory, "partition*.db"):
             hint = repair_hint(self.directory)
             raise UsageError(f"{self.directory} has stores, but no {GROUP_FILE} with the address of their group", hint=hint)
         self.group = group = group or GroupDirectory(self.directory, local_address(self._shape))
-        lost = [member for member in group.names() if group.has_stores and not group.store_of(member).exists()]
+        lost = [member for member in group.names() if group.has_stores and not exists(group.store_of(member))]
         if lost and tables_of(self._program):
             hint = (
                 "if `bloompy group repartition` or `restore` was interrupted, repeat it; otherwise restore a backup, "

@@ -18,6 +18,7 @@ import click
 from attrs import frozen
 
 from bloompy.commands.credential_options import read_secret
+from bloompy.commands.existing_path import ExistingPath
 from bloompy.commands.options import export, typed
 from bloompy.commands.serving.log_setup import FORMS, LEVELS, Form, ServerLog
 
@@ -67,7 +68,7 @@ def serving_options(command: Callable[..., Any]) -> Callable[..., Any]:
                 _export_max_connections(max_connections)
             return command(*arguments, serving=ServerOptions(web, web_secret_file, log, name), **options)
 
-    path = click.Path(exists=True, dir_okay=False, path_type=Path)
+    path = ExistingPath(dir_okay=False)
     # Decorators apply from last to first, so reversing keeps the options in order in the help.
     for option in reversed([
         # An option's environment variable is named after its first flag. "--server-name" is first, because "--name" would give

@@ -21,6 +21,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
+from bloompy.base.file_errors import read_file
 from bloompy.errors import CertificateError, UsageError
 from bloompy.runtime.certificates.tls_directory import create_directory, read_certificates
 from bloompy.runtime.transports.certificate_subjects import SERVER_UNIT
@@ -90,7 +91,7 @@ class Authority:
         """
         path = Path(directory) / AUTHORITY_KEY
         try:
-            key = serialization.load_pem_private_key(path.read_bytes(), None)
+            key = serialization.load_pem_private_key(read_file(path), None)
         except FileNotFoundError:
             hint = "name the directory that `bloompy cert authority` has made"
             raise CertificateError(f"{directory} has no {AUTHORITY_KEY}, so it is not an authority", hint=hint) from None

@@ -11,8 +11,10 @@ from pathlib import Path
 
 from cryptography import x509
 
+from bloompy.base.file_errors import exists, is_directory, naming_file, paths_in, read_file
 from bloompy.base.os_compat import fsync, portable_os
 from bloompy.errors import CertificateError, UsageError
+from bloompy.runtime.machine.files import Files
 from bloompy.runtime.transports.encryption.revocations import REVOKED, Revocations, revocation_lines
 
 
@@ -23,7 +25,7 @@ def read_certificates(path: Path) -> list[x509.Certificate]:
         CertificateError: the file is missing, or contains no certificate.
     """
     try:
-        return x509.load_pem_x509_certificates(path.read_bytes())
+        return x509.load_pem_x509_certificates(read_file(path))
     except FileNotFoundError:
         raise CertificateError(f"{path.parent} has no file {path.name}", hint="name a directory that `bloompy cert` has made") from None
     except ValueError:
@@ -41,17 +43,15 @@ def create_directory(directory: Path, files: Mapping[str, bytes], check: Callabl
     Raises:
         UsageError: the path exists, and is not an empty directory. So a key is never overwritten.
     """
-    if directory.exists() and (not directory.is_dir() or any(directory.iterdir())):
+    if exists(directory) and (not is_directory(directory) or paths_in(directory)):
         raise UsageError(f"{directory} exists already, and keys are never overwritten", hint="name a new directory")
     directory = directory.resolve()
-    new_parents = [parent for parent in directory.parents if not parent.exists()]
-    if new_parents:
-        directory.parent.mkdir(mode=0o700, parents=True)
+    Files().ensure_directory(directory.parent, durable=True)
     # Write into a temporary directory and rename it last, so that a failure leaves no directory with only some of the files.
     unfinished = Path(tempfile.mkdtemp(prefix=f".{directory.name}.", dir=directory.parent))
     try:
         for name, data in files.items():
-            with open(portable_os.open(unfinished / name, os.O_WRONLY | os.O_CREAT, 0o600), "wb") as file:
+            with naming_file(directory / name), open(portable_os.open(unfinished / name, os.O_WRONLY | os.O_CREAT, 0o600), "wb") as file:
                 file.write(data)
                 file.flush()
                 fsync(file.fileno())
@@ -62,9 +62,15 @@ def create_directory(directory: Path, files: Mapping[str, bytes], check: Callabl
     finally:
         shutil.rmtree(unfinished, ignore_errors=True)  # after a successful rename, there is nothing to remove
     # A name is durable only after an fsync of the directory that lists it. A lost authority could not be made again.
-    for created in (directory, *new_parents):
+    try:
         with suppress(PermissionError):  # We may be allowed to write to a directory, but not to open it.
-            fsync(created.parent)
+            fsync(directory.parent)
+    except OSError:
+        # Nobody has used the keys yet, and they would block a second try. The rename takes them away all at once.
+        with suppress(OSError):
+            directory.rename(unfinished)
+            shutil.rmtree(unfinished)
+        raise
 
 
 def add_revocation(directory: Path, entry: str, comment: str) -> None:
@@ -74,7 +80,8 @@ def add_revocation(directory: Path, entry: str, comment: str) -> None:
     if entry not in lines:
         # A server must never read half a list.
         draft = directory / f".{REVOKED}"
-        draft.write_text("".join(f"{line}\n" for line in (*lines, f"# {comment}", entry)), encoding="utf-8")
+        with naming_file(draft):
+            draft.write_text("".join(f"{line}\n" for line in (*lines, f"# {comment}", entry)), encoding="utf-8")
         fsync(draft)
         draft.replace(directory / REVOKED)
-        fsync(directory)
+    fsync(directory)  # An earlier try may have failed just here, with the line already in place.

@@ -9,6 +9,8 @@ from pathlib import Path
 from typing import BinaryIO, Literal, NamedTuple, TypeAlias
 
 from bloompy.base import os_compat
+from bloompy.base.directory_syncs import sync_parents
+from bloompy.base.file_errors import exists, is_directory
 from bloompy.base.os_compat import file_locks, portable_os
 from bloompy.base.os_compat.disks import disk_status
 
@@ -150,18 +152,21 @@ class Files:
             durable: also sync the name of the directory, and of each new parent.
                 Otherwise a power cut may lose the directory, even with synced files in it.
         """
-        if not os.path.lexists(path.parent) and path.parent != path:
+        if not exists(path.parent, follow_links=False) and path.parent != path:
             with suppress(NotADirectoryError):  # The error below names the caller's path.
                 self.ensure_directory(path.parent, 0o777, durable=durable)
         try:
             self.mkdir(path, permissions)
         except OSError:
-            if not path.is_dir():
+            if not is_directory(path):
                 raise
         if durable:
-            # An existing directory needs this too, because its creator may have been killed before the sync.
-            with suppress(OSError):  # The parent is not ours. It may be unreadable, or on a read-only file system.
-                self.fsync(path.parent)
+            # An existing directory needs this too, because its creator may have failed or been killed before the sync.
+            self.sync_name(path)
+
+    def sync_name(self, directory: Path) -> None:
+        """Make the name of a directory durable, along with the names of the directories above it."""
+        sync_parents(str(directory))
 
     def temporary_directory(self, parent: Path, prefix: str) -> Path:
         """Create a private directory with a new name in `parent`. The caller must remove it."""

@@ -14,6 +14,7 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
+from bloompy.base.file_errors import naming_file
 from bloompy.base.os_compat.paths import shell_quoted
 from bloompy.runtime.recording.disk_quota import room_bytes
 from bloompy.runtime.recording.event_tuple_format import ENDED, TAG
@@ -34,6 +35,11 @@ def crash_copies(directory: Path) -> list[Path]:
 
 def keep_if_crashed(directory: Path) -> None:
     """Copy the files of the last run, unless that run has recorded its own end. Hold the directory's lock for this."""
+    with naming_file(directory):
+        _copy_last_run(directory)
+
+
+def _copy_last_run(directory: Path) -> None:
     files = [file for file in map(RecordingFile.open, files_of(directory)) if file is not None]
     if not files:
         return

@@ -6,24 +6,42 @@ Only the owner can read the file.
 
 from __future__ import annotations
 
+import errno
 import os
+import shutil
+import tempfile
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
-from tempfile import TemporaryDirectory
 
+from bloompy.base.file_errors import exists, is_directory, naming_file
 from bloompy.base.os_compat import fsync
+from bloompy.base.os_compat.disks import disk_status
 from bloompy.errors import UsageError
 
 
 def check_is_new(target: Path) -> None:
     """Raise UsageError unless a new file can be created at `target`."""
-    if os.path.lexists(target):
+    if exists(target, follow_links=False):
         raise _already_exists_error(target)
-    if not target.parent.is_dir():
+    if not is_directory(target.parent):
         raise UsageError(f"{target.parent} is not a directory", hint="create it, or choose another place")
     if not os.access(target.parent, os.W_OK | os.X_OK):
-        raise UsageError(f"you cannot create files in {target.parent}", hint="choose another place")
+        reason = os.strerror(errno.EROFS if disk_status(target.parent).is_read_only else errno.EACCES)
+        raise UsageError(f"you cannot create files in {target.parent}: {reason}", hint="choose another place")
+
+
+@contextmanager
+def temporary_directory(prefix: str, parent: Path | None = None) -> Iterator[Path]:
+    """Yield a new private directory, and afterwards remove as much of it as the disk allows.
+
+    With `tempfile.TemporaryDirectory`, a failure to remove it would replace the error of the block, or fail work that has succeeded.
+    """
+    directory = Path(tempfile.mkdtemp(prefix=prefix, dir=parent))
+    try:
+        yield directory
+    finally:
+        shutil.rmtree(directory, ignore_errors=True)
 
 
 @contextmanager
@@ -34,11 +52,12 @@ def new_file(target: Path) -> Iterator[Path]:
 
     Raises:
         UsageError: if the target exists, or its directory does not. An existing file is never replaced.
+        OSError: if the disk fails. The target is then removed, so that the caller can try again.
     """
     check_is_new(target)
     # The temporary file is in a directory next to the target, because links and renames work only within one file system.
-    with TemporaryDirectory(prefix=f".{target.name[:50]}-", dir=target.parent) as directory:
-        draft = Path(directory) / "draft"
+    with naming_file(target), temporary_directory(f".{target.name[:50]}-", target.parent) as directory:
+        draft = directory / "draft"
         yield draft
         draft.chmod(0o600)
         # The data is fsynced before it gets its name. Otherwise a power failure could leave the name with partial contents.
@@ -50,8 +69,13 @@ def new_file(target: Path) -> Iterator[Path]:
         except OSError:  # FAT and some network file systems have no hard links
             check_is_new(target)
             os.rename(draft, target)
-    # Without this fsync, a power failure could lose the name after the caller has reported success.
-    fsync(target.parent)
+    try:
+        # Without this fsync, a power failure could lose the name after the caller has reported success.
+        fsync(target.parent)
+    except OSError:
+        with suppress(OSError):
+            target.unlink()
+        raise
 
 
 def _already_exists_error(target: Path) -> UsageError:

@@ -12,18 +12,17 @@ from __future__ import annotations
 
 import json
 import os
-import shutil
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
-from tempfile import TemporaryDirectory
 
 from attrs import frozen
 
+from bloompy.base.file_errors import is_regular_file, naming_file
 from bloompy.base.os_compat import file_locks, portable_os
 from bloompy.errors import StoreError, UsageError
-from bloompy.runtime.stores.atomic_files import new_file
+from bloompy.runtime.stores.atomic_files import new_file, temporary_directory
 from bloompy.runtime.stores.error_translation import translating_errors
 from bloompy.runtime.stores.extension_notes import NOTE
 from bloompy.runtime.stores.main_file import FORMAT
@@ -32,6 +31,7 @@ from bloompy.runtime.stores.store_lock import is_in_use
 
 _TRIES = 5
 _PAUSE_S = 0.2
+_PIECE_BYTES = 2**20
 _COPY_NAME = "store"
 _SUFFIXES = ("", "-wal", "-log")
 """The suffixes of a store's files, in the order in which they are copied. The log comes last."""
@@ -92,7 +92,7 @@ def private_copy(path: str | os.PathLike[str]) -> Iterator[tuple[Path, StoreSumm
     Raises:
         StoreError: if the store is damaged.
     """
-    with TemporaryDirectory(prefix="bloompy-") as directory:
+    with temporary_directory("bloompy-") as directory:
         copy = Path(directory) / _COPY_NAME
         summary = _copy_with_retries(path, copy)
         try:
@@ -113,12 +113,12 @@ def _copy_with_retries(path: str | os.PathLike[str], copy: Path) -> StoreSummary
     """Copy a store into the single file `copy`, and return its summary. Retry if a running node may have spoilt the copy."""
     shown_path = os.fspath(path)
     name = os.path.realpath(path)
-    if not os.path.isfile(name):
+    if not is_regular_file(name):
         raise UsageError(f"{shown_path} is not the file of a store", hint="name the file that the node was given, such as state.db")
     for tries_left in reversed(range(_TRIES)):
         was_in_use = is_in_use(name)
         try:
-            with translating_errors(shown_path, "copied"):
+            with translating_errors(shown_path, "copied", copy=str(copy)):
                 return _copy_once(shown_path, name, copy, was_in_use)
         except StoreError as error:
             # If no node used the store before or after the attempt, the error is real, and a retry would not help.
@@ -134,11 +134,12 @@ def _copy_once(shown_path: str, name: str, copy: Path, was_in_use: bool) -> Stor
     Raises:
         StoreError: if the copied files are damaged or do not match.
     """
-    with _checkpoints_paused(f"{name}-log"):
+    with ExitStack() as stack:
+        with translating_errors(shown_path, "read"):
+            stack.enter_context(_checkpoints_paused(f"{name}-log"))
         for suffix in _SUFFIXES:
             Path(f"{copy}{suffix}").unlink(missing_ok=True)  # an earlier attempt may have left it
-            with suppress(FileNotFoundError):
-                shutil.copyfile(f"{name}{suffix}", f"{copy}{suffix}")
+            _copy_file(shown_path, f"{name}{suffix}", f"{copy}{suffix}")
     # This is crash recovery: it replays the copied log, drops a record that was being appended, and verifies all rows.
     main = open_file(str(copy), str(copy))
     try:
@@ -155,6 +156,23 @@ def _copy_once(shown_path: str, name: str, copy: Path, was_in_use: bool) -> Stor
     # The note lists the class of the program first, and then its base classes.
     program = next(iter(notes.get("program", ())), "")
     return StoreSummary(shown_path, row_counts, copy.stat().st_size, program, str(notes.get("bloompy", "")), tuple(notes.get(NOTE, ())))
+
+
+def _copy_file(shown_path: str, source: str, target: str) -> None:
+    """Copy one file of a store, if it exists. Unlike `shutil.copyfile`, this tells a failed read from a failed write."""
+    with ExitStack() as stack:
+        with translating_errors(shown_path, "read"):
+            try:
+                original = stack.enter_context(open(source, "rb"))
+            except FileNotFoundError:
+                return
+        copy = stack.enter_context(open(target, "wb"))
+        while True:
+            with translating_errors(shown_path, "read"), naming_file(source):
+                piece = original.read(_PIECE_BYTES)
+            if not piece:
+                return
+            copy.write(piece)
 
 
 @contextmanager

@@ -28,8 +28,10 @@ import sqlite3
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 
+from bloompy.base.file_errors import exists
 from bloompy.base.gc_pause import gc_disabled
 from bloompy.base.os_compat.disks import disk_status
+from bloompy.base.resource_errors import described
 from bloompy.engine.rows.tick_types import DurableChanges, PlainRow
 from bloompy.errors import BloomError, StoreError
 from bloompy.runtime.interfaces import StoreFull
@@ -102,6 +104,7 @@ class EmbeddedStore:
     Attributes:
         shortage: "" while the store has room, otherwise a text that says what is lacking. During a shortage the store accepts only
             ticks that delete rows. These ticks use its reserve of 5 MB.
+        shortage_details: the message of the latest `StoreFull`, with the store's path and the system's reason.
         thrifty: whether all ticks may use the reserve. A node sets this flag if its program limits its own writes during a shortage.
         accept_rows: a function that `open` calls with all rows, after it has converted them and before it commits that. If the function
             raises an error, the files stay as they were. A node sets it. A store on a full disk may not call it.
@@ -125,7 +128,7 @@ class EmbeddedStore:
         self._adopt = adopt
         self._main: MainFile | None = None  # None while the store is closed
         self._log: WriteAheadLog | None = None  # created by the first write
-        self._failed = False  # an error has left the files in an unknown state, so the store rejects further work
+        self._failure = ""  # the error that has left the files in an unknown state, after which the store rejects further work
         self._codec = ChangeCodec({}, {})
         self._reserve_bytes = 0  # the size of the log's reserve, and also of a generation
         self._reset()
@@ -133,6 +136,7 @@ class EmbeddedStore:
     def _reset(self) -> None:
         """Reset the state that lasts only while the store is open."""
         self.shortage = ""
+        self.shortage_details = ""
         self._pending_ticks: list[DurableChanges] = []  # the ticks that wait for `sync`
         self._pending_encoded: list[bytes] = []  # the same ticks, encoded for the log
         self._sync_failed = False  # the last `sync` raised, so these ticks are not durable yet
@@ -201,7 +205,7 @@ class EmbeddedStore:
                 raise cause from cause.__cause__
             raise
         self._codec = ChangeCodec(codecs, numbers)
-        self._failed = False
+        self._failure = ""
         self._checkpointer = Checkpointer(main, codecs, numbers, unapplied)
         if accepted and not unapplied:  # The node will not call `load`, which would do this.
             self._checkpointer.memtable.know(accepted)
@@ -255,7 +259,7 @@ class EmbeddedStore:
         Raises:
             StoreFull: the error `no_room`, if the store is new or its tables must change. Both need a write.
         """
-        if not os.path.exists(name):
+        if not exists(name):
             raise no_room
         self._main, mark, unapplied = open_without_writing(name, self.path)
         self._check_owner(self._main, tables)
@@ -302,7 +306,7 @@ class EmbeddedStore:
         log = self._log
         files = self._files
         checkpointer = self._checkpointer
-        if log is None or files is None or checkpointer is None or self._failed or self._is_inherited:
+        if log is None or files is None or checkpointer is None or self._failure or self._is_inherited:
             # `_errors` raises if the store has failed, and `_opened` if it is closed. Otherwise there is no log, and nothing to sync.
             with self._errors("written"):
                 self._opened()
@@ -365,7 +369,7 @@ class EmbeddedStore:
             StoreFull: if the disk has no room, and the reserve is too small or this tick may not use it.
         """
         self._room_bytes = 0
-        if self._sync_failed and not self._failed:
+        if self._sync_failed and not self._failure:
             raise StoreError(f"{self.path} failed before, and the last writes are not durable yet", hint="call sync() again first")
         size_bytes += sum(map(len, self._pending_encoded))
         try:
@@ -425,8 +429,8 @@ class EmbeddedStore:
                     wait_s = erasure.step(log)
             except StoreFull:
                 wait_s = BLOCKED_S
-            except BaseException:
-                self._failed = True
+            except BaseException as error:
+                self._note_failure(error)
                 raise
         if self.shortage:
             with suppress(StoreFull):
@@ -471,7 +475,7 @@ class EmbeddedStore:
             files.check()
         except (OSError, StoreError):
             return False
-        return not (self._failed or self._sync_failed)
+        return not (self._failure or self._sync_failed)
 
     # -- errors
 
@@ -492,16 +496,21 @@ class EmbeddedStore:
         Args:
             action: what the block does to the store, for messages: "opened", "read", "written" or "closed".
         """
-        if self._failed:
-            raise StoreError(f"{self.path} failed before, so the last writes may be lost", hint="start the node again")
+        if self._failure:
+            raise StoreError(f"{self.path} failed before, so it takes no more writes: {self._failure}", hint="start the node again")
         try:
             with translating_errors(self.path, action):
                 yield
         except StoreFull as no_room:
             self.shortage = no_room.cause
+            self.shortage_details = no_room.message
             raise
         except BaseException as error:
             # After a failed write, nobody knows what is on disk. A failed `open` may be retried.
             # An error in reading or closing marks the store as failed only if it came from SQLite or the operating system.
-            self._failed = action == "written" or (action != "opened" and isinstance(error.__cause__, sqlite3.Error | OSError))
+            if action == "written" or (action != "opened" and isinstance(error.__cause__, sqlite3.Error | OSError)):
+                self._note_failure(error)
             raise
+
+    def _note_failure(self, error: BaseException) -> None:
+        self._failure = error.message if isinstance(error, StoreError) else described(error)

@@ -38,6 +38,7 @@ from zlib import crc32
 
 from msgspec.msgpack import Decoder
 
+from bloompy.base.file_errors import exists
 from bloompy.base.os_compat import fdatasync
 from bloompy.errors import StoreError
 from bloompy.runtime.stores.change_codec import Encoded, Stored, add_later, decoded
@@ -85,6 +86,12 @@ _SPARE_PAGES = 256
 _SPARE_FRACTION = 0.1
 
 
+class UnreadablePage(sqlite3.DatabaseError):
+    """SQLite's own check of the file has failed. Like SQLite's error for a malformed file, this may also stand for a failed read."""
+
+    sqlite_errorcode = sqlite3.SQLITE_CORRUPT
+
+
 class MainFile:
     """An open main file. The constructor creates the file if necessary, and locks it.
 
@@ -113,7 +120,7 @@ class MainFile:
         self._checked_rows: dict[int, Stored] = {}  # the rows that `check_rows` has read, by table number; a transaction clears this cache
         self._removed_bytes = 0  # the size of the rows that the current `place` has deleted or overwritten
         self._gaps: PageGaps | None = None  # created by the first `erase_gaps`
-        if not os.path.exists(name):
+        if not exists(name):
             create_main_file(name, _new_tables())
         # Check this before connecting: SQLite would delete the WAL of an empty file.
         check_not_empty(path, os.path.getsize(name))
@@ -136,11 +143,12 @@ class MainFile:
 
         Raises:
             StoreError: if the file is damaged, or a later version of bloompy wrote it.
+            UnreadablePage: if SQLite can't make sense of a page, or can't read it.
         """
         self.format = self._known_format()
         [(verdict,)] = self.all("PRAGMA quick_check(1)")
         if verdict != "ok":
-            raise StoreError(f"{self.path} is damaged: {verdict}", hint=BAD_COPY_HINT)
+            raise UnreadablePage(verdict)
         if self.format == FORMAT:
             self.seal = self._stored_seal()
 
@@ -472,7 +480,7 @@ class MainFile:
         execute("PRAGMA locking_mode = EXCLUSIVE")  # So the WAL needs no shared memory.
         execute("PRAGMA mmap_size = 0")
         self._check_application()  # this comes first, because the next line can change the file
-        execute("PRAGMA journal_mode = WAL")
+        self.all("PRAGMA journal_mode = WAL")  # SQLite commits this, and reports a failure, only after the result has been fetched.
         # Each commit must survive a power failure, because the store then overwrites the log records that it has copied.
         execute("PRAGMA synchronous = FULL")
         execute("PRAGMA fullfsync = ON")  # only macOS needs it: see bloompy.base.os_compat

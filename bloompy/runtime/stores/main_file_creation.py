@@ -12,6 +12,7 @@ import sqlite3
 from collections.abc import Iterable, Iterator
 from contextlib import closing, contextmanager, suppress
 
+from bloompy.base.file_errors import exists, status_of
 from bloompy.base.os_compat import fsync, portable_os
 from bloompy.base.os_compat.file_locks import SQLITE_BLOCKS_RENAMES
 from bloompy.errors import StoreError
@@ -52,7 +53,7 @@ def create_main_file(name: str, statements: Iterable[str]) -> None:
         if SQLITE_BLOCKS_RENAMES:  # That system needs no lock, because its `rename` never replaces a file.
             connection.close()
         # Another node may have been faster. It may even have renamed the same draft that this connection has open.
-        if os.path.exists(name):
+        if exists(name):
             with suppress(FileNotFoundError):
                 os.unlink(draft)
             return
@@ -64,7 +65,8 @@ def create_main_file(name: str, statements: Iterable[str]) -> None:
 
 def has_data(path: str | os.PathLike[str]) -> bool:
     """Return whether the file exists and is not empty."""
-    return os.path.exists(path) and os.path.getsize(path) > 0
+    status = status_of(path)
+    return status is not None and status.st_size > 0
 
 
 @contextmanager

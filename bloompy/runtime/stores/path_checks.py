@@ -5,10 +5,13 @@ SQLite gives some paths a special meaning, such as "" and ":memory:". A store at
 
 from __future__ import annotations
 
+import errno
 import os
 from pathlib import Path
 from typing import Any
 
+from bloompy.base.file_errors import exists, is_directory
+from bloompy.base.os_compat.disks import disk_status
 from bloompy.errors import StoreError, UsageError
 
 
@@ -37,14 +40,17 @@ def check_can_open(path: str) -> None:
 
     Raises:
         StoreError: if the path is a directory, its directory does not exist, or the node's user may not write there.
+        OSError: if the disk fails, or is read-only.
     """
-    if os.path.isdir(path):
+    if is_directory(path):
         raise StoreError(f"{path} cannot be opened: it is a directory", hint=f"give a file in it, such as {Path(path) / 'state.db'}")
     directory = os.path.dirname(os.path.realpath(path))
-    if not os.path.isdir(directory):
+    if not is_directory(directory):
         raise StoreError(f"{path} cannot be opened: there is no directory {directory}", hint="create it, or give another path")
     # The directory must be writable too, because the logs are created in it.
-    must_be_writable = [directory, *([path] if os.path.exists(path) else [])]
+    must_be_writable = [directory, *([path] if exists(path) else [])]
+    if disk_status(directory).is_read_only:
+        raise OSError(errno.EROFS, os.strerror(errno.EROFS))
     for checked in must_be_writable:
         if not os.access(checked, os.R_OK | os.W_OK, effective_ids=os.access in os.supports_effective_ids):
             raise StoreError(f"{path} cannot be opened: you may not write to {checked}", hint="allow it, or give another path")

@@ -6,17 +6,23 @@ Recovery may itself crash at any step. The log is removed last, so the next star
 
 from __future__ import annotations
 
+import errno
 import os
-from collections.abc import Callable, Iterable
+import sqlite3
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import ExitStack, contextmanager, suppress
 from typing import TypeAlias
 
 from msgspec import Raw
 
+from bloompy.base.file_errors import exists, naming_file
 from bloompy.errors import StoreError
 from bloompy.runtime.stores.change_codec import Encoded, add_later, decoded
-from bloompy.runtime.stores.main_file import FORMAT, MainFile
+from bloompy.runtime.stores.main_file import BAD_COPY_HINT, FORMAT, MainFile, error_code
 from bloompy.runtime.stores.main_file_creation import has_data
 from bloompy.runtime.stores.write_ahead_log import Mark, read, read_log_ids
+
+_READ_BYTES = 2**20
 
 TakeOver: TypeAlias = Callable[[MainFile, Encoded], object]
 """A callback that adapts the main file to a program, inside the transaction of the recovery.
@@ -39,11 +45,9 @@ def open_file(name: str, path: str, take_over: TakeOver = lambda main, recovered
     """
     log = f"{name}-log"
     # No crash leaves a log without a main file, so somebody has removed that file. A new, empty store would hide the loss.
-    if not os.path.exists(name) and (read_log_ids(log) or has_data(f"{name}-wal")):
+    if not exists(name) and (read_log_ids(log) or has_data(f"{name}-wal")):
         raise StoreError(f"{name} is missing, but its log is there", hint=KEEP_TOGETHER_HINT)
-    main = MainFile(name, path)
-    try:
-        main.prepare()
+    with _prepared(name, path) as main:
         main.limit_growth(0)
         # A crash before this commit changes nothing. The commit also records in the file's seal (`main_file_seal.py`) that the log is no
         # longer needed. So after a crash between the commit and the `unlink`, the next start only removes the log.
@@ -52,11 +56,8 @@ def open_file(name: str, path: str, take_over: TakeOver = lambda main, recovered
             main.check_rows()
         # Move the rows out of SQLite's WAL before the log is removed, so that the WAL is never their only copy.
         main.truncate_wal()
-    except BaseException:
-        main.leave()
-        raise
-    if os.path.exists(log):
-        os.unlink(log)
+        if exists(log):
+            os.unlink(log)
     return main
 
 
@@ -71,10 +72,8 @@ def open_without_writing(name: str, path: str) -> tuple[MainFile, Mark | None, E
         StoreError: if the store is damaged, or is the database of another application.
         sqlite3.Error, OSError: if the store cannot be opened.
     """
-    main = MainFile(name, path)
     log = f"{name}-log"
-    try:
-        main.prepare()
+    with _prepared(name, path) as main:
         changes: Encoded = {}
         # An earlier format must be upgraded, which needs a write. The caller sees the format, and gives up.
         if main.format != FORMAT:
@@ -83,15 +82,55 @@ def open_without_writing(name: str, path: str) -> tuple[MainFile, Mark | None, E
         for tick in ticks:
             add_later(changes, decoded(tick))
         main.check_rows()
-        if not log_id and os.path.exists(log):
+        if not log_id and exists(log):
             main.make_wal_durable()  # The seal that makes the log needless may be only in the WAL.
             os.unlink(log)
-    except BaseException:
-        main.leave()
-        raise
     _, first_needed, last_durable = main.seal.log
     mark = (log_id, first_needed, last_durable) if log_id else None
     return main, mark, changes
+
+
+@contextmanager
+def _prepared(name: str, path: str) -> Iterator[MainFile]:
+    """Open and check a main file. It stays open after the block, unless that fails, in which case the file is left as it is."""
+    try:
+        with ExitStack() as on_error:
+            main = MainFile(name, path)
+            on_error.callback(main.leave)
+            main.prepare()
+            yield main
+            on_error.pop_all()
+    except sqlite3.DatabaseError as error:
+        if error_code(error) != sqlite3.SQLITE_CORRUPT:
+            raise
+        # SQLite says "malformed" also if a read has failed with EIO. Users replace a damaged store, so we must be sure of the damage.
+        _read_through(name)
+        if _is_intact(name, path):
+            raise OSError(errno.EIO, "SQLite failed to read a page of the file, which is intact at the second try") from error
+        raise StoreError(f"{path} is damaged: {error}", hint=BAD_COPY_HINT) from error
+
+
+def _read_through(name: str) -> None:
+    """Read a main file and its WAL to their ends, so that a bad sector raises an OSError."""
+    for path in (name, f"{name}-wal"):
+        with naming_file(path), suppress(FileNotFoundError), open(path, "rb") as file:
+            while file.read(_READ_BYTES):
+                pass
+
+
+def _is_intact(name: str, path: str) -> bool:
+    """Return whether SQLite can read all of a main file."""
+    try:
+        with ExitStack() as stack:
+            main = MainFile(name, path)
+            stack.callback(main.leave)
+            main.prepare()
+            main.all("SELECT sum(length(key) + length(row)) FROM rows")
+    except sqlite3.DatabaseError as error:
+        if error_code(error) != sqlite3.SQLITE_CORRUPT:
+            raise
+        return False
+    return True
 
 
 def _replay_log(main: MainFile, log_path: str) -> Encoded:

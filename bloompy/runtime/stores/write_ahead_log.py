@@ -34,6 +34,7 @@ from zlib import crc32
 from msgspec import Raw
 from msgspec.msgpack import Decoder
 
+from bloompy.base.file_errors import exists
 from bloompy.base.os_compat import fdatasync, file_locks, fsync, portable_os
 from bloompy.base.os_compat.users import copy_access_rights
 from bloompy.errors import StoreError
@@ -413,7 +414,7 @@ def read_log_ids(name: str) -> tuple[bytes, bytes] | None:
     Raises:
         StoreError: if the file is not a log.
     """
-    if not os.path.exists(name):
+    if not exists(name):
         return None
     with open(name, "rb") as file:
         header = file.read(_FILE_HEADER_BYTES)

@@ -143,7 +143,7 @@ def test_what_cannot_be_copied_is_named(path: Path, monkeypatch: pytest.MonkeyPa
         with pytest.raises(UsageError, match=message):
             back_up(source, target)
     with monkeypatch.context() as patch, pytest.raises(StoreError, match="(?s)cannot be copied.*disk of the copy"):  # not that of the node
-        patch.setattr("shutil.copyfile", full)
+        patch.setattr("bloompy.runtime.stores.backup._copy_file", full)
         check(path)
     with closing(sqlite3.connect(path, isolation_level=None)) as file:
         file.execute("DELETE FROM rows WHERE key = (SELECT min(key) FROM rows)")

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from msgspec.structs import replace
 
+from bloompy.base.file_errors import exists
 from bloompy.runtime.interfaces import Store, StoreFull
 from bloompy.runtime.stores.changed_migrations import check_start
 from bloompy.runtime.stores.durable_table_schemas import ProgramTables, tables_of
@@ -61,7 +62,7 @@ def open_member_store(store: Store, member: StartingMember, adopt: bool) -> None
     `adopt` is as for `checked_identity`.
     """
     path = getattr(store, "path", None)
-    is_new = isinstance(path, str | os.PathLike) and not os.path.exists(path)
+    is_new = isinstance(path, str | os.PathLike) and not exists(path)
     if is_new:
         member.check_peers(False)  # Do not leave an empty store where a lost one belongs.
     tables = tables_of(type(member.membership.program))

@@ -12,6 +12,7 @@ from pathlib import Path
 
 from attrs import frozen
 
+from bloompy.base.file_errors import read_file
 from bloompy.errors import CertificateError
 from bloompy.runtime.transports.certificate_subjects import Subject
 
@@ -55,7 +56,7 @@ def revocation_lines(directory: Path) -> list[str]:
     """Return the lines of a directory's list, or none if it has no list. Raise CertificateError if the list cannot be read."""
     path = directory / REVOKED
     try:
-        data = path.read_bytes()
+        data = read_file(path)
         text = data.decode("utf-16" if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8-sig")
     except (OSError, UnicodeDecodeError) as error:
         if isinstance(error, FileNotFoundError) and not path.is_symlink():

@@ -10,6 +10,7 @@ from typing import Any, NoReturn
 
 from attrs import frozen
 
+from bloompy.base.file_errors import is_directory, is_regular_file
 from bloompy.errors import CertificateError
 from bloompy.runtime.transports.certificate_subjects import SERVER_UNIT, Subject, subject_of
 from bloompy.runtime.transports.encryption.revocations import Revocations
@@ -90,10 +91,10 @@ class TlsFiles:
 
 def load_context(directory: Path, protocol: int) -> ssl.SSLContext:
     """Build a TLS 1.3 context that requires a certificate from the peer. Raise CertificateError if a file is missing or unusable."""
-    if not directory.is_dir():
+    if not is_directory(directory):
         raise CertificateError(f"{directory} is not a directory", hint=f"give one with {AUTHORITIES}, {CERTIFICATE} and {KEY}; {_MAKE_ONE}")
     for name in (AUTHORITIES, CERTIFICATE, KEY):
-        if not (directory / name).is_file():
+        if not is_regular_file(directory / name):
             raise CertificateError(f"{directory} has no file {name}", hint=f"it needs {AUTHORITIES}, {CERTIFICATE} and {KEY}; {_MAKE_ONE}")
         if not os.access(directory / name, os.R_OK):
             raise CertificateError(f"this user cannot read {directory / name}", hint="change its owner, or its permissions")
