@@ -28,7 +28,7 @@ _FALSE_BLAME = re.compile(
     re.IGNORECASE,
 )
 """Words that blame an input, or claim that sound data is damaged or missing."""
-_SQLITE_REASONS = re.compile("disk I/O error|disk is full|unable to open database file|readonly database")
+_SQLITE_REASONS = re.compile("disk I/O error|unable to open database file|readonly database|SQLite failed to read")
 """SQLite hides the errno. bloompy can find it again if the fault lasts, but otherwise has only these words."""
 _ABOUT_THE_DISK = re.compile(r"disk|store|space")
 _PATIENCE_S = 8.0
@@ -73,19 +73,23 @@ class Run:
             self.breaches.append(f"the injector missed a call: {missed}")
 
     def check_message(self, printed: str) -> None:
-        """Check that an error names a path on the failing disk, and the system's reason."""
-        if not re.search(r"\bdisk/|[/ ']disk(?=[:']|$)|/disk\b", printed, re.MULTILINE):
-            self.breaches.append("no path")
+        """Check the error with which a process has ended. Earlier lines of its log don't count."""
+        error = re.search(r"^Error.*", printed, re.MULTILINE | re.DOTALL)
+        self.breaches += self.gaps_in_message(error.group() if error else printed)
+
+    def gaps_in_message(self, message: str) -> list[str]:
+        """Return the breaches of a message, which must name a path on the failing disk, and the system's reason."""
+        has_path = re.search(r"\bdisk/|/disk\b|(^|Error: |to |in |')disk(?=[:']|$)", message, re.MULTILINE)
         is_hidden = not self.fault.lasts and all(call.is_from_sqlite for call in self.journal.injected())
-        if os.strerror(self.fault.error) not in printed and not (is_hidden and _SQLITE_REASONS.search(printed)):
-            self.breaches.append("no reason")
+        has_reason = os.strerror(self.fault.error) in message or is_hidden and _SQLITE_REASONS.search(message)
+        return ["no path"] * (not has_path) + ["no reason"] * (not has_reason)
 
     def check_output(self, printed: str) -> None:
         """Check what no output may contain, whether or not its process has failed."""
         if "Traceback (most recent call last)" in printed:
             self.breaches.append("traceback")
-        if blame := _FALSE_BLAME.search(printed):
-            self.breaches.append(f"false blame: {blame.group()}")
+        if blame := next(filter(_FALSE_BLAME.search, printed.splitlines()), None):
+            self.breaches.append(f"false blame: {blame[-300:]}")
 
 
 class Workload(Protocol):
@@ -190,7 +194,9 @@ class Servers:
             if not is_settled:
                 trial.breaches.append("healthy, but cannot store")
             elif server.status is None and client.status is None:
-                trial.check_message(server.printed)
+                # It is unhealthy, so its log must say why. The check may have overtaken the log, or the client's last write.
+                is_explained = server.wait(lambda: client.status is not None or not trial.gaps_in_message(_logged_errors(server.printed)))
+                trial.breaches += [] if is_explained else trial.gaps_in_message(_logged_errors(server.printed))
         # A client may say that it lacks a server, since that is true.
         trial.check_output(client.printed.replace("no live DataNode", "").replace("there is no", ""))
         trial.printed = "".join(f"client: {line}\n" for line in client.printed.splitlines() if line.startswith("refused"))[:1500]
@@ -305,6 +311,10 @@ class Command:
             with trial.journal.paused():
                 process.kill()
         return status, process.printed
+
+
+def _logged_errors(printed: str) -> str:
+    return "\n".join(line for line in printed.splitlines() if " ERROR " in line and "record" not in line)
 
 
 def _may_have_left_its_result(trial: Run) -> bool:

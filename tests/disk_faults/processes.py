@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import atexit
 import ctypes
 import multiprocessing
 import os
@@ -41,10 +42,13 @@ class Process:
             stream.reconfigure(line_buffering=True)
         os.environ.update(variables)
         tempfile.tempdir = None  # The variables may include TMPDIR.
-        if isinstance(work, str):
-            run_command(work)
-        else:
-            work()
+        try:
+            if isinstance(work, str):
+                run_command(work)
+            else:
+                work()
+        finally:
+            atexit._run_exitfuncs()  # A fork would skip them. One of them saves the compiled rules, which later runs need not compile again.
 
     @property
     def printed(self) -> str:

@@ -8,6 +8,7 @@ import sqlite3
 from collections.abc import Callable, Sequence
 from contextlib import closing
 from functools import partial
+from ipaddress import IPv4Address
 from pathlib import Path
 
 from attrs import evolve
@@ -19,7 +20,7 @@ from tests.disk_faults.power_cut import Tree
 from tests.disk_faults.processes import Work, must_run, run_command
 
 # Each sweep has a loopback address of its own, so several can run at once.
-_HOST = "127.{}.{}.{}".format(128 + (os.getpid() >> 16), os.getpid() >> 8 & 255, os.getpid() & 255)
+_HOST = IPv4Address("127.128.0.0") + os.getpid()
 FIRST, SECOND, THIRD, WEB = (f"{_HOST}:{port}" for port in range(1901, 1905))
 THREE = f"{FIRST},{SECOND},{THIRD}"
 PROGRAMS = "tests.disk_faults.programs"
