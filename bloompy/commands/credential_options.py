@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any
 import click
 from click.core import ParameterSource
 
-from bloompy.base.file_errors import read_file
 from bloompy.commands.existing_path import ExistingPath
 
 if TYPE_CHECKING:  # Slow imports are deferred, so that --help is fast.
@@ -128,6 +127,7 @@ def read_secret(path: Path) -> bytes:
     Raises:
         click.UsageError: if the file is empty. Without this error, a server would silently start without a secret.
     """
+    from bloompy.base.file_errors import read_file  # Deferred, so that completion and --help start faster.
     from bloompy.commands.text_file_decoding import decoded
 
     data = read_file(path)

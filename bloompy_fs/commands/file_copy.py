@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from bloompy.base.file_errors import is_directory, status_of
 from bloompy.base.human_readable_text import printable
 from bloompy.commands.options import RenamedOption
 from bloompy_fs.commands.byte_sizes import ByteSize
@@ -50,6 +49,8 @@ def put(client: Client, sources: tuple[str, ...], target: str, remove_sources: b
     """
     if not sources:
         raise click.UsageError(f"TARGET is missing: say where to copy {target}, for example to /{Path(target).name}")
+    from bloompy.base.file_errors import is_directory
+
     if remove_sources and any(map(is_directory, sources)):
         raise click.UsageError("--remove-sources is only for files; copy a directory with put, check the copy, then remove the original")
     target = resolve_path(target)
@@ -71,6 +72,8 @@ def put(client: Client, sources: tuple[str, ...], target: str, remove_sources: b
 
 def _local_version(path: str) -> tuple[int, int, int] | None:
     """Return values that change when a local file is replaced or written to, or None if there is no regular file."""
+    from bloompy.base.file_errors import status_of
+
     info = status_of(path)
     if info is None or not stat.S_ISREG(info.st_mode):
         return None

@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import asyncio
+import shutil
 from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, TypeVar
 
 import click
 
+from bloompy.base.file_errors import is_regular_file, paths_in
 from bloompy.base.human_readable_text import counted
+from bloompy.base.os_compat import fsync
 from bloompy.commands.program_loader import load_class
 from bloompy.commands.serving.group_directory import checked_layout
 from bloompy.commands.serving.private_directories import private_directory
@@ -27,6 +31,8 @@ T = TypeVar("T")
 
 _NEW_STORE = "new store"
 """The role of a member that runs without the store with which it was added."""
+_UNFINISHED = ".unfinished-"
+"""The prefix of the directory in which a backup writes its stores."""
 _DEFAULT_TARGETS = {"JobTracker": "bloompy_mr:JobTracker"}
 """The class for a backup if the user names none, by the kind of the members. A backup fails if its class cannot hold the group's rows."""
 
@@ -53,24 +59,34 @@ class RunningProgramGroup(RunningSystem):
 
     def back_up(self, path: Path, target: str | None) -> None:
         """Write a store for each partition into a new directory."""
-        from bloompy_paxos.replication.repartitioning import write_backup  # imported late, because the other verbs do not need it
+        # These are imported late, because the other verbs do not need them.
+        from bloompy.runtime.stores.atomic_files import temporary_directory
+        from bloompy_paxos.replication.repartitioning import write_backup
 
         target = target or _DEFAULT_TARGETS.get(self.servers.kind)
         if target is None:
             raise click.UsageError("the backup of a group needs the class that its members run: add --program FILE.py:CLASS")
         program = group_class(target)
-        if path.is_file():
+        if is_regular_file(path):
             raise click.UsageError(f"{path} is a file; give each backup a new directory")
-        if path.exists() and any(path.iterdir()):
+        leftovers = paths_in(path, f"{_UNFINISHED}*")  # A backup that was killed, or whose disk failed, has left them.
+        if paths_in(path) != leftovers:
             raise click.UsageError(f"{path} is not empty; give each backup a new directory")
 
         async def download(client: OperatorClient) -> None:
             partitions = await client.partitions_of_replicas()
-            for partition in partitions:
-                chunks = await client.snapshot(partition)
-                private_directory(path)
-                store = path / f"partition{partition + 1}.db"
-                click.echo(f"{store}: {counted(write_backup(program, chunks, partition, len(partitions), store), 'row')}")
+            private_directory(path)
+            for leftover in leftovers:
+                shutil.rmtree(leftover)
+            # The stores get their names only when all of them are complete, so that a failed backup doesn't block the next one.
+            row_counts = {}
+            with temporary_directory(_UNFINISHED, path) as drafts:
+                for partition in partitions:
+                    name = f"partition{partition + 1}.db"
+                    row_counts[name] = write_backup(program, await client.snapshot(partition), partition, len(partitions), drafts / name)
+                _publish([drafts / name for name in row_counts], path)
+            for name, row_count in row_counts.items():
+                click.echo(f"{path / name}: {counted(row_count, 'row')}")
 
         self._connected(download)
 
@@ -164,3 +180,16 @@ async def _describe_members(client: OperatorClient) -> list[dict[str, Any]]:
             version = "" if answer is None else version_name(answer.version)
             described.append({**line, "version": version, "sealed": bool(log and log.sealed), **details._asdict()})
     return described
+
+
+def _publish(drafts: Sequence[Path], directory: Path) -> None:
+    """Durably move synced files into a directory. If that fails, remove those that are already there."""
+    try:
+        for draft in drafts:
+            draft.rename(directory / draft.name)
+        fsync(directory)
+    except OSError:
+        for draft in drafts:
+            with suppress(OSError):
+                (directory / draft.name).unlink()
+        raise

@@ -81,29 +81,26 @@ class MetadataFileFormat:
     def write(self, path: Path, content: Mapping[str, Any], mode: int = 0o644, *, files: Files | None = None) -> None:
         """Replace the file atomically and durably. `files` defaults to the current machine's."""
         document = {"kind": self.kind, "version": self.version, "written_by": _this_program(), **content}
+        files = files or current_machine().files
+        temporary = path.with_name(f".{path.name}")
         try:
-            self._replace(files or current_machine().files, path, document, mode)
+            with naming_file(temporary), files.open_file(temporary, "wb", mode) as file:
+                file.write(json.dumps(document, indent=1).encode() + b"\n")
+                file.flush()
+                files.fsync(file.fileno())
+            files.replace(temporary, path)  # A crash leaves either the old or the new file.
         except OSError as error:
             # A server rewrites its file at each start, and must also start on a full disk. Ignoring the failed write is safe if the content
             # is unchanged.
             if error.errno not in (errno.ENOSPC, errno.EDQUOT) or not self._has_content(path, document):
                 raise
+        files.fsync(path.parent)
 
     def _has_content(self, path: Path, document: Mapping[str, Any]) -> bool:
         """Return whether the file already holds `document`, apart from the field `written_by`."""
         stored = self.read(path, dict)
         # The round trip through JSON turns tuples into lists, so that the two can be compared.
         return stored is not None and {**stored, "written_by": document["written_by"]} == json.loads(json.dumps(document))
-
-    def _replace(self, files: Files, path: Path, document: Mapping[str, Any], mode: int) -> None:
-        """Write and fsync a temporary file, rename it to `path`, and fsync the directory. A crash leaves the old or the new file."""
-        temporary = path.with_name(f".{path.name}")
-        with naming_file(temporary), files.open_file(temporary, "wb", mode) as file:
-            file.write(json.dumps(document, indent=1).encode() + b"\n")
-            file.flush()
-            files.fsync(file.fileno())
-        files.replace(temporary, path)
-        files.fsync(path.parent)
 
 
 @contextmanager

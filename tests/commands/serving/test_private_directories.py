@@ -34,10 +34,9 @@ ELSEWHERE = {
     "bloompy/commands/tour/command.py": "files to edit",
     "bloompy/inspection/notebook/example_notebooks.py": "files to edit",
     "bloompy_mr/io/temp_directories.py": "beside the output of a job",
-    "bloompy_mr/io/file_systems.py": "the output of a job",
+    "bloompy/base/directory_syncs.py": "the output of a job, and copies for users",
     "bloompy_mr/data/private_files.py": "in the directory of a TaskTracker; tests/mr/test_private_files.py checks the modes",
     "bloompy_fs/filesystem.py": "copies for users",
-    "bloompy_fs/client/tree_copy.py": "copies for users",
 }
 
 
