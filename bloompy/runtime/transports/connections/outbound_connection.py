@@ -25,7 +25,7 @@ from typing import cast
 from bloompy.base.os_compat import portable_os
 from bloompy.base.os_compat.sockets import errno_of
 from bloompy.base.traceback_logger import traceback_logger
-from bloompy.errors import AuthenticationError, BloomError, CertificateError, IncompatibleVersion, TransportError, WireError
+from bloompy.errors import AuthenticationError, BloomError, CertificateError, IncompatibleVersion, StoreError, TransportError, WireError
 from bloompy.runtime.transports.addresses import owner_of, split_address
 from bloompy.runtime.transports.column_names import detach
 from bloompy.runtime.transports.connections import link_reports, transfer_progress
@@ -544,6 +544,8 @@ def _reason(error: BloomError) -> str:
     """Return the category of a failed handshake, for the node's counters."""
     if isinstance(error, AuthenticationError):
         return "unauthenticated"
+    if isinstance(error, StoreError):  # Our own disk is failing, so the check of the greeting couldn't read the tables.
+        return "overloaded"
     if type(error) is TransportError:  # if a refusal is not about credentials or versions, the peer has too many connections
         return "overloaded"
     return "incompatible" if isinstance(error, IncompatibleVersion) else "malformed"
