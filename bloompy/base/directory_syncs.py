@@ -7,6 +7,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from bloompy.base import file_errors, os_compat
+from bloompy.base.os_compat.paths import strict_real_path
 
 
 def make_directories(directory: str) -> None:
@@ -38,9 +39,7 @@ def sync_parents(directory: str) -> None:
 
     We can't tell which of them are new, because another process, or an earlier run that failed, may have created them.
     """
-    if os_compat.IS_WINDOWS:  # It can't sync a directory.
-        return
-    path = Path(os.path.realpath(directory or ".", strict=True))
+    path = Path(strict_real_path(directory or "."))
     device = path.stat().st_dev
     for parent in path.parents:
         try:

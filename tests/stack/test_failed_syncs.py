@@ -22,17 +22,19 @@ import pytest
 import bloompy_fs
 from bloompy import interface, rule
 from bloompy.base import directory_syncs
+from bloompy.runtime.machine.files import Files
 from bloompy.sim import Simulation
 from bloompy.sim.machines.files import SimulatedFiles
 from bloompy_fs.filesystem import BloompyFileSystem
 from bloompy_mr import Flow, Job, LocalCluster, files
-from bloompy_mr.errors import JobError, JobFailed
+from bloompy_mr.errors import ClusterError, JobError, JobFailed
 from bloompy_mr.flows.output_staging import StagedOutput
 from bloompy_mr.io.file_systems import LocalFiles, SyncFailed
 from bloompy_mr.io.output_checks import check_output
 from bloompy_mr.io.output_commit import JobOutput, workplace_of
 from bloompy_mr.jobs.failure_messages import reason
 from tests.fs.patience import PATIENT
+from tests.mr.common import until
 
 pytestmark = pytest.mark.slow
 
@@ -142,6 +144,19 @@ def test_a_cluster_does_not_retry_a_failed_sync(tmp_path: Path, monkeypatch: pyt
         assert not (tmp_path / "results" / "out").exists()
         run()
     assert files_below(tmp_path / "results" / "out") == {"part-00000", "_SUCCESS"}
+
+
+def test_a_local_job_does_not_wait_for_a_dead_disk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def probe(files: Files, directory: Path) -> None:
+        raise OSError(errno.EIO, os.strerror(errno.EIO))
+
+    monkeypatch.setattr(Files, "probe", probe)
+    monkeypatch.setattr("bloompy.runtime.observing.disk_watch.PROBE_S", 0.01)
+    (tmp_path / "in").write_text("line\n")
+    with LocalCluster(1, heartbeat_s=0.05) as cluster:
+        until(lambda: not cluster.client.trackers()[0].map_slots)
+        with pytest.raises(ClusterError, match="no TaskTracker is left; .* cannot write to .*: Input/output error"):
+            cluster.client.run(Job(map=copy_line), tmp_path / "in", tmp_path / "out")
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="it needs /proc/self/mem, whose first page can't be read")

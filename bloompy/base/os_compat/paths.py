@@ -28,6 +28,11 @@ def real_path(path: str) -> str:
     return with_slashes(os.path.realpath(path))
 
 
+def strict_real_path(path: str) -> str:
+    """Like `real_path` for a path that exists, but raise OSError instead of leaving a link unresolved."""
+    return with_slashes(os.path.realpath(path, strict=not IS_WINDOWS))  # Windows can't resolve the paths on some kinds of drives.
+
+
 def relative_path(path: str | os.PathLike[str], start: str | os.PathLike[str] | None = None) -> str:
     """Return `os.path.relpath` with slashes. A path on another drive of Windows stays absolute."""
     try:

@@ -144,6 +144,8 @@ def let_the_writer_die(base: str, case: str, afterwards: str, monkeypatch: pytes
             break
         if case != "filled":
             assert jobs_in(directory) in ([], ["a"] * PARTS)  # at every moment, and not only once somebody has looked
+        if files.exists(join(directory, SUCCESS)):
+            assert jobs_in(directory) == ["a"] * PARTS
         if afterwards == "another attempt":
             output.publish(PARTS)
         elif afterwards == "the end of the job":
