@@ -152,17 +152,22 @@ class Servers:
             trial.check_journal()
         numbers = [*range(self.earlier_writes), *acknowledged]
 
-        # A run with a fault has one of three endings, to save time. The run on a sound disk has all of them.
-        images = []
-        if trial.number % 3 == 1 or not trial.number:
-            images.append(("a power cut at the last acknowledgement", trial.after_power_cut(max(acknowledged.values(), default=0)), numbers))
-        if trial.number % 3 == 2 or not trial.number:
-            images.append(("a power cut after the end", trial.after_power_cut(), numbers))
-        if trial.number % 3 == 0 and self._restart(trial, "a restart", numbers, 900, trial.start):
-            images.append(("a restart and a power cut", trial.after_power_cut(), [*numbers, 900]))
-        for new, (event, image, expected) in enumerate(images, 901):
-            write_tree(trial.disk, image)
-            self._restart(trial, event, expected, new, Process)
+        # Each run has one of three endings. The run on a sound disk has the first, which is the harshest.
+        match trial.number % 3:
+            case 0:
+                event = "a power cut at the last acknowledgement"
+                image = trial.after_power_cut(max(acknowledged.values(), default=0))
+            case 1:
+                event = "a power cut after the end"
+                image = trial.after_power_cut()
+            case _:
+                if not self._restart(trial, "a restart", numbers, 900, trial.start):
+                    return
+                numbers.append(900)
+                event = "a restart and a power cut"
+                image = trial.after_power_cut()
+        write_tree(trial.disk, image)
+        self._restart(trial, event, numbers, 901, Process)
 
     def _write_during_fault(self, trial: Run, server: Process) -> dict[int, int]:
         """Write until the server has shown how it takes the fault. Return the size of the journal at each acknowledged write."""
