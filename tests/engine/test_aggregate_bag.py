@@ -65,6 +65,16 @@ def test_a_bag_aggregates_as_a_list_does(kind: Callable[[int], Any], name: str, 
                 assert (type(found), found) == (type(wanted), wanted)
 
 
+@pytest.mark.parametrize("choices", [(False, True), (0, 1, 2), (0.0, -0.0, 1.5), ("", "a"), (b"", b"a"), (None, 1), ((), (0,), (1,))], ids=repr)
+def test_any_and_all_see_the_values_that_are_left(choices: tuple[Any, ...]) -> None:
+    for values in product(choices, repeat=3):
+        bag = AggregateBag(list(values))
+        for removed, value in enumerate(values):
+            assert bag.aggregate("any") is any(values[removed:])
+            assert bag.aggregate("all") is all(values[removed:])
+            bag.remove(value)
+
+
 @pytest.mark.parametrize("values", [[0.0] * SMALL + [-0.0], [(0.0, 1)] * SMALL + [(-0.0, 1)]], ids=repr)
 def test_a_bag_tells_the_two_zeros_apart(values: list[Any]) -> None:
     bag = AggregateBag(values)

@@ -135,6 +135,14 @@ class AggregateBag:
         """Return the number of distinct values."""
         return len(self._counts)
 
+    def has_truth(self, truth: bool) -> bool:
+        """Return whether any value counts as `truth` in a condition."""
+        if isinstance(self._shape, tuple):  # All values are tuples of this length.
+            return bool(self._counts) and bool(self._shape) is truth
+        # A scalar type has only one false value, which calling the type returns.
+        has_false = bool(self._counts) and self._shape() in self._counts
+        return len(self._counts) > has_false if truth else has_false
+
     def total(self) -> int | Fraction | None:
         """Return the exact sum of the values, or None if any value is not a finite number. The sum of floats is a `Fraction`."""
         if self._shape not in (int, bool, float):
@@ -307,6 +315,8 @@ _SHORTCUTS: Mapping[str, Callable[[AggregateBag], Any]] = {
     "sum": _sum,
     "avg": _mean,
     "count_distinct": AggregateBag.distinct,
+    "any": lambda bag: bag.has_truth(True),
+    "all": lambda bag: not bag.has_truth(False),
     "argmin": _argmin,
     "argmax": _argmax,
 }
