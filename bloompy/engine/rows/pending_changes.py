@@ -121,6 +121,17 @@ class PendingChanges:
         copy.deletes = self.deletes
         return copy
 
+    def is_satisfied_at(self, keys: Iterable[Key], rows: Mapping[Key, PlainRow]) -> bool:
+        """Return True if these changes certainly leave some keys of a table with these rows as they are."""
+        for key in keys:
+            held = rows.get(key)
+            if key in self.places:
+                if self.merges or held != self.places[key]:
+                    return False
+            elif held is not None and self._is_deleted(key, held):
+                return False
+        return True
+
     def resolve(self, rows: Mapping[Key, PlainRow]) -> None:
         """Compute `moved`: how these changes would change a table with these rows. The table itself is not changed.
 

@@ -46,7 +46,8 @@ def apply_changes(relation: Relation, changes: Mapping[Key, KeyChange], pending:
     moved: dict[Key, PlainRow | None] = {}
     # Without pending changes and without lattices, a single upsert simply replaces the row.
     upsert_replaces = not pending and not pending.merges
-    keys = dict.fromkeys([*changes, *pending.affected()]) if pending else changes
+    # Pending changes that have no effect by themselves can only matter for the staged keys.
+    keys = dict.fromkeys([*changes, *pending.affected()]) if pending.moved else changes
     for key in keys:
         old_row = rows.get(key)
         staged = changes.get(key)
