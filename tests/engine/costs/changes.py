@@ -39,7 +39,7 @@ class State:
 
 TABLES = ("a", "b", "c", "other", "out")
 
-FIRST_CHANGE = "the first change after many rows were loaded"
+FIRST_CHANGE = "the first change after a bulk load"
 
 
 @frozen

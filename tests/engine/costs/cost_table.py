@@ -12,7 +12,7 @@ from attrs import evolve, frozen
 DOCS = Path(__file__).parents[3] / "docs"
 
 _COLUMNS = ["form", "example", "if `a` changes", "if `b` changes", "why"]
-_ALLOWANCE = re.compile(r"the (?P<extent>group|table)(?P<once>, once(?P<always> in every tick)?)?")
+_ALLOWANCE = re.compile(r"the (?P<extent>group|table|result|load)(?P<once>, once(?P<always> in every tick)?)?")
 
 
 @frozen
@@ -20,7 +20,7 @@ class Allowance:
     """A cell of the table, which says what a change may read besides the changed rows.
 
     Attributes:
-        extent: "group" or "table".
+        extent: "group", "table", "result" for all rows of the query, or "load" for the tables and the result together.
         once: whether a tick may read the extent only once, rather than for each changed row.
         always: whether this also applies to ticks that change none of the rule's tables.
     """
@@ -31,8 +31,8 @@ class Allowance:
 
     def degree(self, measurement):
         """Return the degree of growth that this allows."""
-        grows = self.extent == "table" or measurement.shape.groups_grow
-        return int(grows) + int(measurement.is_bulk and not self.once)
+        extents = {"group": int(measurement.shape.groups_grow), "table": 1, "result": measurement.result, "load": max(1, measurement.result)}
+        return extents[self.extent] + int(measurement.is_bulk and not self.once)
 
     def narrowed(self):
         """Return the allowance with the next smaller extent, or None if there is none."""
@@ -41,7 +41,7 @@ class Allowance:
 
 @frozen
 class Row:
-    """A row of the table. `if_b_changes` also applies to `c` and to the statement's target."""
+    """A row of the table. `if_b_changes` also applies to `c`."""
 
     form: str
     examples: tuple
@@ -56,7 +56,7 @@ class Row:
     def degree(self, measurement):
         """Return the degree of growth that this row allows."""
         tables = measurement.change.tables
-        cells = [(self.if_a_changes, {"a"}), (self.if_b_changes, {"b", "c", "out"})]
+        cells = [(self.if_a_changes, {"a"}), (self.if_b_changes, {"b", "c"})]
         return max((cell.degree(measurement) for cell, causes in cells if cell and (cell.always or causes & tables)), default=0)
 
 

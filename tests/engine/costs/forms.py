@@ -40,6 +40,10 @@ def filled(declaration, *queries):
     return f"d = {declaration}\n@rule\ndef fill(self):" + "".join(f"\n    self.d <= {query}" for query in queries)
 
 
+def adds_to_b(query):
+    return f"@rule\ndef fill(self):\n    self.b <= {query}"
+
+
 def head(name, expression, schema, covers):
     """Return a form that looks up the rows which a head makes of those of `b`."""
     return form(name, "if a.k in self.d", members=filled(f"scratch({schema!r})", f"({expression} for b in self.b)"), covers=covers)
@@ -143,6 +147,7 @@ _BY_COST = {
     "any other aggregate, or a set": [
         form("min with key", value="min(self.b(g=a.g), key=lambda b: -b.k).k", covers="min(self.d, key=lambda y: y.v)"),
         form("min of nested tuples", value="min((b.k, (b.g,)) for b in self.b(g=a.g))[0]"),
+        form("sum of mixed numbers", value="sum(b.k if b.k % 4 < 2 else b.k / 1 for b in self.b(g=a.g))"),
         form("set", value="size({b.k for b in self.b(g=a.g)})", covers="{… for …}"),
         aggregate("collect(b.k)", value="len(d.v)"),
         aggregate("collect_set(b.k)", value="len(d.v)"),
@@ -209,10 +214,15 @@ _BY_COST = {
     "a deadline": [
         form("deadline", "if a.k + 10**12 < self.now"),
     ],
-    "any other use of the clock": [
+    "transient rows without an event": [
         form("now", "if f(self.now) < a.k - 10**12", covers="self.now"),
         form("step", "if f(self.step) < -a.k", covers="self.step"),
         form("rand", "if f(self.rand) < -a.k", covers="self.rand"),
+        form("not in an input", "if a.k not in self.d", members="d = interface.input('k')"),
+    ],
+    "a table whose rows `<=` computes": [
+        form("table of computed rows", "if a.k in self.b", members=adds_to_b("((f(-1 - c.k), f(c.g)) for c in self.c)")),
+        form("table of aggregates", "if a.k in self.b", members=adds_to_b("((-1 - c.k, agg.count()) for c in self.c)")),
     ],
 }
 

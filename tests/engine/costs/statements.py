@@ -37,7 +37,7 @@ class Statement:
 VIEW = Statement("view", "self.out <= ((a.k, {value}) {query})", covers=("self.c <= query", "@rule"))
 
 _TABLE = "table('k, v')"
-_DEFERRED = "a standing `<+`, `<-` or `<+-`"
+_DEFERRED = "a standing `<+`, `<-` or `<+-` into a table"
 
 _STATEMENTS = (
     VIEW,
@@ -45,6 +45,8 @@ _STATEMENTS = (
     Statement("insert", "self.out <+ ((a.k, {value}) {query})", _TABLE, ("self.c <+ query",), _DEFERRED),
     Statement("delete", "self.out <- ((a.k, {value}) {query})", _TABLE, ("self.c <- query",), _DEFERRED),
     Statement("upsert", "self.out <+- ((a.k, {value}) {query})", _TABLE, ("self.c <+- query",), _DEFERRED),
+    Statement("insert what is missing", "self.out <+ ((a.k, 0) {query} if {value} >= -1 if a.k not in self.out)", "table('k -> v')"),
+    Statement("insert into a scratch", "self.out <+ ((a.k, {value}) {query})", cost="a standing `<+` into a scratch"),
     Statement("send", "self.out <~ (('elsewhere', a.k, {value}) {query})", "channel('@to, k, v')", ("self.c <~ query",)),
     Statement("temporary", "rows = ((a.k, {value}) {query})\nself.out <= rows", covers=("name = query",)),
     Statement("block", "{blocks}v = {value}; self.out <= (a.k, v)", covers=("name = value", "for m in self.c:", "if")),

@@ -6,7 +6,7 @@ inserted or deleted. The naive evaluator computes that result, so the ideal does
 
 import math
 from contextlib import ExitStack
-from functools import cache
+from functools import cache, lru_cache
 from unittest.mock import patch
 
 from attrs import frozen
@@ -41,6 +41,7 @@ class Measurement:
     Attributes:
         change: the change at the large size.
         ideal: the degree of growth of the changed rows, counting both inputs and results: 0 if constant, 1 if linear, and so on.
+        result: the degree of growth of the query's whole result, before or after the change.
         is_bulk: whether the number of changed input rows grows with the size.
     """
 
@@ -51,6 +52,7 @@ class Measurement:
     small: Work
     large: Work
     ideal: int
+    result: int
     is_bulk: bool
 
     @property
@@ -124,12 +126,12 @@ def _measure_shape(program_class, form, statement, shape):
         small_change, change = at_both_sizes
         if not change.tables & tables:
             continue
-        ideal = _ideal_degrees(form, shape)[change.name]
+        ideal, result = _naive_degrees(form, shape)[change.name]
         small, large = _repeat(list(zip(instances, at_both_sizes, strict=True)), ideal)
         if statement is VIEW:
             rows = instances[0].program.out.rows()
             assert rows == _naive_result(form, small_change.after), f"{form.name}: wrong rows after the change {change.name!r}"
-        yield Measurement(form, statement, shape, change, small, large, ideal, is_bulk=change.size > small_change.size)
+        yield Measurement(form, statement, shape, change, small, large, ideal, result, is_bulk=change.size > small_change.size)
 
 
 def _repeat(runs, ideal):
@@ -149,12 +151,15 @@ def _repeat(runs, ideal):
 
 
 @cache
-def _ideal_degrees(form, shape):
-    """Return the degree of growth of each change, by its name."""
+def _naive_degrees(form, shape):
+    """Return the degrees of growth of the changed rows and of the whole result, by the name of the change."""
     degrees = {}
     for small, large in zip(*(changes(shape, size) for size in _NAIVE_SIZES), strict=True):
-        results = [len(_naive_result(form, change.before) ^ _naive_result(form, change.after)) for change in (small, large)]
-        degrees[small.name] = max(_degree_of_doubling(small.size, large.size), _degree_of_doubling(*results))
+        results = [(_naive_result(form, change.before), _naive_result(form, change.after)) for change in (small, large)]
+        changed_inputs = _degree_of_doubling(small.size, large.size)
+        changed_results = _degree_of_doubling(*(len(before ^ after) for before, after in results))
+        all_results = _degree_of_doubling(*(len(before | after) for before, after in results))
+        degrees[small.name] = max(changed_inputs, changed_results), all_results
     return degrees
 
 
@@ -162,12 +167,13 @@ def _degree_of_doubling(small, large):
     return max(0, round(math.log2(max(large, 1) / max(small, 1))))
 
 
-@cache
+# These caches need to hold only the form that is being measured.
+@lru_cache(maxsize=1)
 def _view_class(form):
     return program_of(form, VIEW)
 
 
-@cache
+@lru_cache(maxsize=200)
 def _naive_result(form, state):
     program = _view_class(form)(evaluator="naive")
     for table in "abc":
