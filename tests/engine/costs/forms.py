@@ -147,7 +147,7 @@ _BY_COST = {
     "any other aggregate, or a set": [
         form("min with key", value="min(self.b(g=a.g), key=lambda b: -b.k).k", covers="min(self.d, key=lambda y: y.v)"),
         form("min of nested tuples", value="min((b.k, (b.g,)) for b in self.b(g=a.g))[0]"),
-        form("sum of mixed numbers", value="sum(b.k if b.k % 4 < 2 else b.k / 1 for b in self.b(g=a.g))"),
+        form("sum of mixed numbers", value="int(sum(b.k if b.k % 4 < 2 else b.k / 1 for b in self.b(g=a.g)))"),
         form("set", value="size({b.k for b in self.b(g=a.g)})", covers="{… for …}"),
         aggregate("collect(b.k)", value="len(d.v)"),
         aggregate("collect_set(b.k)", value="len(d.v)"),
