@@ -19,6 +19,7 @@ from typing import Any, TypeAlias, TypeVar, cast
 import attrs
 
 from bloompy.errors import RuleError, StageError
+from bloompy.language.analysis.stratification import stratifiable
 from bloompy.language.declarations import Collection
 from bloompy.language.ir.nodes import Program, Rule
 from bloompy.language.ir.program import has_places
@@ -85,7 +86,7 @@ def apply_stages(program: Program, stages: Iterable[AnyStage], is_name_taken: Ca
         from bloompy.stages.localize import localized  # imported here, because few programs need it
 
         program = _run_stage(program, localized, is_name_taken)
-    return _run_stages(program, late_stages, is_name_taken)
+    return stratifiable(_run_stages(program, late_stages, is_name_taken))
 
 
 def apply_stages_before_localization(program: Program, stages: Iterable[AnyStage], is_name_taken: Callable[[str], bool]) -> Program:
@@ -94,7 +95,7 @@ def apply_stages_before_localization(program: Program, stages: Iterable[AnyStage
     The arguments are the same as for `apply_stages`.
     """
     early_stages, _ = _split_at_localization(tuple(stages))
-    return _run_stages(program, early_stages, is_name_taken)
+    return stratifiable(_run_stages(program, early_stages, is_name_taken))
 
 
 def _split_at_localization(stages: Sequence[AnyStage]) -> tuple[Sequence[AnyStage], Sequence[AnyStage]]:
@@ -131,6 +132,9 @@ def _merge_asked_stages(stages: Sequence[Any]) -> list[AnyStage]:
 def _run_stage(program: Program, stage: AnyStage, is_name_taken: Callable[[str], bool] = lambda name: False) -> Program:
     """Run one stage, and return the validated result. Each rule that the stage added or changed gets the stage's name in `rule.made`."""
     name = name_of(stage)
+    # These two stages need strata. Any other stage sees the rules as they were compiled, because it may itself break the cycle.
+    if _is_localization(stage) or hasattr(stage, "__bloompy_together__"):
+        program = stratifiable(program)
     try:
         result = as_function(stage)(program)
     except RuleError:  # needs no note, because it already says what is wrong with the program, and where

@@ -48,6 +48,7 @@ from bloompy.engine.planning.query_planner import Test as PlanTest
 from bloompy.engine.planning.rule_lowering import DeclaredRelation, LoweredRule
 from bloompy.engine.rows.tick_types import Environment
 from bloompy.language.ir.ast_templates import parsed
+from bloompy.language.ir.inlined_subqueries import is_inlined_subquery
 from bloompy.language.ir.lookup_key_expressions import columns_of
 from bloompy.language.ir.nodes import (
     Aggregate,
@@ -322,6 +323,8 @@ class _PipelineCompiler:
                 argument = self._require_ints(self._compile_operand(arguments[0], names)) if arguments else None
                 self.aggregations.append(Aggregation(function, argument))
                 return AggregateResult(len(self.aggregations) - 1)
+            case Python() if is_inlined_subquery(expression):
+                raise ColumnarUnsupported("the value of a query that is computed for each binding")
             case Python(template, parts):
                 return self._compile_arithmetic(parsed(template), parts, names)
         raise ColumnarUnsupported(_describe(expression))

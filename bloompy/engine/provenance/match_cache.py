@@ -35,7 +35,8 @@ class MatchCache:
         self._questions += 1
         # A match of `rank` lists all rows before it, so all matches together are quadratic in size.
         is_worth_a_try = self._questions > FEW_ROWS and self._wasted_bindings > 2 * self._failed_budget and not self._query.ranking
-        if self._by_values is None and is_worth_a_try:
+        can_run_forwards = self._query.rule.head not in self._query.on_demand
+        if self._by_values is None and is_worth_a_try and can_run_forwards:
             self._run_forwards(facts, batch)
         if self._by_values is not None:
             yield from self._by_values.get(self._values(wanted), ())

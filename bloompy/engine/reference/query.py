@@ -25,6 +25,7 @@ from bloompy.engine.rule_codegen.runtime_support import ordered
 from bloompy.errors import UnorderableValues
 from bloompy.language.compiler.value_guards.insertion import binds_function
 from bloompy.language.compiler.value_guards.sorted_sets import sorted_if_set
+from bloompy.language.ir.inlined_subqueries import MissingRow as MissingRow
 from bloompy.language.ir.nodes import (
     Aggregate,
     Clause,
@@ -60,10 +61,6 @@ Facts: TypeAlias = Mapping[str, Mapping[Key, PlainRow]]
 
 _CONTEXT = "\u00b7context"
 """The name of the `QueryContext` in compiled expressions. It is not a valid identifier, so it cannot clash with a user's name."""
-
-
-class MissingRow(Exception):
-    """A lookup `self.c[k]` found no row, so the current binding must be dropped."""
 
 
 class NestedLoopQuery:

@@ -12,6 +12,7 @@ from bloompy.engine.rows.deadlines import DueRowsIndex
 from bloompy.engine.rows.relation import Relation
 from bloompy.engine.rows.tick_types import PlainRow, Scope
 from bloompy.errors import UnorderableValues
+from bloompy.language.ir.inlined_subqueries import MissingRow
 from bloompy.values.aggregates import ranks
 from bloompy.values.stable_order import in_stable_order
 
@@ -19,11 +20,11 @@ _ROUNDING_MARGIN = 2.0**-48
 """A bound on the rounding error of a sum of a few floats, relative to the sum of their absolute values."""
 
 
-class LazyLookupMiss(Exception):
-    """Raised when a lookup `self.c[key]` inside an expression finds no row.
+LazyLookupMiss = MissingRow
+"""Raised when a lookup `self.c[key]` inside an expression finds no row.
 
-    The generated function catches it, and skips the current combination of rows.
-    """
+The generated function catches it, and skips the current combination of rows.
+"""
 
 
 class TickConstants:

@@ -21,7 +21,7 @@ from bloompy.language.analysis.collection_behavior import CONSTANT, OUTSIDE, Col
 from bloompy.language.analysis.dependencies import references
 from bloompy.language.analysis.generated_collections import SourceProgram
 from bloompy.language.analysis.lint import Finding, lint
-from bloompy.language.analysis.nonmonotone_reasons import Obstacle, obstacles
+from bloompy.language.analysis.nonmonotone_reasons import Obstacle, is_compilers_read, obstacles
 from bloompy.language.analysis.order import OrderAnalysis, Point, order
 from bloompy.language.analysis.stratification import closure_of
 from bloompy.language.compiler.quoting.one_line_source import rule_source_text
@@ -132,8 +132,9 @@ def _judged(program: Program) -> Iterator[Judged]:
     def all_obstacles(rule: Rule) -> Iterator[Obstacle]:
         for name in {reference.collection: None for reference in references(rule, program.schemas)}:
             yield from all_obstacles(subqueries[name]) if name in subqueries else ()
-        # The compiler reads the result of a subquery with `get`. The user did not write that `get`, so it is not reported.
-        yield from (obstacle for obstacle in obstacles(rule, program) if obstacle.kind != "get" or obstacle.collection not in subqueries)
+        for obstacle in obstacles(rule, program):
+            if obstacle.collection not in subqueries or not is_compilers_read(obstacle.kind, program.by_name[obstacle.collection]):
+                yield obstacle
 
     for rule in program.rules:
         if rule.head and rule.statement >= 0 and rule.head not in subqueries:

@@ -13,6 +13,7 @@ from attrs import evolve, frozen
 
 from bloompy.base.source_span import Span
 from bloompy.language.analysis.lattice_monotonicity import misused
+from bloompy.language.ir.inlined_subqueries import is_inlined_subquery
 from bloompy.language.ir.nodes import (
     Aggregate,
     Clause,
@@ -181,6 +182,12 @@ def _of_expression(expression: Expression, cause: Cause, *, required: bool, trut
     if type(expression) in LEAVES:
         return
     match expression:
+        case Python(_, operands) if is_inlined_subquery(expression):
+            _, _, items, *defaults = operands
+            yield from _of_expression(items, "aggregation", required=False, truth=False)
+            for default in defaults:
+                yield from _of_expression(default, cause, required=False, truth=False)
+            return
         case Python():
             pass  # Only its parts can read.
         case Member(collection, _, negated):

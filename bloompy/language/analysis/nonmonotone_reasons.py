@@ -18,7 +18,8 @@ from attrs import frozen
 
 from bloompy.base.source_span import Span
 from bloompy.language.analysis.dependencies import expressions, references
-from bloompy.language.ir.nodes import Aggregate, Exists, Field, Program, RowVariable, Rule, Scan, Select, TickValue, Variable
+from bloompy.language.ir.inlined_subqueries import ROWS
+from bloompy.language.ir.nodes import Aggregate, Collection, Exists, Field, Program, RowVariable, Rule, Scan, Select, TickValue, Variable
 from bloompy.language.ir.program import shown_name
 from bloompy.language.ir.walk import target_names
 from bloompy.schema import Schema
@@ -64,6 +65,11 @@ class Obstacle:
 def obstacles(rule: Rule, program: Program) -> list[Obstacle]:
     """Return the reasons why a rule of `program` is not monotone. The list is empty for a monotone rule."""
     return list(dict.fromkeys([*_of_head(rule), *_of_reads(rule, program.schemas), *clocks(rule, program)]))
+
+
+def is_compilers_read(kind: str, collection: Collection) -> bool:
+    """Return whether an obstacle is only the compiler's way to read a subquery's temporary. The user did not write such a read."""
+    return collection.form == ROWS or (kind == "get" and bool(collection.form))
 
 
 def _of_head(rule: Rule) -> Iterator[Obstacle]:

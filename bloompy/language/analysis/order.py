@@ -39,7 +39,7 @@ from bloompy.language.analysis.dependencies import expressions
 from bloompy.language.analysis.generated_collections import is_seen
 from bloompy.language.analysis.interfaces import fed_inputs
 from bloompy.language.analysis.key_conflict_check import ambiguous, have_disjoint_keys
-from bloompy.language.analysis.nonmonotone_reasons import Obstruction, aggregate_span, clocks
+from bloompy.language.analysis.nonmonotone_reasons import Obstruction, aggregate_span, clocks, is_compilers_read
 from bloompy.language.ir.nodes import Field, Get, Lookup, Program, RowVariable, Rule, Scan
 
 Kind: TypeAlias = Obstruction | Literal["remote", "expiry", "meeting", "merging", "key"]
@@ -144,7 +144,7 @@ class _PointFinder:
         candidates = [*self.candidate_points()]
         heads_with_points = {point.rule.head for point in candidates}
         for point in candidates:
-            if point.kind != "get" or point.collection not in heads_with_points or not self.program.by_name[point.collection].form:
+            if point.collection not in heads_with_points or not is_compilers_read(point.kind, self.program.by_name[point.collection]):
                 yield point
 
     def candidate_points(self) -> Iterator[Point]:

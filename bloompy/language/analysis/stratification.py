@@ -10,13 +10,14 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from typing import TypeVar
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from bloompy.base.strongly_connected_components import strongly_connected
 from bloompy.errors import Unstratifiable
 from bloompy.language.analysis.dependencies import Reference, references
 from bloompy.language.analysis.lattice_monotonicity import misused
-from bloompy.language.ir.nodes import Aggregate, Expression, Program, Rule
+from bloompy.language.ir.inlined_subqueries import ROWS
+from bloompy.language.ir.nodes import Aggregate, Expression, Program, Rule, Scan, Select
 from bloompy.language.ir.program import has_places, shown_name
 from bloompy.language.ir.walk import walk
 from bloompy.schema import Schema
@@ -61,6 +62,33 @@ def strata(program: Program) -> list[list[Rule]]:
     return [group for group in groups if group]
 
 
+def stratifiable(program: Program) -> Program:
+    """Return the program without the cycles that only the compiler has created. If it has none, return the very same program.
+
+    A subquery aggregates the values that its rule passes to it. If these are recursive, that is a cycle, even if the user's own subquery
+    reads only tables. `strata` would reject every such program, so a program that it accepts never changes.
+    """
+    rules_by_head: dict[str, list[Rule]] = {}
+    for rule in program.rules:
+        if rule.operator in ("<=", "="):
+            rules_by_head.setdefault(rule.head, []).append(rule)
+
+    def inputs(names: set[str]) -> list[str]:
+        return [read.collection for name in names for rule in rules_by_head.get(name, ()) for read in references(rule, {})]
+
+    in_cycles: dict[str, Rule] = {}
+    for rule in program.rules:
+        match rule.query:
+            case Select((*_, Aggregate()), (Scan(_, asked), *_)) if program.by_name[asked].form == "asked":
+                if rule.head in closure_of([asked], inputs):
+                    in_cycles[rule.head] = rule
+    if not in_cycles:
+        return program
+    from bloompy.language.compiler.subqueries_in_recursion import with_inlined_subqueries  # Few programs need it.
+
+    return with_inlined_subqueries(program, in_cycles)
+
+
 def components(names: Sequence[str], edges: Iterable[DependencyEdge]) -> list[list[str]]:
     """Return the strongly connected components of the graph, dependencies first. The order of `names` breaks ties."""
     dependencies: dict[str, list[str]] = {name: [] for name in names}
@@ -85,7 +113,8 @@ def closure_of(initial: Iterable[N], step: Callable[[set[N]], Iterable[N]]) -> s
 def _cycle_error(broken: DependencyEdge, edges: Sequence[DependencyEdge], program: Program) -> Unstratifiable:
     """Return the error for a cycle through the non-monotonic edge `broken`. `edges` are all edges into that edge's stratum."""
     schemas = program.schemas
-    path = [broken, *_path(broken.head, broken.reference.collection, edges)]
+    path = _without_grouping([broken, *_path(broken.head, broken.reference.collection, edges)], program)
+    broken = path[0]
     lines = [
         f"  {shown_name(edge.head)} <= … {_read_prefix(edge, schemas)}{shown_name(edge.reference.collection)} …   ({edge.rule.place})"
         for edge in path
@@ -106,6 +135,18 @@ def _cycle_error(broken: DependencyEdge, edges: Sequence[DependencyEdge], progra
         broken.reference.span if broken.reference.span.line else broken.rule.span,
         hint=hint,
     )
+
+
+def _without_grouping(cycle: list[DependencyEdge], program: Program) -> list[DependencyEdge]:
+    """Skip the temporaries that group rows for an inlined subquery, so that each rule reads the collection that its author wrote.
+
+    Each edge of `cycle` reads the head of the next one.
+    """
+    grouping = {edge.head: edge.reference for edge in cycle if program.by_name[edge.head].form == ROWS}
+    edges = [edge for edge in cycle if edge.head not in grouping]
+    if cycle[0].head in grouping:
+        edges.insert(0, edges.pop())  # The rule that has the subquery becomes the one that breaks the cycle.
+    return [evolve(edge, reference=grouping.get(edge.reference.collection, edge.reference)) for edge in edges]
 
 
 def _is_extreme(expression: Expression) -> bool:

@@ -15,7 +15,7 @@ becomes
 
 This rewrite works if the subquery uses outer variables only in equalities, like `term=t.n` above.
 For any other use, such as `v.term > t.n`, a second temporary first collects all values of `t.n`. The subquery is then joined with that
-second temporary.
+second temporary. If that closes a cycle, `subqueries_in_recursion` later replaces both temporaries.
 """
 
 from __future__ import annotations

@@ -9,5 +9,6 @@ Where to begin:
 - `rules` defines `Rule`, with its clauses and expressions.
 - `nodes` re-exports the classes of `program` and `rules`.
 - `walk` visits expressions, and `rewrite` makes changed copies of nodes.
+- `inlined_subqueries` has the form that a subquery takes inside a recursion.
 - `printer` turns a rule back into source text.
 """

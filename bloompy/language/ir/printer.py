@@ -16,6 +16,7 @@ from typing import Any
 from attrs import evolve
 
 from bloompy.language.ir.ast_templates import filled
+from bloompy.language.ir.inlined_subqueries import is_inlined_subquery, with_lookups
 from bloompy.language.ir.lookup_key_expressions import columns_of, default_row, parts_of
 from bloompy.language.ir.migration_rules import as_written
 from bloompy.language.ir.nodes import (
@@ -182,6 +183,8 @@ class _RulePrinter:
                 return self.of_self(self.local_name(name))
             case Field(Lookup(collection), "value") if self.program.by_name[collection].lattice:
                 return ast.Attribute(self.collection(collection), "value", ast.Load())
+            case Python("[*_0]", (value,)) | value if is_inlined_subquery(value):
+                return self.syntax(with_lookups(expression, self.prefix.removesuffix("."), self.program))
             case Python("[*_0]", (Field(Get(collection)) as value,)) if self.program.by_name[collection].form.startswith("sorted("):
                 # The compiler wrapped the result of `sorted(…)` to make a list of it. The user wrote only the `sorted(…)`.
                 return self.syntax(value)

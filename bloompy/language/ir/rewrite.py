@@ -169,7 +169,8 @@ def prefixed(program: Program, prefix: str, shared: frozenset[str], was: tuple[s
             return _with_field(node, "name", f"{prefix}.{node.name}")
         if type(node) is Rule:
             module = f"{prefix}.{node.module}" if node.module else prefix
-            return attrs.evolve(node, head=node.head and name_of(node.head), module=module, scope=f"{prefix}.{node.scope}")
+            taken = rebuild(node.taken, change)
+            return attrs.evolve(node, head=node.head and name_of(node.head), module=module, scope=f"{prefix}.{node.scope}", taken=taken)
         if type(node) is Collection:
             past = node.past.within(node.name, (prefix, *was)) if node.durable else node.past
             return attrs.evolve(node, name=name_of(node.name), past=past, of=node.of and name_of(node.of))

@@ -72,7 +72,9 @@ def as_set_program(program: Program, explained: bool = False) -> Program:
     rules = list[Rule]()
     added = dict[str, Collection]()
     for number, rule in enumerate(program.rules):
-        rule = evolve(rule, query=_adapt_reads(rule.query, record_collections))
+        # `why` runs the rules of inlined subqueries, so they need the hidden column too.
+        subqueries = tuple(evolve(taken, query=_adapt_reads(taken.query, record_collections)) for taken in rule.taken)
+        rule = evolve(rule, query=_adapt_reads(rule.query, record_collections), taken=subqueries)
         if rule.head in record_collections and _has_each_once(rule):
             # The rule fills a set first, which removes its duplicates. A second rule copies the rows as records.
             distinct = Collection(f"{rule.head}{ONCE}{number}", "scratch", program.schemas[rule.head], span=rule.span)

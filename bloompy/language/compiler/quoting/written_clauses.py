@@ -18,6 +18,7 @@ from bloompy.base.syntax_trees import all_nodes
 from bloompy.language.compiler.hidden_temporaries import ASKED, GROUPS
 from bloompy.language.compiler.quoting.method_source import in_one_line, method_around, text_at
 from bloompy.language.compiler.quoting.written_forms import WrittenForms
+from bloompy.language.ir.inlined_subqueries import ROWS
 from bloompy.language.ir.migration_rules import is_once
 from bloompy.language.ir.nodes import (
     Clause,
@@ -172,7 +173,7 @@ def written_name(collection: Collection) -> str:
     source = _expression_at(span)
     if source is None:
         return name
-    return {ASKED: "the input of ", GROUPS: "the group of "}.get(collection.form, "") + _text(source, span)
+    return {ASKED: "the input of ", ROWS: "the rows for ", GROUPS: "the group of "}.get(collection.form, "") + _text(source, span)
 
 
 def selected_column(scan: Clause, clause: Clause) -> tuple[int, Expression] | None:
