@@ -9,7 +9,7 @@ Begin with these modules:
 - `answers` defines the results. `answer_rendering`, `answer_json` and `page_json` render them. `folding` and `line_wrapping` make
   them easier to read.
 - `derivation_search` finds the derivations of one row. It uses `backward_query` to run a single rule backwards.
-  `join_lookahead` and `match_cache` keep that about as cheap as running the rule forwards.
+  `join_lookahead`, `repeated_states` and `match_cache` keep that about as cheap as running the rule forwards.
   `recursion_ranks` and `stepwise_recursion` keep the derivations of recursive rows free of cycles.
 - `replay` records and replays ticks, and `timeline` stores the ticks during which each row existed.
 

@@ -12,7 +12,7 @@ from itertools import pairwise
 
 from bloompy.base.human_readable_text import printable, time_text
 from bloompy.base.markup import html_markup
-from bloompy.engine.provenance.answers import Absence, Derivation, Fact, Why, WhyNot, value_text
+from bloompy.engine.provenance.answers import Absence, Derivation, Fact, Why, WhyNot, at_least, value_text
 from bloompy.engine.provenance.folding import FoldedDerivation, folded_why, folded_why_not
 from bloompy.language.compiler.quoting.collection_comments import legend_lines
 
@@ -98,7 +98,7 @@ def _derivation_lines(why: Why, fact: Fact, indent: str, explained: dict[Fact, N
         yield f"{indent}  {'or ' if number else ''}{derivation_text(derivation)}"
         yield from _premise_lines(why, derivation, f"{indent}  ", explained)
     if len(alternatives) > _MAX_ALTERNATIVES:
-        yield f"{indent}  or in {len(alternatives) - _MAX_ALTERNATIVES:,} other ways"
+        yield f"{indent}  or in {at_least(alternatives)}{len(alternatives) - _MAX_ALTERNATIVES:,} other ways"
 
 
 def _shown_premises(derivation: Derivation) -> tuple[Fact, ...]:
@@ -230,7 +230,7 @@ class _WhyHtml:
             omitted = len(derivation.premises) - len(premises) + max(0, len(derivation.absences) - _MAX_PREMISES)
             yield f"<li class='none'>… and {omitted:,} more</li></ul>" if omitted else "</ul>"
         if len(alternatives) > _MAX_ALTERNATIVES:
-            yield html_markup.quiet(f"or in {len(alternatives) - _MAX_ALTERNATIVES:,} other ways")
+            yield html_markup.quiet(f"or in {at_least(alternatives)}{len(alternatives) - _MAX_ALTERNATIVES:,} other ways")
 
 
 def _comment_html(comment: str, absent_from: str = "") -> str:

@@ -84,6 +84,18 @@ How: TypeAlias = Literal[
 """
 
 
+MAX_WAYS = 64
+"""If a rule only needs some row of a loop or a test to exist, an answer has at most this many of the ways in which it derives one row.
+
+`inspection/ui/page/common/derivation.js` has the same number.
+"""
+
+
+def at_least(derivations: Sequence[Derivation]) -> str:
+    """Return the words to put before a count of a row's derivations, which may be incomplete if there are many."""
+    return "at least " if len(derivations) >= MAX_WAYS else ""
+
+
 @frozen
 class RuleText:
     """The name, source location and text of a rule, for display.

@@ -7,7 +7,7 @@ from contextlib import suppress
 from typing import Any, TypeAlias
 
 from bloompy.engine.provenance.answers import Step, value_text
-from bloompy.engine.provenance.backward_query import BackwardQuery, DeadEnd, FailedLookup, ReadLog, ReadLogContext, key_values, pattern_text
+from bloompy.engine.provenance.backward_query import BackwardQuery, DeadEnd, FailedLookup, ReadLogContext, key_values, pattern_text
 from bloompy.engine.provenance.derivation_search import Prover
 from bloompy.engine.provenance.timeline import RowsAtTick
 from bloompy.engine.rows.tick_types import PlainRow
@@ -126,7 +126,7 @@ class AttemptDescriber:
         """Return the row that a test such as `if self.timeout` or `if self.vote(term=t)` lacks. Return None if it got past its `for`."""
         inner_ends: list[DeadEnd] = []
         context = ReadLogContext(self.query, self.facts, self.prover.batch(self.tick))
-        next(self.query.solve(test.body, dead_end.names, context, {}, ReadLog(), inner_ends.append), None)
+        next(self.query.witnesses(test, dead_end.names, context, inner_ends.append), None)
         match test.body[0], inner_ends:
             case Scan(_, collection), [DeadEnd(depth=0, error=None) as only]:
                 return collection, dict(only.wanted)

@@ -125,7 +125,9 @@ class DerivationPicture:
             lines.append(("dim", ("or " if i else "") + derivation.summary))
             lines += [("wrong", absence.text) for absence in derivation.absences[:_ABSENCES]]
         if len(derivations) > _ALTERNATIVES:
-            lines.append(("dim", f"and in {number(len(derivations) - _ALTERNATIVES, 'other way')}"))
+            from bloompy.engine.provenance.answers import at_least
+
+            lines.append(("dim", f"and in {at_least(derivations)}{number(len(derivations) - _ALTERNATIVES, 'other way')}"))
         if fact not in self.why.derivations:
             lines.append(("dim", "… (not traced further)"))
         return [(style, part) for style, line in lines for part in _wrapped(self.why.with_server_names(line))]

@@ -65,7 +65,7 @@ REASONS.without_claim(
     rf"… {COUNT} more lines: .*",
     r"… all steps: .*unfold=True.*",
     r"… \(not traced further\)",
-    rf"in {COUNT} other ways",
+    rf"in (?:at least )?{COUNT} other ways",
     rf"and {COUNT} (?:more rules|earlier ones|times? before that)",
 )
 REASONS(IDLE_NODE)(lambda record, above, node, time: idle_node(record, node, time))

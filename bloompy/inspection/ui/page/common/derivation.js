@@ -5,6 +5,9 @@
  * it was derived from.
  */
 
+/** A row with this many derivations may have more, as `MAX_WAYS` in `bloompy/engine/provenance/answers.py` explains. */
+const MAX_WAYS = 64;
+
 /** The words for a fact that no rule derived, by the `how` of its derivation. */
 const INPUT_TEXTS = {
   inserted: "inserted from outside",
@@ -62,7 +65,10 @@ function derivationList(provenance, root, { onSelect = null, maxDepth = 9, nameO
 
     let suffix = "";
     if (isRepeated && derivation?.premises.length) suffix = ", see above";
-    else if (derivation?.other_derivations) suffix = `, and in ${counted(derivation.other_derivations, "other way")}`;
+    else if (derivation?.other_derivations) {
+      const atLeast = derivation.other_derivations + 1 >= MAX_WAYS ? "at least " : "";
+      suffix = `, and in ${atLeast}${counted(derivation.other_derivations, "other way")}`;
+    }
 
     const children = derivation && !isRepeated && depth < maxDepth ? premiseItems(derivation, depth + 1) : [];
     return h(
