@@ -56,6 +56,8 @@ def aggregate(call, value="d.v"):
     return form(name, "for d in self.d(a.g)", value=value, members=members, covers=name)
 
 
+_COUNTS = filled("scratch('g -> n')", "((b.g, agg.count()) for b in self.b)")
+
 _BY_COST = {
     "one `for`, with conditions on its row": [
         form("loop", covers=("for x in self.c", "(x.a, f(x.b))")),
@@ -104,6 +106,7 @@ _BY_COST = {
         form("all of a group", "if all(b.k >= 0 for b in self.b(g=a.g))", covers="all(…)"),
         form("all in", "if all(b.k in self.c for b in self.b(g=a.g))"),
         form("all any", "if all(self.c(g=b.g) for b in self.b(g=a.g))"),
+        form("in a row that is replaced", "if a.g in self.d", members=_COUNTS),
         form("in list", "if a.g in [b.g for b in self.b]", covers="x.v in [… for …]"),
         form("in set", "if a.g in {b.g for b in self.b}"),
         form("in large set", "if a.k in {b.k for b in self.b}"),
@@ -142,6 +145,7 @@ _BY_COST = {
     ],
     "a changing value in a condition": [
         form("compared with max", "if a.k <= max((b.k for b in self.b), default=0)"),
+        form("compared with a shared row", "if self.d[a.g].n + a.k > 0", members=_COUNTS),
         form("compared with sum", "if sum(b.k for b in self.b(g=a.g)) > 0"),
     ],
     "any other aggregate, or a set": [

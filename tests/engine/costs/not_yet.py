@@ -12,4 +12,5 @@ NOT_YET = {
     "unused loop", "unused loop over a group", "unused join", "loop that only filters",
     "threshold", "threshold of a table",
     "any greater", "none greater in a group", "in list of f", "selection by f",
+    "in a row that is replaced",
 }

@@ -1,5 +1,6 @@
 """The kinds of statements in which the sweep tries each form of query, and the programs that result."""
 
+import warnings
 from textwrap import indent
 
 from attrs import frozen
@@ -127,4 +128,6 @@ def source_of(form, statement):
 
 
 def program_of(form, statement):
-    return exec_source(source_of(form, statement))["Program"]
+    with warnings.catch_warnings():
+        warnings.filterwarnings("ignore", ".* finds no row", SyntaxWarning)  # Some forms have a lookup or a `min` without a default.
+        return exec_source(source_of(form, statement))["Program"]
