@@ -1,6 +1,6 @@
 """Measures forms of query in statements, and counts the measurements that grow faster than their change.
 
-    python -m tests.engine.costs                                        # everything, which takes about a quarter of an hour
+    python -m tests.engine.costs                                        # everything, which takes at least 20 minutes
     python -m tests.engine.costs "not selection" all --statement view   # some forms in some statements
     python -m tests.engine.costs sorted --statement view --verbose      # also prints what the manual allows
 

@@ -12,7 +12,11 @@ from attrs import evolve, frozen
 DOCS = Path(__file__).parents[3] / "docs"
 
 _COLUMNS = ["form", "example", "if `a` changes", "if `b` changes", "why"]
-_ALLOWANCE = re.compile(r"the (?P<extent>group|table|result|load)(?P<once>, once(?P<always> in every tick)?)?")
+_ALLOWANCE = re.compile(r"the (?P<extent>group|table|result|load)(?P<once>, once(?P<always> in every tick)?)?(?P<target>, also if the target changes)?")
+
+_SCANS_A_SINGLE_ROW = "a single row, read by a recursion or by `<=` into a table"
+COSTS_OF_PAIRS = {("single row", "recursion"): _SCANS_A_SINGLE_ROW, ("single row", "table"): _SCANS_A_SINGLE_ROW}
+"""The rows that apply only to one form in one statement."""
 
 
 @frozen
@@ -23,11 +27,17 @@ class Allowance:
         extent: "group", "table", "result" for all rows of the query, or "load" for the tables and the result together.
         once: whether a tick may read the extent only once, rather than for each changed row.
         always: whether this also applies to ticks that change none of the rule's tables.
+        for_target: whether this also applies to changes of the collection that the rule fills.
     """
 
     extent: str
     once: bool
     always: bool
+    for_target: bool
+
+    def applies(self, change, tables):
+        """Return whether this covers a change, given the tables of its column."""
+        return self.always or bool(change.tables & tables) or (self.for_target and "out" in change.tables)
 
     def degree(self, measurement):
         """Return the degree of growth that this allows."""
@@ -55,9 +65,8 @@ class Row:
 
     def degree(self, measurement):
         """Return the degree of growth that this row allows."""
-        tables = measurement.change.tables
         cells = [(self.if_a_changes, {"a"}), (self.if_b_changes, {"b", "c"})]
-        return max((cell.degree(measurement) for cell, causes in cells if cell and (cell.always or causes & tables)), default=0)
+        return max((cell.degree(measurement) for cell, tables in cells if cell and cell.applies(measurement.change, tables)), default=0)
 
 
 def section(page, title):
@@ -89,12 +98,13 @@ def _allowance(cell):
         return None
     match = _ALLOWANCE.fullmatch(cell)
     assert match, f"docs/evaluation.md has the cost {cell!r}, but a cost must be a dash or match {_ALLOWANCE.pattern}"
-    return Allowance(match["extent"], bool(match["once"]), bool(match["always"]))
+    return Allowance(match["extent"], bool(match["once"]), bool(match["always"]), bool(match["target"]))
 
 
 def is_allowed(measurement, table):
     """Return whether a measurement is ideal, or else grows no faster than one of its rows of the table allows."""
-    names = (measurement.form.cost, measurement.statement.cost, measurement.change.cost)
+    cost_of_pair = COSTS_OF_PAIRS.get((measurement.form.name, measurement.statement.name))
+    names = (measurement.form.cost, measurement.statement.cost, measurement.change.cost, cost_of_pair)
     return measurement.degree <= max(measurement.ideal, *(table[name].degree(measurement) for name in names if name))
 
 

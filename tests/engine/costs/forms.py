@@ -87,6 +87,7 @@ _BY_COST = {
         form("get", "if self.b.get(a.k)", covers="self.d.get(x.k)"),
         form("get with default", value="self.b.get(a.g, (0, -1)).g"),
         form("single row", value="self.d.v", members=filled("scratch('-> v')", "(agg.count() for b in self.b)"), covers="self.d.v"),
+        form("single row with default", value="self.d.get((), (0,)).v", members=filled("scratch('-> v')", "(agg.count() for b in self.b)")),
         form("method", "if self.has(a.k)", members="def has(self, k):\n    return k in self.b", covers="self.is_leader()"),
     ],
     "an existence test on equalities": [

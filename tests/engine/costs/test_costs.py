@@ -11,7 +11,7 @@ from contextlib import closing
 import pytest
 
 from tests.engine.costs.changes import FIRST_CHANGE
-from tests.engine.costs.cost_table import code_in, cost_table, is_allowed, needless_allowances, section, tables_in
+from tests.engine.costs.cost_table import COSTS_OF_PAIRS, code_in, cost_table, is_allowed, needless_allowances, section, tables_in
 from tests.engine.costs.forms import FORMS
 from tests.engine.costs.not_yet import NOT_YET
 from tests.engine.costs.statements import STATEMENTS, VIEW, source_of
@@ -49,6 +49,8 @@ def test_the_table_has_the_rows_of_the_sweep():
     for statement in STATEMENTS.values():
         if statement.cost:
             sources[statement.cost] = sources.get(statement.cost, "") + statement.text
+    for (form, _), name in COSTS_OF_PAIRS.items():
+        sources[name] = sources.get(name, "") + FORMS[form].text
     assert cost_table().keys() == sources.keys()
     for name, row in cost_table().items():
         assert [example for example in row.examples if example not in sources[name]] == [], f"no form of {name!r} has these examples"
@@ -95,6 +97,12 @@ def test_a_statement_costs_what_the_table_says(statement):
     measurements = checked(FORMS["in"], statement)
     if statement.cost:
         assert_is_needed(statement.cost, measurements)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("form", "statement"), COSTS_OF_PAIRS)
+def test_a_pair_with_its_own_row_costs_what_it_says(form, statement):
+    assert_is_needed(COSTS_OF_PAIRS[form, statement], checked(FORMS[form], STATEMENTS[statement]))
 
 
 @pytest.mark.slow
