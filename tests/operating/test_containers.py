@@ -42,7 +42,7 @@ COMMANDS = {
     ),
     "replica": ("paxos serve replica --listen localhost:4041 --members localhost:4041 --web localhost:4042", "listening on"),
     "run": ("run tests.groups.shop:Shop --listen localhost:4051 --web localhost:4052", "listening on"),
-    "serve": ("fs serve files --datanodes 1 --listen localhost:4061 --web localhost:4062 --hdfs localhost:4063", "hdfs://"),
+    "serve": ("fs serve files --datanodes 1 --listen localhost:4061 --web localhost:4062 --hdfs localhost:4063", "\nhdfs://"),
     "ui": ("ui --no-browser --connect localhost:4001 --listen localhost:4071", "http://"),
 }
 """Each command that listens, and what it prints when it is ready."""
@@ -50,6 +50,14 @@ COMMANDS = {
 
 def port_of(address):
     return int(address.rpartition(":")[2])
+
+
+def accepts(port):
+    try:
+        socket.create_connection(("127.0.0.1", port), 60).close()
+    except ConnectionRefusedError:
+        return False
+    return True
 
 
 @contextmanager
@@ -93,8 +101,8 @@ def all_listeners_accept():
     addresses = {word for arguments, _ in COMMANDS.values() for word in arguments.split() if word.startswith("localhost:")}
     with ExitStack() as stack:
         addresses |= {stack.enter_context(listener()) for listener in (node_on_asyncio, monitor, executor, plain_socket)}
-        for address in addresses:
-            socket.create_connection(("127.0.0.1", port_of(address)), 60).close()
+        refused = [address for address in sorted(addresses) if not accepts(port_of(address))]
+        assert not refused, (refused, {name: (command.process.poll(), command.output) for name, command in commands.items()})
     udp_node = Node(Bloom(), transport=UdpTransport("localhost:4091"))
     with udp_node, socket.socket(type=socket.SOCK_DGRAM) as rival, pytest.raises(OSError, match="in use"):
         rival.bind(("127.0.0.1", 4091))
