@@ -9,6 +9,7 @@ from typing import Any
 from attrs import evolve
 
 from bloompy import exec_source
+from bloompy.language.ir.inlined_subqueries import with_lookups
 from bloompy.language.ir.nodes import Program, Rule
 from bloompy.language.ir.printer import rule_text
 from bloompy.language.ir.rewrite import rebuild
@@ -27,7 +28,7 @@ def _numbered(program: Program) -> list[Rule]:
     def change(node: Any) -> Any:
         return evolve(node, collection=numbers[node.collection]) if getattr(node, "collection", "") in numbers else node
 
-    return [evolve(rebuild(one, change), scope="", statement=0) for one in written(program)]
+    return [evolve(rebuild(with_lookups(one, "", program), change), scope="", statement=0) for one in written(program)]
 
 
 def check_printed(text: str, name: str = "P") -> None:
