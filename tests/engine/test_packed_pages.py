@@ -78,7 +78,7 @@ def test_an_index_that_filters_a_coarser_one_stops_that_if_it_rejects_many_rows(
     assert len(index) == pytest.approx(50, rel=0.2)  # It is an estimate from a sample.
     for value in range(4):
         index.take_out([pages.pop(("a", value))])
-        assert index.get(("a", value)) == [("a", value + 50, value)]
+        assert list(index.get(("a", value))) == [("a", value + 50, value)]
     with patch.object(index, "_coarser", None):
         assert index.get(("a", 9)) == [("a", 9, 9), ("a", 59, 9)]
 

@@ -13,7 +13,9 @@ from bloompy.engine.planning.ordered_scans import with_ordered_scans
 from bloompy.engine.planning.query_planner import layouts_of
 from bloompy.engine.planning.recomputed_views import with_recomputed_views
 from bloompy.engine.planning.rule_lowering import lower
+from bloompy.engine.planning.set_memberships import with_set_elements
 from bloompy.engine.planning.top_n import with_top_n_relations
+from bloompy.engine.planning.unused_loops import with_key_views
 from bloompy.engine.rule_codegen.prepared_program import OPTIMISERS
 from bloompy.program import machine_of
 from bloompy_paxos.kvs import ReplicatedKeyValueStore
@@ -33,7 +35,24 @@ class Best(Bloom):
         self.best <= (row(p) for p in self.place if p.rank < 10)
 
 
-NEEDED_BY = {with_top_n_relations: Best, with_recomputed_views: ReplicatedKeyValueStore, with_ordered_scans: Names, with_shared_subqueries: Raft}
+class Deliveries(Bloom):
+    """Many orders and many couriers share a few cities."""
+
+    order = table("no -> city")
+    courier = table("no -> city")
+    served = scratch("no")
+    stuck = scratch("no")
+
+    @rule
+    def match(self):
+        self.served <= (o.no for o in self.order for _ in self.courier(city=o.city))
+        self.stuck <= (o.no for o in self.order if o.city not in {c.city for c in self.courier})
+
+
+NEEDED_BY = {
+    with_top_n_relations: Best, with_recomputed_views: ReplicatedKeyValueStore, with_ordered_scans: Names, with_shared_subqueries: Raft,
+    with_set_elements: Deliveries, with_key_views: Deliveries,
+}
 """For each optimiser a program that we ship, or one that people would write, which is slower without it."""
 
 MOST = {"commit": (13_970, 273), "stat": (3_600, 65), "mkdir": (9_020, 181)}

@@ -10,6 +10,7 @@ from attrs import field, frozen
 from tests.random.changing import with_changes
 from tests.random.classes import random_classes
 from tests.random.compare import THRESHOLDS, Outcome, compare, lowered
+from tests.random.existence import existence_case
 from tests.random.growing import random_growing
 from tests.random.named import random_named, written_out
 from tests.random.programs import random_source, random_views
@@ -39,6 +40,8 @@ def case(seed: int, family: str = "programs") -> tuple[Source, tuple[Input, ...]
         return case(seed, IN_TURN[seed % len(IN_TURN)])
     if family == "changing":
         return with_changes(random, *case(seed, random.choice(["programs", "programs", "views", "views", "views", "growing"])))
+    if family == "existence":
+        return existence_case(random, is_large=seed % 8 == 4)
     write, least, most = FAMILIES[family]
     source = write(random)
     return source, Writer(random, source).stream(least, most)
@@ -72,11 +75,12 @@ def run_block(first_seed: int, family: str, evaluators: tuple[str, str] = ("naiv
 
 
 def thresholds(seed: int) -> tuple[str, ...]:
-    """Which thresholds are lowered for a seed: none, some or all; three for most: that of whole ticks, since it is how most ticks run, that
-    of deadlines, since few programs have any, and that of following changes, since all tables are small.
+    """Which thresholds are lowered for a seed: none, some or all; and some for most: that of whole ticks, since it is how most ticks run,
+    that of deadlines, since few programs have any, and those of following changes and of existence tests, since most tables are small.
     """
     found = [name for number, name in enumerate(THRESHOLDS) if seed % 2 and (seed % 16 == 15 or (seed >> number + 1) % 2)]
-    more = {"whole ticks": seed % 3 > 0, "deadlines": seed % 4 > 0, "changes followed": seed % 5 > 1}
+    more = {"whole ticks": seed % 3 > 0, "deadlines": seed % 4 > 0, "changes followed": seed % 5 > 1, "existence tests": seed % 8 != 4}
+    more["pages"] = seed % 8 == 2
     return tuple(dict.fromkeys([*found, *(name for name, lowers in more.items() if lowers)]))
 
 

@@ -31,6 +31,7 @@ def test_traces_tokens_checksums_and_reports_with_classes_do_not_depend_on_hash_
         pytest.param("all", marks=pytest.mark.campaign(size=12)),
         pytest.param("views", marks=pytest.mark.campaign(size=6)),
         pytest.param("programs", marks=pytest.mark.campaign(size=6)),
+        pytest.param("existence", marks=pytest.mark.campaign(size=4)),
         pytest.param("classes", marks=pytest.mark.campaign(size=10)),
     ],
 )

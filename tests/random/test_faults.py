@@ -10,14 +10,17 @@ import pytest
 
 from bloompy.engine.incremental import tick_delta
 from bloompy.engine.names.change_detection import NameWatch
-from bloompy.engine.planning import rule_lowering
+from bloompy.engine.planning import rule_lowering, set_memberships, unused_loops
 from bloompy.engine.rows.deadlines import Deadlines
 from bloompy.engine.rows.relation import Relation, RowsBefore
-from bloompy.engine.rule_codegen import tick_function
+from bloompy.engine.rows.scan_progress import ScanProgress
+from bloompy.engine.rule_codegen import rule_function, tick_function
 from bloompy.engine.rule_codegen.expressions import ExpressionWriter
+from bloompy.engine.rule_codegen.resumed_scans import ScanResumer
 from bloompy.engine.views import rule_delta
 from bloompy.engine.views.aggregation import AggregateGroups
 from bloompy.engine.views.counting import CountedView
+from bloompy.engine.views.flipped_keys import FlipFilter
 from bloompy.engine.views.lattice_merge import LatticeView
 from bloompy.engine.views.recursion import RecursiveViews
 from tests.engine.test_incremental import PROGRAMS, check
@@ -43,6 +46,17 @@ FAULTS: dict[str, tuple[str, Any, str, str, str]] = {
     "rows of now are taken for those of before": ("views", RowsBefore, "get", "if key in self._changed:", "if False:"),
     "views of rows that last a tick stand": ("programs", rule_lowering._ProgramLowerer, "_can_derive_standing", "(reference.monotone and self.has_standing", "(self.has_standing"),
     "a default that is an instance gets lost": ("classes", ExpressionWriter, "_special", "(constant, value)", "(constant, None)"),
+    "a flipped answer is overlooked": ("existence", FlipFilter, "_flipping", "stage.number, rows, True)", "stage.number, rows, False)"),
+    "a change deep in a test is overlooked": ("existence", FlipFilter, "_affected_rows", "return [*rows] if stage.test.key", "return [] if stage.test.key"),
+    "an upsert that flips a threshold is overlooked": ("existence", FlipFilter, "_without_idle_upserts", "self._runner.answers(position, None, rows, False)", "[0] * len(rows)"),
+    "the row that has passed a test counts as rejected": ("existence", ScanResumer, "_resume", "length_hint(positions) - 1", "length_hint(positions)"),
+    "a new row of a packed table is never tested": ("existence", ScanProgress, "extend", "is not None:", "is not None and not log.is_partial:"),
+    "a rejection outlives a change of another table": ("existence", ScanResumer, "_follow_others", "progress.retest(affected)", "pass"),
+    "a new rejection also counts for the old state": ("existence", ScanResumer, "_unrejected_before", "min(start, progress.retest_from.get(value, start))", "start"),
+    "cursors stay behind when a log shrinks": ("existence", ScanProgress, "_close_gaps", "bisect_left(old_positions, cursor)", "cursor"),
+    "a view of keys ignores the conditions of its loop": ("existence", unused_loops, "_with_key_view", "(*loop, *not_nan)", "(scan, *not_nan)"),
+    "the unused loop of a request loses its conditions": ("existence", rule_function, "plan_of_rule", " or names & _names_in([clause]))", ")"),
+    "a set's elements are looked up the wrong way round": ("existence", set_memberships, "_reading_elements", '"not" in template', "False"),
     "names that mean something else are overlooked": ("changing", NameWatch, "is_unchanged", "not all(map(is_, map(getitem, *self._bound), self._values)) or ", ""),
 }
 """Each with the programs that find it, the function that has it, and what is written there in the place of what."""

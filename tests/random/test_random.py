@@ -18,14 +18,14 @@ from tests.random.compiling import compiled
 
 pytestmark = pytest.mark.slow
 
-SIZES = {"programs": 10, "views": 6, "growing": 8, "changing": 5, "shapes": 6, "named": 8, "classes": 8}
+SIZES = {"programs": 10, "views": 6, "growing": 8, "changing": 5, "shapes": 6, "named": 8, "classes": 8, "existence": 12}
 """How many programs of each family CI compares."""
 REGRESSIONS = {"changing": [951033078, 37978456], "growing": [251019812], "named": [271778156]}
 
 
 @pytest.mark.parametrize("family", [pytest.param(family, marks=pytest.mark.campaign(size=size, regressions=REGRESSIONS.get(family, []))) for family, size in SIZES.items()])
 def test_evaluators_agree(family: str, seeds: Seeds) -> None:
-    """On rules of every kind, views under small changes, lattices, names that change, conditions on time, ranks, named values, classes."""
+    """On rules of every kind, views under small changes, lattices, names that change, conditions on time, ranks, named values, classes, existence tests."""
     counts = Counter[str]()
     for seed in seeds:
         block = run_block(seed, family)

@@ -2,7 +2,8 @@
 
 Begin with these modules:
 
-- `explanation_builder` inspects an evaluator and builds the answer. It gets the plans of each rule from `rule_drivers`.
+- `explanation_builder` inspects an evaluator and builds the answer. It gets the plans of each rule from `rule_drivers`,
+  and its advice for slow steps from `linear_steps`.
 - `explanation` defines the answer, and prints it as text or HTML.
 - `profile` counts and times the rules of instances that were created with `profile=True`.
 

@@ -61,11 +61,15 @@ class StepPlan:
         text: what the step does, in words.
         line: the line in the user's file that the step evaluates, or 0 if there is none.
         inner: the steps of each `any(…)` in the step's condition.
+        warning: why the step reads many rows for each changed row although it looks like a lookup, or "".
+        cheaper: an expression that can replace the step's test and avoids this, or "" if none is known.
     """
 
     text: str
     line: int = 0
     inner: tuple[StepPlan, ...] = ()
+    warning: str = ""
+    cheaper: str = ""
 
 
 @frozen
@@ -281,7 +285,16 @@ def _steps_text(steps: Iterable[StepPlan], indent: str) -> Iterator[str]:
     """Yield one line for each step, followed by its inner steps with a deeper indentation."""
     for step in steps:
         yield f"{indent}{step.text}"
+        yield from (f"{indent}  ! {remark}" for remark in _step_remarks(step))
         yield from _steps_text(step.inner, f"{indent}  ")
+
+
+def _step_remarks(step: StepPlan) -> Iterator[str]:
+    """Yield the lines that say why a step is slow, and what to write instead."""
+    if step.warning:
+        yield step.warning
+    if step.cheaper:
+        yield f"a cheaper form is {step.cheaper}"
 
 
 def _counts_suffix(counts: Counts | None) -> str:
@@ -334,7 +347,10 @@ def _steps_html(steps: Sequence[StepPlan]) -> str:
     """Return the steps as a numbered HTML list, with nested lists for inner steps."""
     if not steps:
         return ""
-    items = "".join(f"<li{_tooltip(step)}>{html_markup.safe(step.text)}{_steps_html(step.inner)}</li>" for step in steps)
+    items = ""
+    for step in steps:
+        remarks = "".join(map(html_markup.quiet, _step_remarks(step)))
+        items += f"<li{_tooltip(step)}>{html_markup.safe(step.text)}{remarks}{_steps_html(step.inner)}</li>"
     return f"<ol>{items}</ol>"
 
 

@@ -26,22 +26,36 @@ from bloompy.base.human_readable_text import did_you_mean
 from bloompy.base.notebook_cells import cell_name
 from bloompy.base.os_compat.paths import relative_path
 from bloompy.engine.explain.explanation import Counts, DriverPlan, Explanation, IndexPlan, RelationPlan, RulePlan, StepPlan, StratumPlan
+from bloompy.engine.explain.linear_steps import cheaper_test, computed_keys
 from bloompy.engine.explain.profile import Profile, rule_identity
 from bloompy.engine.explain.rule_drivers import OTHER_COUNTS, RuleDriver, base_name, drivers_of, pop_counts, target_text
+from bloompy.engine.planning.keyed_tests import Stage, scan_test
 from bloompy.engine.planning.ordered_scans import pages_in
 from bloompy.engine.planning.query_planner import Drive, Find, Flatten, Layouts, Probe, ScanAll, Step, Test, layouts_of, plan
-from bloompy.engine.planning.rule_lowering import START, TICK, Component, DeclaredRelation, LoweredProgram, LoweredRule, lower
+from bloompy.engine.planning.resumable_scans import ResumableScan, resumable_scan
+from bloompy.engine.planning.rule_lowering import (
+    ELEMENTS_SUFFIX,
+    KEYS_MARK,
+    START,
+    TICK,
+    Component,
+    DeclaredRelation,
+    LoweredProgram,
+    LoweredRule,
+    lower,
+)
+from bloompy.engine.planning.set_memberships import as_written
 from bloompy.engine.planning.timeout_conditions import Deadline
 from bloompy.engine.planning.top_n import TOP_SUFFIX
+from bloompy.engine.planning.unused_loops import plan_of_rule
 from bloompy.engine.rows.relation import Relation, RelationKind
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import UsageError
 from bloompy.language.analysis.dependencies import ranks_rows
 from bloompy.language.compiler.quoting.one_line_source import rule_source_text
 from bloompy.language.compiler.quoting.written_forms import WrittenForms
-from bloompy.language.ir.nodes import Clause, Exists, Expression, Program, RowVariable, Rule, Scan, Variable
+from bloompy.language.ir.nodes import Clause, Condition, Exists, Expression, Member, Program, Python, RowVariable, Rule, Scan, Variable
 from bloompy.language.ir.printer import expression_text
-from bloompy.language.ir.program import plain_name
 from bloompy.language.ir.rewrite import rebuild
 from bloompy.language.ir.rules import ORDERED_ROW, Page
 from bloompy.language.ir.walk import free_names, has_aggregate, target_names, walk
@@ -215,6 +229,10 @@ class _ExplanationBuilder:
         """Return a relation's name for users. The markers in an internal name are replaced by words."""
         if name in (TICK, START):
             return "every tick" if name == TICK else "the first tick"
+        if KEYS_MARK in name:
+            return base_name(name)
+        if name.endswith(ELEMENTS_SUFFIX):
+            return f"{base_name(name)} (its elements)"
         method, colon, local_name = name.partition(":")
         declared = self.internals.program.by_name.get(name.removesuffix(TOP_SUFFIX).removesuffix("!"))
         if not colon:
@@ -243,7 +261,7 @@ class _ExplanationBuilder:
         counts = dict(self.internals.profile.of(derivation)) if self.internals.profile is not None else None
         plans = []
         for driver in drivers_of(derivation, component, self.schemas, self.internals.rederives(derivation)):
-            describer = _PlanStepDescriber(self, derivation, f"{rule.label} ({driver.title})")
+            describer = _PlanStepDescriber(self, derivation, component, f"{rule.label} ({driver.title})")
             steps = tuple(describer.steps(driver, rule))
             plans.append(DriverPlan(driver.title, steps, None if counts is None else pop_counts(counts, driver)))
         # The measurements that are still in `counts` belong to no plan above. They get entries without steps.
@@ -280,14 +298,17 @@ class _PlanStepDescriber:
     Args:
         builder: the builder of the whole explanation. The describer adds to its `index_users`.
         derivation: the lowered rule.
+        component: the component that has the rule.
         plan_name: the name under which this plan is listed as a user of an index.
 
     Attributes:
         display_names: the name to show for each generated variable.
     """
 
-    def __init__(self, builder: _ExplanationBuilder, derivation: LoweredRule, plan_name: str) -> None:
+    def __init__(self, builder: _ExplanationBuilder, derivation: LoweredRule, component: Component, plan_name: str) -> None:
         self.builder = builder
+        self.layouts = builder.internals.layouts
+        self.component = component
         self.derivation = derivation
         self.plan_name = plan_name
         self.written = WrittenForms(derivation.rule)
@@ -299,13 +320,55 @@ class _PlanStepDescriber:
         head_columns = self.builder.schemas[self.derivation.head].names
         head_names = {f"·head_{i}": f"row.{column}" for i, column in enumerate(head_columns)}
         self.display_names = _readable_names(driver.body) | head_names
-        for step in plan(driver.body, self.builder.internals.layouts, driver.driver, driver.bound):
-            yield self.describe(step, driver.body)
+        if driver.body is self.derivation.query.body:
+            steps = plan_of_rule(self.derivation, self.layouts, driver.driver)
+        else:
+            steps = plan(driver.body, self.layouts, driver.driver, driver.bound)
+        described = [self._with_computed_keys(step, driver, self.describe(step, driver.body)) for step in steps]
+        if self.derivation.standing and any(map(self.layouts.is_loop, steps)):
+            # The checks come before any other step. A plan for all rows has no step `drive`.
+            drive = [described.pop(i) for i, step in enumerate(steps) if isinstance(step, Drive)]
+            yield from self._with_checks(driver, drive)
+        yield from described
         yield from map(self._page_step, pages_in(self.derivation.query))
         if driver.last:
             yield StepPlan(driver.last)
         else:
             yield from self.head_steps(rule)
+
+    def _with_checks(self, driver: RuleDriver, drive: list[StepPlan]) -> Iterator[StepPlan]:
+        """Yield the step that takes the changed rows, followed by the checks that drop some of them (see `views/flipped_keys.py`)."""
+        query = self.derivation.query
+        has_own_rows = not driver.stages or (drive and all(stage.path == () for stage in driver.stages))
+        yield from drive if has_own_rows else [StepPlan(f"drive Δ{base_name(driver.changed)}")]
+        for stage in driver.stages:
+            yield from self._stage_steps(stage)
+        if driver.driver is not None and driver.driver < len(query.body) and scan_test(query, driver.driver, self.builder.schemas):
+            yield StepPlan("skip an upsert that changes neither the joined columns nor the result of a test", drive[0].line)
+
+    def _stage_steps(self, stage: Stage) -> Iterator[StepPlan]:
+        """Describe how changed rows lead to the keys of a test, and the check whether its answer has flipped for them."""
+        scan = stage.test.scan
+        if stage.path is None:
+            yield StepPlan(f"scan {self.builder.display_name(scan.collection)}", scan.span.line)
+        for hop in stage.path or ():
+            name = self.builder.display_name(hop.relation)
+            columns = ", ".join(self.builder.schemas[hop.relation].names[i] for i in hop.columns)
+            if not hop.is_key:
+                self.builder.index_users.setdefault((hop.relation, hop.columns), {})[self.plan_name] = None
+            yield StepPlan(f"find {name} by key: {columns}" if hop.is_key else f"probe {name} by index: {columns}", scan.span.line)
+        if stage.test.asked is not None:
+            self.display_names = _readable_names(stage.test.site.clauses or () if stage.test.site else ()) | self.display_names
+            yield StepPlan(f"skip unless the answer has flipped: {self.text(stage.test.asked)}", scan.span.line)
+
+    def _with_computed_keys(self, step: Step, driver: RuleDriver, described: StepPlan) -> StepPlan:
+        """Add a warning to a step that scans a relation because the rule computes a key from its rows."""
+        if not isinstance(step, ScanAll) or not self.layouts.is_loop(step):
+            return described
+        keys = ", ".join(dict.fromkeys(map(self.text, computed_keys(self.derivation.query, driver.changed, step.scan))))
+        name = base_name(step.scan.collection)
+        warning = f"this reads all of {name} because no index has {keys}; to avoid that, store it in a column of a scratch"
+        return evolve(described, warning=warning) if keys else described
 
     def describe(self, step: Step, enclosing: tuple[Clause, ...]) -> StepPlan:
         """Describe one step.
@@ -330,6 +393,8 @@ class _PlanStepDescriber:
             case Flatten(iterate):
                 variable = target_text(iterate.target, self.display_names)
                 return StepPlan(f"unnest {variable} in {self.text(iterate.source)}", iterate.span.line)
+            case Test(Condition(Python("_0 == _1", (left, right))) as condition) if left == right:
+                return StepPlan(f"test that {self.text(left)} isn't NaN", condition.span.line)
             case Test(condition):
                 inner_steps = tuple(self._subquery_steps(condition.test, enclosing))
                 return StepPlan(f"test {self.text(condition.test)}", condition.span.line, inner_steps)
@@ -357,6 +422,9 @@ class _PlanStepDescriber:
             group_columns = [self.text(expression) for expression in query.head if not has_aggregate(expression)]
             by = f" by {', '.join(group_columns)}" if group_columns else ""
             yield StepPlan("rank within the partition" if ranks_rows(query) else f"group{by}", line)
+        inner_steps = tuple(step for column in query.head for step in self._subquery_steps(column, query.body))
+        if KEYS_MARK in self.derivation.head:
+            rule = self.derivation.rule
         target = self.builder.display_name(rule.head)
         action_by_operator = {
             "<=": f"insert {row} into {target}",
@@ -366,7 +434,7 @@ class _PlanStepDescriber:
             "<-": f"delete at the next tick {row} from {target}",
             "<~": f"send {row} on {target}",
         }
-        yield StepPlan(f"violated by {row}" if rule.kind == "invariant" else action_by_operator[rule.operator], line)
+        yield StepPlan(f"violated by {row}" if rule.kind == "invariant" else action_by_operator[rule.operator], line, inner_steps)
 
     def text(self, expression: Expression) -> str:
         """Return an expression as the user wrote it. Generated variables, such as those of lookups, get readable names."""
@@ -378,6 +446,8 @@ class _PlanStepDescriber:
         """Return one node of an expression with readable names. A generated variable is renamed, and a relation's name loses its "!"."""
         if isinstance(node, Page):
             return node.lookup
+        if isinstance(node, Member) and node.collection.endswith(ELEMENTS_SUFFIX):
+            return as_written(node, len(self.builder.schemas[node.collection].key_indexes))
         if isinstance(node, RowVariable | Variable) and node.name in self.display_names:
             node = evolve(node, name=self.display_names[node.name])
         if hasattr(node, "collection") and isinstance(node.collection, str) and node.collection.endswith("!"):
@@ -390,8 +460,24 @@ class _PlanStepDescriber:
             if isinstance(node, Exists):
                 visible = frozenset(_bound_names(enclosing)) - frozenset(_bound_names(node.body))
                 outer_names = frozenset(free_names(node)) & visible
-                steps = plan(node.body, self.builder.internals.layouts, bound=outer_names, around=enclosing)
-                yield from (self.describe(step, (*enclosing, *node.body)) for step in steps)
+                steps = plan(node.body, self.layouts, bound=outer_names, around=enclosing)
+                described = [self.describe(step, (*enclosing, *node.body)) for step in steps]
+                position, scan = resumable_scan(node, steps, self.derivation, self.layouts) or (0, None)
+                if scan is not None and self.layouts.relations[scan.relation].kind is not RelationKind.TRANSIENT:
+                    described[position] = self._resumed_step(described[position], node, scan)
+                yield from described
+
+    def _resumed_step(self, loop: StepPlan, test: Exists, scan: ResumableScan) -> StepPlan:
+        """Add to the first loop of an existence test what it remembers, and a warning if it has to start again for each binding."""
+        if scan.is_lasting:
+            loop = evolve(loop, text=f"{loop.text}, without the rows that failed before")
+        asked = [value for value in scan.question if free_names(value).keys() <= free_names(test).keys()]
+        if not asked:
+            return loop
+        warning = f"no index answers the test, so it may read all these rows for each different {', '.join(map(self.text, asked))}"
+        # An aggregate can't read the recursion that it is part of.
+        is_in_recursion = not {scan.relation, *(name for name, _ in scan.others)}.isdisjoint(self.component.relations)
+        return evolve(loop, warning=warning, cheaper="" if is_in_recursion else cheaper_test(test, self.text))
 
     def _equalities_text(self, scan: Scan, columns: Iterable[int], values: Iterable[Expression]) -> str:
         """Return the values that a lookup requires in `columns`, as in "src = l.dst, dst = row.dst"."""
@@ -470,7 +556,7 @@ def _readable_names(body: Iterable[Clause]) -> dict[str, str]:
             if name.startswith("·") and not name.startswith("·row_"):
                 candidate = name.lstrip("·").rpartition("_")[0]
             if not candidate:
-                candidate = plain_name(clause.collection.removesuffix("!")).replace(".", "_")
+                candidate = base_name(clause.collection).replace(".", "_")
             if not candidate.isidentifier():
                 candidate = "value"
             while candidate in used_names:

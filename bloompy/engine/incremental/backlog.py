@@ -63,7 +63,7 @@ class Backlog:
     def distrust(self, components: Iterable[int]) -> bool:
         """Make the next tick recompute some components. Return False if it would recompute all of them anyway."""
         components = set(components)
-        self._graph.drop_computed_orders(components)
+        self._graph.drop_computed_indexes(components)
         added = components - self.stale_components
         if self.is_first_tick or not added:
             return False

@@ -17,6 +17,7 @@ from bloompy.engine.planning.query_planner import MeasuredSizes
 from bloompy.engine.rows import packed_pages
 from bloompy.engine.rows.relation import Relation
 from bloompy.engine.rows.rule_tally import RuleCounts
+from bloompy.engine.rows.scan_progress import ScanProgress
 from bloompy.engine.rows.tick_agenda import TickAgenda, Update
 from bloompy.engine.rows.tick_types import Environment
 from bloompy.engine.rule_codegen.prepared_program import prepared as prepared_for
@@ -147,8 +148,11 @@ class UpdateGraph:
             if self.relations[name].size >= packed_pages.LEAST:
                 self.relations[name].finish()
 
-    def drop_computed_orders(self, components: Iterable[int]) -> None:
-        """Drop the ordered indexes of some components that sort by a function, because that function may have changed."""
+    def drop_computed_indexes(self, components: Iterable[int]) -> None:
+        """Drop the indexes of some components that hold the results of a function, because that function may have changed."""
+        for relation in self.relations.values():
+            for name in [name for name, index in relation.indexes.items() if isinstance(index, ScanProgress)]:
+                del relation.indexes[name]
         rules = (rule for number in components for rule in self.prepared.lowered.components[number].derivations)
         for order in (order for rule in rules for order in rule.orders if order.scope):
             self.relations[order.collection].indexes.pop(repr(order), None)

@@ -94,6 +94,27 @@ class Test:
 Step: TypeAlias = Drive | ScanAll | Find | Probe | Flatten | Test
 
 
+def clause_of(step: Step) -> Clause:
+    """Return the clause that a step carries out."""
+    if isinstance(step, Flatten):
+        return step.iterate
+    return step.condition if isinstance(step, Test) else step.scan
+
+
+def expressions_of_step(step: Step) -> tuple[Expression, ...]:
+    """Return the expressions that a step evaluates."""
+    match step:
+        case Find(_, key):
+            return key
+        case Probe(_, _, values):
+            return values
+        case Flatten(iterate):
+            return (iterate.source,)
+        case Test(condition):
+            return (condition.test,)
+    return ()
+
+
 class MeasuredSizes:
     """An implementation of `Sizes` that measures the relations of an instance.
 
@@ -159,6 +180,10 @@ class Layouts:
     relations: Mapping[str, DeclaredRelation]
     scope: TypeScope
     sizes: Sizes = field(default=lambda relation, columns: 0.0)
+
+    def is_loop(self, step: Step) -> bool:
+        """Return whether a step reads a relation in which it can find several rows."""
+        return isinstance(step, Probe | ScanAll) and bool(self.relations[step.scan.collection].schema.key_indexes)
 
     def for_inspection(self) -> Layouts:
         """Return a copy of these layouts for inspecting plans, as `explain()` does.

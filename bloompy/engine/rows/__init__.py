@@ -14,6 +14,7 @@ The other modules have special purposes:
 - `deadlines.py` orders rows by deadline, and `sorted_partition.py` orders them by rank.
 - `aggregate_bag.py` and `partial_aggregates.py` hold the state of aggregates.
 - `packed_pages.py` stores rows compactly.
+- `scan_progress.py` and `lazy_rows.py` let an existence test read only a few rows of a long bucket.
 - `rule_tally.py` counts rows, and `selectivity_estimate.py` samples them.
 - `endless_recursion_check.py` detects endless recursion.
 - `stale_views.py` has the error that makes the evaluator recompute all views.

@@ -15,10 +15,11 @@ from __future__ import annotations
 import marshal
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator, MutableMapping, Sequence, ValuesView
-from itertools import chain, groupby
+from itertools import chain, groupby, takewhile
 from operator import itemgetter, ne
 from typing import Any, TypeAlias
 
+from bloompy.engine.rows.lazy_rows import LazyRows
 from bloompy.engine.rows.selectivity_estimate import picked
 from bloompy.engine.rows.sorted_ranges import Side, slices_within
 from bloompy.engine.rows.tick_types import PlainRow
@@ -149,12 +150,19 @@ class PackedPages(MutableMapping[Key, PlainRow]):
         """Return pages with the current rows, which later changes leave alone."""
         return [page if type(page) is bytes else list(page) for page in (*self._pages, self._irregular.values())]
 
-    def beginning(self, prefix: PlainRow) -> list[PlainRow]:
-        """Return the rows that begin with the values in `prefix`. The prefix must not be longer than the key."""
+    def beginning(self, prefix: PlainRow) -> list[PlainRow] | LazyRows:
+        """Return the rows that begin with the values in `prefix`. The prefix must not be longer than the key.
+
+        If there are more rows than fit into a page, the remaining pages are only unpacked once somebody reads that far.
+        """
         matches: list[PlainRow] = []
         length = len(prefix)
+        later: Iterator[PlainRow] | None = None
         try:
             for number in range(bisect_left(self._bounds, prefix), len(self._pages)):
+                if len(matches) > ROWS:
+                    later = self._regular_rows_beginning(prefix, self._bounds[number - 1])
+                    break
                 page = self._pages[number]
                 if type(page) is bytes:
                     # Keep only the first page of a long scan unpacked. Few of the others will be read again.
@@ -171,9 +179,14 @@ class PackedPages(MutableMapping[Key, PlainRow]):
         except TypeError:
             # The prefix cannot be compared with regular keys. Like a dictionary, raise only if it is unhashable.
             hash(prefix)
-        if self._irregular:
-            return matches + [row for row in self._irregular.values() if row[:length] == prefix]
-        return matches
+        if later is None and not self._irregular:
+            return matches
+        irregular = [row for row in self._irregular.values() if row[:length] == prefix]
+        return matches + irregular if later is None else LazyRows(chain(matches, later, irregular), len(matches))
+
+    def _regular_rows_beginning(self, prefix: PlainRow, low: PlainRow) -> Iterator[PlainRow]:
+        """Return an iterator over the regular rows that begin with `prefix`, starting at the key `low`."""
+        return takewhile(lambda row: row[: len(prefix)] == prefix, self._regular_rows(low))
 
     @property
     def is_sorted(self) -> bool:
@@ -212,10 +225,15 @@ class PackedPages(MutableMapping[Key, PlainRow]):
             sample += picked(rows, offsets)
         return sample
 
-    def _regular_rows(self) -> Iterator[PlainRow]:
-        """Yield the rows of all pages, in the order of their keys. Packed pages stay packed."""
-        for page in list(self._pages):
-            yield from marshal.loads(page) if type(page) is bytes else list(page)
+    def _regular_rows(self, low: PlainRow | None = ()) -> Iterator[PlainRow]:
+        """Yield the rows of the pages in the order of their keys, starting at the key `low`. Packed pages stay packed."""
+        # Each page is found by its lower bound, because a rule may insert rows, and so split pages, while it reads.
+        while low is not None:
+            number = bisect_right(self._bounds, low)
+            page = self._peek(number)
+            rows = page[bisect_left(page, low) :]
+            low = self._bounds[number] if number < len(self._bounds) else None
+            yield from rows
 
     # -- writing
 

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from operator import itemgetter
 from typing import Any
 
+from bloompy.engine.rows.lazy_rows import LazyRows
 from bloompy.engine.rows.packed_pages import PackedPages
 from bloompy.engine.rows.selectivity_estimate import positions, rows_per_value
 from bloompy.engine.rows.tick_types import PlainRow
@@ -53,20 +54,31 @@ class PagedIndex:
             return self._rows.beginning(prefix)
         if self._entries is None:
             return self._filtered(prefix)
-        get = self._rows.get
-        key_of = self._key_of_entry
-        return [get(key_of(entry)) for entry in self._entries.beginning(prefix)]
+        entries = self._entries.beginning(prefix)
+        rows = map(self._rows.get, map(self._key_of_entry, entries))
+        return [*rows] if type(entries) is list else LazyRows(rows, len(entries))
 
-    def _filtered(self, values: PlainRow) -> list[PlainRow]:
+    def _filtered(self, values: PlainRow) -> list[PlainRow] | LazyRows:
         """Find the rows with these values through the coarser index."""
         assert self._coarser is not None
-        candidates = self._coarser.get(itemgetter(*map(self._columns.index, self._coarser._columns))(values))
-        values_of = itemgetter(*self._columns)
-        rows = [row for row in candidates if values_of(row) == values]
-        self._rejected += max(0, len(candidates) - len(rows) - _FREE_REJECTIONS)
         if self._rejected > len(self._rows):
             self._entries = self._all_entries()
+        candidates = self._coarser.get(itemgetter(*map(self._columns.index, self._coarser._columns))(values))
+        values_of = itemgetter(*self._columns)
+        if type(candidates) is not list:
+            return LazyRows(self._matching(candidates, values), len(candidates))
+        rows = [row for row in candidates if values_of(row) == values]
+        self._rejected += max(0, len(candidates) - len(rows) - _FREE_REJECTIONS)
         return rows
+
+    def _matching(self, candidates: Iterable[PlainRow], values: PlainRow) -> Iterator[PlainRow]:
+        """Yield the candidates that have these values, and count the others as rejected."""
+        values_of = itemgetter(*self._columns)
+        for row in candidates:
+            if values_of(row) == values:
+                yield row
+            else:
+                self._rejected += 1
 
     def __bool__(self) -> bool:
         # A rule tests the truth value of the index each time it runs. Without this method, Python would call `__len__`, which unpacks

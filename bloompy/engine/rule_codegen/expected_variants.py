@@ -3,7 +3,8 @@
 A rule is normally compiled on first use, which takes about a millisecond for each function. That is too late for a follower: it needs
 more than a hundred new functions at once when its leader dies, and its clients wait meanwhile.
 
-The prediction only affects speed. A function that is missing here is still compiled on first use.
+The prediction only affects speed. A function that is missing here is still compiled on first use. That includes the functions
+that `views/flipped_keys.py` calls, because most rules never have enough rows to need them.
 `tests/paxos/rules/test_failover.py` checks the prediction for the rules of the replicated log.
 """
 

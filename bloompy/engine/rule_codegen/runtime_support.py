@@ -10,6 +10,7 @@ from typing import Any
 from bloompy.engine.rows import deadlines
 from bloompy.engine.rows.deadlines import DueRowsIndex
 from bloompy.engine.rows.relation import Relation
+from bloompy.engine.rows.stale_views import is_engine_bug
 from bloompy.engine.rows.tick_types import PlainRow, Scope
 from bloompy.errors import UnorderableValues
 from bloompy.language.ir.inlined_subqueries import MissingRow
@@ -41,6 +42,13 @@ def find(rows: Mapping[Any, PlainRow], key: Any) -> PlainRow:
     if row is None:
         raise LazyLookupMiss
     return row
+
+
+def failed_answer(error: Exception) -> object:
+    """Return the answer of a keyed test that has raised an error, which differs from every other answer."""
+    if is_engine_bug(error):
+        raise error
+    return object()
 
 
 _SETS = (set, frozenset)

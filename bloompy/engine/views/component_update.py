@@ -147,8 +147,8 @@ class ComponentFixpoint:
             maintainer_class = DerivedTable if relations[0].kind is RelationKind.TABLE else view_class
             self.parts.append(maintainer_class(relations[0], view_rules, touch, conflict))
 
-        # Views that always have only a few rows, and views of top rows, are never filled with numpy.
-        derivations = [runner.derivation for runner in view_rules]
+        # Views that always have only a few rows, views of top rows, and the elements of sets are never filled with numpy.
+        derivations = [runner.derivation for runner in view_rules if not runner.derivation.lists_elements]
         fillable = [rule for rule in derivations if not (rule.small_inputs == () or rule.is_table_size or rule.top_ranks)]
         self.backend_choice = backend.backend_choice(fillable)
         for part in self.parts:

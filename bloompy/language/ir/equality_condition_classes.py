@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator
 
 from bloompy.base.source_span import UNKNOWN, Span
 from bloompy.language.ir.nodes import Clause, Condition, Const, Expression, Field, Parameter, Python, RowVariable, Scan, Variable
-from bloompy.language.ir.walk import free_names
+from bloompy.language.ir.walk import bound_names, free_names
 from bloompy.schema import Schema
 
 
@@ -36,6 +36,15 @@ def column_of(expression: Expression, scan: Scan) -> int | None:
         return expression.index
     if type(expression) is Variable and isinstance(scan.target, tuple) and expression.name in scan.target:
         return scan.target.index(expression.name)
+    return None
+
+
+def compared_column(clause: Clause, scan: Scan) -> tuple[int, Expression] | None:
+    """If a clause is `column == value` for a column of `scan`, return the column's index and the value, which must not use the same row."""
+    for left, right in equalities([clause]):
+        for side, value in ((left, right), (right, left)):
+            if (index := column_of(side, scan)) is not None and bound_names([scan]).isdisjoint(free_names(value)):
+                return index, value
     return None
 
 

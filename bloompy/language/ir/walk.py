@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from operator import itemgetter
 
 from bloompy.language.ir.ast_templates import own_variables
@@ -132,6 +132,11 @@ def target_names(target: Target) -> Iterator[str]:
             yield from target_names(part)
     elif target != "_":
         yield target
+
+
+def bound_names(body: Iterable[Clause]) -> frozenset[str]:
+    """Return the variables that the `for` clauses of a body bind."""
+    return frozenset(name for clause in body if not isinstance(clause, Condition) for name in target_names(clause.target))
 
 
 def free_names(expression: Expression, outer_only: bool = False) -> dict[str, None]:

@@ -115,11 +115,18 @@ _BY_COST = {
         form("unused loop", "for _ in self.b"),
         form("unused loop over a group", "for _ in self.b(g=a.g)"),
         form("unused join", "for b in self.b", "for _ in self.c(k=b.k)"),
-        form("loop that only filters", "for b in self.b(g=a.g)", "if b.k > 1"),
+        form("loop that only filters", "for b in self.b(g=a.g)", "if b.k != 1"),
+        form("all with a default", "if all(self.c.get(b.k, (0, 0)).g >= 0 for b in self.b(g=a.g))"),
+        form("all with a lookup", "if all(self.c[b.k].g >= 0 for b in self.b(g=a.g))"),
     ],
-    "a count that is compared with a constant": [
+    "a value that is compared with a constant": [
         form("threshold", "if len(self.b(g=a.g)) >= 2"),
         form("threshold of a table", "if len(self.b) > 0"),
+        form("threshold of a sum", "if sum(b.k for b in self.b(g=a.g)) > 0"),
+        form("threshold of a max", "if max(b.k for b in self.b(g=a.g)) > 1"),
+    ],
+    "a loop that only filters, by a condition that could raise": [
+        form("loop that only filters and could raise", "for b in self.b(g=a.g)", "if b.k > 1"),
     ],
     "a test without an equality on columns": [
         form("any greater", "if any(b.k > a.k for b in self.b)", covers="any(y.b > x.b for y in self.d)"),
@@ -147,7 +154,7 @@ _BY_COST = {
     "a changing value in a condition": [
         form("compared with max", "if a.k <= max((b.k for b in self.b), default=0)"),
         form("compared with a shared row", "if self.d[a.g].n + a.k > 0", members=_COUNTS),
-        form("compared with sum", "if sum(b.k for b in self.b(g=a.g)) > 0"),
+        form("compared with sum", "if sum(b.k for b in self.b(g=a.g)) > -a.k"),
     ],
     "any other aggregate, or a set": [
         form("min with key", value="min(self.b(g=a.g), key=lambda b: -b.k).k", covers="min(self.d, key=lambda y: y.v)"),

@@ -25,6 +25,8 @@ _NAIVE_SIZES = (SMALL // 2, SMALL)
 _THRESHOLDS = {
     "bloompy.engine.incremental.evaluator.WARM": 1,
     "bloompy.engine.views.aggregation.SMALL": 4,
+    "bloompy.engine.views.flipped_keys.MANY": 4,
+    "bloompy.engine.rule_codegen.resumed_scans.FEW": 4,
     "bloompy.engine.rows.deadlines.SMALL": 4,
     "bloompy.engine.rows.sorted_partition.SIZE": 16,
     # Python sees nothing of the work in numpy, and whether the engine uses it depends on what other tests have imported.

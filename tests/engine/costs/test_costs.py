@@ -6,14 +6,12 @@ To measure all pairs at once, or to see the figures of a form, run `python -m te
 """
 
 import re
-from contextlib import closing
 
 import pytest
 
 from tests.engine.costs.changes import FIRST_CHANGE
 from tests.engine.costs.cost_table import COSTS_OF_PAIRS, code_in, cost_table, is_allowed, needless_allowances, section, tables_in
 from tests.engine.costs.forms import FORMS
-from tests.engine.costs.not_yet import NOT_YET
 from tests.engine.costs.statements import STATEMENTS, VIEW, source_of
 from tests.engine.costs.sweep import measure
 
@@ -75,20 +73,14 @@ def test_the_forms_of_a_row_cost_what_it_says(name):
     forms = [form for form in FORMS.values() if form.cost == name]
     measurements = []
     for form in forms:
-        if form.name not in NOT_YET:
-            own = [measurement for measurement in checked(form, VIEW) if not measurement.change.cost]
-            is_ideal = all(measurement.degree <= measurement.ideal for measurement in own)
-            assert is_ideal == cost_table()[name].is_ideal, f"{form.name!r} costs only its change, so move it to a row that says so"
-            measurements += own
-    if NOT_YET.isdisjoint(form.name for form in forms):
-        assert_is_needed(name, measurements)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("name", sorted(NOT_YET))
-def test_a_form_that_is_not_yet_fixed_still_costs_too_much(name):
-    with closing(measure(FORMS[name], VIEW)) as measurements:
-        assert not all(is_allowed(measurement, cost_table()) for measurement in measurements), f"remove {name!r} from NOT_YET"
+        own = [measurement for measurement in checked(form, VIEW) if not measurement.change.cost]
+        is_ideal = all(measurement.degree <= measurement.ideal for measurement in own)
+        assert is_ideal == cost_table()[name].is_ideal, f"{form.name!r} costs only its change, so move it to a row that says so"
+        measurements += own
+    if needless_allowances(name, measurements, cost_table()):
+        # A view remembers its answer for each value of `a`, and the sweep repeats these values. For a request, every value is new.
+        measurements += [measurement for measurement in checked(forms[0], STATEMENTS["request"]) if not measurement.change.cost]
+    assert_is_needed(name, measurements)
 
 
 @pytest.mark.slow
@@ -113,7 +105,7 @@ def test_the_first_change_costs_what_the_table_says():
 def other_pairs():
     """Return each form with each statement but the view, in an order in which neighbours differ in both."""
     statements = [statement for statement in STATEMENTS.values() if statement is not VIEW]
-    forms = [form for form in FORMS.values() if form.name not in NOT_YET]
+    forms = list(FORMS.values())
     forms = [form for start in range(7) for form in forms[start::7]]
     return [(form, statements[(i + shift) % len(statements)]) for shift in range(len(statements)) for i, form in enumerate(forms)]
 
