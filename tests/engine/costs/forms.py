@@ -211,6 +211,15 @@ _BY_COST = {
             members=filled("scratch('k')", "[(0,), (1,)]", "(b.k for d in self.d for b in self.b(g=d.k))"),
         ),
     ],
+    "the value of a query that compares with a recursive row": [
+        form(
+            "value in a recursion",
+            "if a.k in self.d",
+            members=filled(
+                "scratch('k')", "[(0,), (1,)]", "(min(b.k for b in self.b(g=0) if b.k > d.k) for d in self.d if d.k < 6)"
+            ),
+        ),
+    ],
     "recursion through a lattice": [
         form(
             "recursion with lmin",
