@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, NamedTuple, TypeAlias
 
-from attrs import frozen
+from attrs import field, frozen
 
 from bloompy.runtime.recording.trace_events import shown
 from bloompy.testing.model_checker.description.view import NodeView
@@ -33,6 +33,7 @@ class ExternalInput:
         rows: the rows, which all come in one tick.
         times: how often the input may happen, or None for any number of times.
         when: a function of the node's view that returns whether the input may happen now. With None, the input may always happen.
+        optional: whether random runs must reach the goals without this input, too.
     """
 
     no: int
@@ -42,6 +43,7 @@ class ExternalInput:
     rows: tuple[Any, ...]
     times: int | None
     when: Callable[[NodeView], bool] | None
+    optional: bool = field(default=False, kw_only=True)
 
     def __str__(self) -> str:
         text = f"{self.collection} {', '.join(map(shown, self.rows))}"
