@@ -32,7 +32,6 @@ from bloompy.engine.explain.rule_drivers import OTHER_COUNTS, RuleDriver, base_n
 from bloompy.engine.planning.keyed_tests import Stage, scan_test
 from bloompy.engine.planning.ordered_scans import pages_in
 from bloompy.engine.planning.query_planner import Drive, Find, Flatten, Layouts, Probe, ScanAll, Step, Test, layouts_of, plan
-from bloompy.engine.planning.resumable_scans import ResumableScan, resumable_scan
 from bloompy.engine.planning.rule_lowering import (
     ELEMENTS_SUFFIX,
     KEYS_MARK,
@@ -50,6 +49,7 @@ from bloompy.engine.planning.top_n import TOP_SUFFIX
 from bloompy.engine.planning.unused_loops import plan_of_rule
 from bloompy.engine.rows.relation import Relation, RelationKind
 from bloompy.engine.rows.tick_types import PlainRow
+from bloompy.engine.rule_codegen.resumable_scans import ResumableScan, resumable_scan
 from bloompy.errors import UsageError
 from bloompy.language.analysis.dependencies import ranks_rows
 from bloompy.language.compiler.quoting.one_line_source import rule_source_text

@@ -8,7 +8,7 @@ The code here looks at programs, and at the sizes of tables. It never evaluates 
 - `top_n.py`, `recomputed_views.py`, `equal_subqueries.py`, `set_memberships.py` and `unused_loops.py` are optimisers: each takes a lowered
   program and returns an equivalent one.
 - `subquery_delta_joins.py` and `timeout_conditions.py` let the engine evaluate subqueries and timeouts without reading whole tables.
-  `keyed_tests.py`, `resumable_scans.py` and `join_paths.py` find the shortcuts for subqueries over large tables.
+  `keyed_tests.py` and `join_paths.py` find the shortcuts for subqueries over large tables.
 
 If you add an optimiser, also add a program that benefits from it to `tests/engine/test_worth.py`.
 """

@@ -31,7 +31,7 @@ from bloompy.engine.planning.timeout_conditions import Deadline, deadline_of, of
 from bloompy.engine.planning.type_inference import TypeScope, column_types, equals_itself, infer_type
 from bloompy.engine.rows.relation import Relation, RelationKind
 from bloompy.engine.rows.selectivity_estimate import positions, rows_per_value
-from bloompy.language.ir.equality_condition_classes import column_of
+from bloompy.language.ir.equality_condition_classes import column_of, compared_column
 from bloompy.language.ir.nodes import Clause, Condition, Exists, Expression, Iterate, Lookup, Python, Scan
 from bloompy.language.ir.walk import free_names, target_names, walk
 
@@ -99,6 +99,11 @@ def clause_of(step: Step) -> Clause:
     if isinstance(step, Flatten):
         return step.iterate
     return step.condition if isinstance(step, Test) else step.scan
+
+
+def repeats_probe(step: Step, loop: Probe | ScanAll) -> bool:
+    """Return whether a step only repeats an equality of a probe, in case of NaN. Its result is the same for all rows of a bucket."""
+    return isinstance(loop, Probe) and compared_column(clause_of(step), loop.scan) in [*zip(loop.columns, loop.values, strict=True)]
 
 
 def expressions_of_step(step: Step) -> tuple[Expression, ...]:

@@ -5,7 +5,7 @@ Functions are compiled once per program, and then bound to each instance.
 - `rule_function.py` builds the function of a rule, and shows an example. Begin here. `expressions.py`, `join_loops.py` and `rule_heads.py`
   write its parts, and `function_variants.py` lists the kinds of functions.
 - `single_rule_runner.py` is the interface through which the rest of the engine calls a rule's functions.
-- `resumed_scans.py` is what these functions call for an existence test on many rows.
+- `resumed_scans.py` is what these functions call for an existence test on many rows, and `resumable_scans.py` finds these tests.
 - `tick_function.py` writes the function for a whole tick, with the help of `statement_guards.py`, `selection_dispatch.py` and
   `deferred_updates.py`.
 - `shared_closure_factories.py` and `instance_value_getters.py` bind a compiled function to an instance.

@@ -15,11 +15,11 @@ from typing import Any, TypeAlias
 
 from bloompy.base.user_code.objects import SCALARS
 from bloompy.engine.planning.join_paths import rows_along
-from bloompy.engine.planning.resumable_scans import ResumableScan
 from bloompy.engine.rows.packed_pages import PackedPages
 from bloompy.engine.rows.relation import RelationBefore
 from bloompy.engine.rows.scan_progress import ChangedRows, ScanLog, ScanProgress
 from bloompy.engine.rows.tick_types import PlainRow
+from bloompy.engine.rule_codegen.resumable_scans import ResumableScan
 from bloompy.engine.rule_codegen.shared_closure_factories import InstanceContext
 
 FEW = 32

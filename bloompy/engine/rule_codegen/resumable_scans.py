@@ -7,13 +7,12 @@ from typing import NamedTuple
 
 from bloompy.engine.names.references import named_by_expressions
 from bloompy.engine.planning.join_paths import JoinPath, join_path
-from bloompy.engine.planning.query_planner import Flatten, Layouts, Probe, ScanAll, Step, clause_of, expressions_of_step
+from bloompy.engine.planning.query_planner import Flatten, Layouts, Probe, ScanAll, Step, clause_of, expressions_of_step, repeats_probe
 from bloompy.engine.planning.rule_lowering import LoweredRule
 from bloompy.engine.planning.subquery_delta_joins import SiteFinder
 from bloompy.engine.rows.relation import RelationKind
 from bloompy.language.analysis.dependencies import expressions
 from bloompy.language.compiler.correlated_subquery_variables import outer_uses
-from bloompy.language.ir.equality_condition_classes import compared_column
 from bloompy.language.ir.nodes import Exists, Expression, Global, Method, Parameter, Select, TickValue
 from bloompy.language.ir.rules import Page
 from bloompy.language.ir.walk import bound_names, free_names
@@ -82,8 +81,3 @@ def resumable_scan(test: Exists, steps: Sequence[Step], rule: LoweredRule, layou
     question = tuple(dict.fromkeys(outer_uses(tuple(used), outer_names)))
     name = repr((rule.rule.scope, rule.standing, loop.scan, columns, later, others))
     return position, ResumableScan(name, read[0], columns, test.negated, question, others, rule.standing, constants, is_lasting)
-
-
-def repeats_probe(step: Step, loop: Probe | ScanAll) -> bool:
-    """Return whether a step only repeats an equality of a probe, in case of NaN. Its result is the same for all rows of a bucket."""
-    return isinstance(loop, Probe) and compared_column(clause_of(step), loop.scan) in [*zip(loop.columns, loop.values, strict=True)]
