@@ -9,13 +9,19 @@ from pathlib import Path
 
 from attrs import evolve, frozen
 
+from tests.engine.costs.changes import FIRST_CHANGE
+
 DOCS = Path(__file__).parents[3] / "docs"
 
 _COLUMNS = ["form", "example", "if `a` changes", "if `b` changes", "why"]
 _ALLOWANCE = re.compile(r"the (?P<extent>group|table|result|load)(?P<once>, once(?P<always> in every tick)?)?(?P<target>, also if the target changes)?")
 
 _SCANS_A_SINGLE_ROW = "a single row, read by a recursion or by `<=` into a table"
-COSTS_OF_PAIRS = {("single row", "recursion"): _SCANS_A_SINGLE_ROW, ("single row", "table"): _SCANS_A_SINGLE_ROW}
+_SHOWS_ITS_ROW = "a loop around `assert` or `raise`"
+COSTS_OF_PAIRS = {
+    **{(form, statement): _SCANS_A_SINGLE_ROW for form in ("single row", "unused loop", "unused join") for statement in ("recursion", "table")},
+    **{(form, statement): _SHOWS_ITS_ROW for form in ("unused join", "loop that only filters") for statement in ("assert", "raise")},
+}
 """The rows that apply only to one form in one statement."""
 
 
@@ -105,7 +111,10 @@ def is_allowed(measurement, table):
     """Return whether a measurement is ideal, or else grows no faster than one of its rows of the table allows."""
     cost_of_pair = COSTS_OF_PAIRS.get((measurement.form.name, measurement.statement.name))
     names = (measurement.form.cost, measurement.statement.cost, measurement.change.cost, cost_of_pair)
-    return measurement.degree <= max(measurement.ideal, *(table[name].degree(measurement) for name in names if name))
+    degrees = [table[name].degree(measurement) for name in names if name]
+    if measurement.change.cost == FIRST_CHANGE:  # It may take as long as the load, which is a bulk change of this form.
+        degrees.append(table[measurement.form.cost].degree(evolve(measurement, is_bulk=True)))
+    return measurement.degree <= max(measurement.ideal, *degrees)
 
 
 def needless_allowances(name, measurements, table):

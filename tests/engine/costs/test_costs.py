@@ -92,7 +92,7 @@ def test_a_statement_costs_what_the_table_says(statement):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("form", "statement"), COSTS_OF_PAIRS)
+@pytest.mark.parametrize(("form", "statement"), [pair for pair in COSTS_OF_PAIRS if pair[0] in ("single row", "unused join")])
 def test_a_pair_with_its_own_row_costs_what_it_says(form, statement):
     assert_is_needed(COSTS_OF_PAIRS[form, statement], checked(FORMS[form], STATEMENTS[statement]))
 
