@@ -264,7 +264,7 @@ def test_a_param_cannot_have_the_name_of_what_programs_take():
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=6)
+@pytest.mark.campaign(size=6, regressions=[845743957])
 @pytest.mark.parametrize("write", [random_source, random_views])
 def test_whatever_is_written_is_explained(write, seeds):
     for seed in seeds:

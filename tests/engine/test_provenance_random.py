@@ -99,6 +99,11 @@ def check_evaluates(prover: Prover, one: Derivation) -> None:
     rules = [rule for rule in prover.rules[one.fact.collection] if prover.rule(rule) == one.rule]
     if any(prover.query(rule).grouping for rule in rules):
         facts = prover.replay.at(tick)
+    # No tick stores the values that a recursion asks a subquery for, so we give these to the subquery's original rule.
+    inlined = {taken.head: taken for rule in prover.replay.program.rules for taken in rule.taken}
+    if one.fact.collection in inlined and prover.program.by_name[one.fact.collection].form:
+        rules = [inlined[one.fact.collection]]
+        facts = {name: facts[name] for name in prover.program.by_name} | {rules[0].query.body[0].collection: {0: one.fact.row[:-1]}}
     rows = [
         row for rule in rules for row in NestedLoopQuery(rule, prover.program, prover.replay.environment).rows(facts, prover.batch(tick))
     ]
@@ -129,7 +134,10 @@ def check_lacking(prover: Prover, counts: Counter[str]) -> None:
             assert str(found)
 
 
-@pytest.mark.parametrize("family", [pytest.param(family, marks=pytest.mark.campaign(size=size)) for family, size in SIZES.items()])
+REGRESSIONS = {"views": [852192590], "classes": [448987114]}
+
+
+@pytest.mark.parametrize("family", [pytest.param(family, marks=pytest.mark.campaign(size=size, regressions=REGRESSIONS.get(family, []))) for family, size in SIZES.items()])
 def test_every_row_is_founded_in_its_input(family, seeds):
     counts: Counter[str] = Counter()
     for seed in seeds:
@@ -155,7 +163,10 @@ def all_derivations(source: Source, stream: tuple[Input, ...]) -> dict[Fact, set
     }
 
 
-@pytest.mark.parametrize("family", [pytest.param(family, marks=pytest.mark.campaign(size=size)) for family, size in SIZES.items()])
+REGRESSIONS = {"views": [852192590], "classes": [448987114]}
+
+
+@pytest.mark.parametrize("family", [pytest.param(family, marks=pytest.mark.campaign(size=size, regressions=REGRESSIONS.get(family, []))) for family, size in SIZES.items()])
 def test_the_shortcuts_find_the_same_derivations_as_plain_loops(family, seeds, monkeypatch):
     def derivations_with(few_rows):
         monkeypatch.setattr(backward_query, "FEW_ROWS", few_rows)

@@ -450,6 +450,8 @@ class _PlanStepDescriber:
             return as_written(node, len(self.builder.schemas[node.collection].key_indexes))
         if isinstance(node, RowVariable | Variable) and node.name in self.display_names:
             node = evolve(node, name=self.display_names[node.name])
+        elif isinstance(node, RowVariable | Variable) and node.name.startswith("·"):  # The plan has left out the `for` that binds it.
+            node = evolve(node, name=node.name.lstrip("·").rpartition("_")[0] or "row")
         if hasattr(node, "collection") and isinstance(node.collection, str) and node.collection.endswith("!"):
             node = evolve(node, collection=node.collection[:-1])
         return node
