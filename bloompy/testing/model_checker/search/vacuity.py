@@ -20,9 +20,10 @@ from bloompy.testing.model_checker.checks.unmodeled_features import unmodeled_fe
 from bloompy.testing.model_checker.description.properties import LIVENESS_KINDS, Property, beginning
 from bloompy.testing.model_checker.search.doubtful_proofs import overtaking_weaknesses, stateful_predicate_weaknesses
 from bloompy.testing.model_checker.search.liveness import LivenessVerdict
+from bloompy.testing.model_checker.semantics.clock_durations import durations_beside_clock
 from bloompy.testing.model_checker.semantics.state import State
 from bloompy.testing.model_checker.semantics.state_space import StateSpace
-from bloompy.testing.model_checker.semantics.timing import lifetimes_s, numbers_beside_clock
+from bloompy.testing.model_checker.semantics.timing import lifetimes_s
 
 # -- properties that had nothing to check
 
@@ -181,10 +182,10 @@ def _step_size_weaknesses(space: StateSpace) -> Iterator[tuple[str, str, str]]:
     if timing is None or space.model.step_s is not None:
         return
     skipped = {
-        name if name.startswith("the constant") else f"{name}={seconds:g}"
+        text
         for automaton in space.automata
         if automaton.timers is not None and automaton.timers.reads_clock
-        for name, seconds in numbers_beside_clock(automaton.instance).items()
+        for text, seconds in durations_beside_clock(automaton.instance).items()
         if not timing.divides(seconds)
     }
     if skipped:

@@ -8,7 +8,7 @@ Begin with `state.py`, and then read `state_space.py`.
   `input_limits.py`, `input_conditions.py` and `intakes.py` say what a tick can take, and `stimulus_rows.py` turns that into rows.
   `step_ticks.py` says which ticks form a step, and `one_input_ticks.py` does that for a class whose ticks take one input each.
 - Messages: `message_routing.py` turns rows into messages.
-- Time: `timing.py`, `node_timers.py`, `dense_timers.py` and `message_delays.py`.
+- Time: `timing.py`, `node_timers.py`, `dense_timers.py` and `message_delays.py`. `clock_durations.py` finds the durations in rules.
 - Timeouts without time: `row_timeouts.py` and `aged_times.py`.
 - Clients: `client_operations.py` and `event_positions.py`.
 - What a model leaves out of real runs: `assumptions.py`.

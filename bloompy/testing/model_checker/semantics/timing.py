@@ -16,8 +16,7 @@ from bloompy.engine.soft_row_expiry import lifetime_of
 from bloompy.errors import UsageError
 from bloompy.language.analysis.dependencies import expressions
 from bloompy.language.analysis.transient_collections import reads
-from bloompy.language.ir.nodes import Const, Exists, Field, Get, Lookup, Member, Parameter, Program, RowVariable, Scan, TickValue
-from bloompy.language.ir.walk import walk
+from bloompy.language.ir.nodes import Exists, Field, Get, Lookup, Member, Program, RowVariable, Scan
 from bloompy.program import machine_of
 from bloompy.testing.model_checker.description.model import ModelDescription
 
@@ -128,22 +127,6 @@ def lifetimes_s(machine: Machine) -> dict[str, float]:
     parameters = machine.environment.parameters
     lifetimes = {table.name: lifetime_of(table, parameters) for table in machine.program.collections if table.ttl_s is not None}
     return {name: seconds for name, seconds in lifetimes.items() if seconds < math.inf}
-
-
-def numbers_beside_clock(machine: Machine) -> dict[str, float]:
-    """Return the positive numbers that a node's rules may compare with its clock, each under a name for messages.
-
-    These are the params whose names end in `_s`, and the params and constants in any expression that also reads `self.now`.
-    """
-    parameters = machine.environment.parameters
-    values = {name: value for name, value in parameters.items() if name.endswith("_s")}
-    for rule in machine.program.rules:
-        for expression in expressions(rule.query):
-            leaves = list(walk(expression))
-            if any(isinstance(leaf, TickValue) and leaf.name == "now" for leaf in leaves):
-                values |= {leaf.name: parameters.get(leaf.name) for leaf in leaves if isinstance(leaf, Parameter)}
-                values |= {f"the constant {leaf.value!r:.20} in {rule.label}": leaf.value for leaf in leaves if isinstance(leaf, Const)}
-    return {name: value for name, value in values.items() if type(value) in (int, float) and 0 < value < math.inf}
 
 
 def reads_clock(machine: Machine) -> bool:
