@@ -115,7 +115,7 @@ def test_the_clauses_of_paxos_are_quoted():
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=20)
+@pytest.mark.campaign(size=20, regressions=[810452077])
 def test_the_clauses_of_random_methods_are_quoted(seeds):
     for seed in seeds:
         assert not mistakes(judged_random_program(seed)), seed

@@ -171,9 +171,11 @@ def written_name(collection: Collection) -> str:
         assignments = (node for node in _nodes_around(span) if isinstance(node, ast.Assign)) if name.startswith("some_") else ()
         return next((_text(node.targets[0], span) for node in assignments if node.lineno <= span.line <= (node.end_lineno or 0)), name)
     source = _expression_at(span)
-    if source is None:
+    # The search loop of an inlined helper is a statement, for which the compiler has written an expression of its own.
+    text = _text(source, span) if source else _condition_text(span, is_negated=False)
+    if not text:
         return name
-    return {ASKED: "the input of ", ROWS: "the rows for ", GROUPS: "the group of "}.get(collection.form, "") + _text(source, span)
+    return {ASKED: "the input of ", ROWS: "the rows for ", GROUPS: "the group of "}.get(collection.form, "") + text
 
 
 def selected_column(scan: Clause, clause: Clause) -> tuple[int, Expression] | None:
