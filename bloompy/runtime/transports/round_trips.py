@@ -11,7 +11,7 @@ from bloompy.errors import UsageError, WireError
 from bloompy.runtime.transports.frame_codec import reordered_body
 from bloompy.runtime.transports.row_codec import RowCodec
 from bloompy.runtime.transports.value_codec import is_plain
-from bloompy.runtime.transports.value_forms import exact_form_of
+from bloompy.runtime.transports.value_forms import form_of
 from bloompy.schema import PlainRow, Schema
 from bloompy.schema.column_matching import column_order, marked_names
 
@@ -42,7 +42,7 @@ class RoundTrip:
         """
         if self._keeps_plain_rows and is_plain(row):
             return row
-        key = row, exact_form_of(row)
+        key = row, form_of(row)
         if key not in self._results:
             self._results[key] = self._decoded(row)
         return self._results[key]

@@ -108,14 +108,11 @@ class ClusterInvariantChecker(ClusterProgram):
     def _evaluate(self, local_numbers: Sequence[int], now: float) -> str | None:
         """Load the rows of a state into the invariant program, and run a tick. Return the text of the violation, or None."""
         new_rows = {name: self._cluster_rows(name, local_numbers) for name in self._watched}
-        forms = self._forms.of(new_rows, new_rows.values())
-        if forms != self._loaded_forms:
-            for name, rows in (*self._loaded_rows.items(), *new_rows.items()):
-                self._forms.note(name, rows)
-            if self._forms.is_mixed():
-                self._machine.forget()
-                self._loaded_rows = dict.fromkeys(self._watched, frozenset())
-                self._loaded_forms = NO_FORMS
+        forms = self._forms.of(self._watched, new_rows.values())
+        if forms != self._loaded_forms and self._forms.is_mixed():
+            self._machine.forget()
+            self._loaded_rows = dict.fromkeys(self._watched, frozenset())
+            self._loaded_forms = NO_FORMS
         for name, rows in new_rows.items():
             old_rows = self._loaded_rows[name]
             self._machine.stage(name, "delete", tuple(sorted(old_rows - rows, key=shown)))

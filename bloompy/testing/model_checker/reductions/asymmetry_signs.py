@@ -21,6 +21,7 @@ from bloompy.language.compiler.helper_methods import functions_of
 from bloompy.language.ir.nodes import Const, Rule
 from bloompy.program import Bloom
 from bloompy.program.class_body import members_of
+from bloompy.runtime.transports.value_forms import form_of
 from bloompy.testing.model_checker.description.stimuli import ExternalInput
 from bloompy.testing.model_checker.reductions.node_permutations import NodePermutation
 from bloompy.testing.model_checker.semantics.node_automaton import NodeAutomaton
@@ -44,6 +45,10 @@ def sign_in_nodes(space: StateSpace, renamings: Sequence[NodePermutation]) -> st
                 match stimulus, mirrored:
                     case ExternalInput(rows=rows), ExternalInput(rows=other_rows) if not renaming.turns_into(rows, other_rows):
                         return f"the input {stimulus} of {automaton.address} names one of them"
+                    case ExternalInput(rows=rows), ExternalInput(rows=other_rows) if not renaming.turns_into(
+                        form_of(rows), form_of(other_rows)
+                    ):
+                        return f"{automaton.address} has the input {stimulus}, and {other.address} has the input {mirrored}"
         for rule in automaton.program.rules:
             if _changes(_values_in(rule, automaton), renamings):
                 return f"the rule {rule.place} names one of them"

@@ -13,6 +13,7 @@ from typing import Any
 from bloompy.base.memo_dict import Memo
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.runtime.recording.trace_events import shown
+from bloompy.runtime.transports.value_forms import form_of
 from bloompy.testing.model_checker.description.stimuli import Stimuli
 from bloompy.testing.model_checker.reductions.node_permutations import NodePermutation
 from bloompy.testing.model_checker.reductions.state_facts import SCALAR_TYPES, searchable_text
@@ -41,18 +42,25 @@ class _Outlines:
         self._space = space
         self._new_addresses = new_addresses
         self._longest_first = sorted(new_addresses, key=len, reverse=True)
-        self._rows: Memo[PlainRow, Hashable] = Memo(lambda row: tuple(map(self._of_value, row)))
-        self._collections: Memo[frozenset[PlainRow], Hashable] = Memo(lambda rows: frozenset(map(self._rows.__getitem__, rows)))
+        # Each key has the rows, and then their forms.
+        self._rows: Memo[tuple[PlainRow, Hashable], Hashable] = Memo(lambda key: tuple(map(self._of_value, key[0])))
+        self._collections: Memo[tuple[frozenset[PlainRow], Hashable], Hashable] = Memo(lambda key: self._of_rows(*key))
+        self.of_message = Memo(self._of_message).__getitem__
 
     def of_local(self, automaton: NodeAutomaton, local: LocalState) -> Hashable:
         """Return the outline of a local state."""
         inputs = automaton.enabled_inputs(local) if local.up else None
-        return local.busy, inputs, frozenset([(name, self._collections[rows]) for name, rows in local.rows.items()])
+        # Each node numbers the forms of its own rows.
+        forms = {name: (automaton.number, numbers) for name, numbers in local.program_state.forms.items()}
+        return local.busy, inputs, frozenset([(name, self._collections[rows, forms.get(name)]) for name, rows in local.rows.items()])
 
-    def of_message(self, no: int) -> Hashable:
+    def _of_rows(self, rows: frozenset[PlainRow], forms: Hashable) -> Hashable:
+        return frozenset([self._rows[row, forms and form_of(tuple(row))] for row in rows])
+
+    def _of_message(self, no: int) -> Hashable:
         """Return the outline of a message."""
         message = self._space.messages[no]
-        return self._of_value(self._space.address_of(message.node)), message.channel, self._rows[message.row]
+        return self._of_value(self._space.address_of(message.node)), message.channel, self._rows[message.row, form_of(message.row)]
 
     def of_tick(self, automaton: NodeAutomaton, tick: TickTransition) -> Hashable:
         """Return the outline of a tick's result."""
@@ -69,7 +77,7 @@ class _Outlines:
         if isinstance(value, tuple | frozenset):
             return frozenset(map(self._of_value, value))
         if isinstance(value, SCALAR_TYPES) or not any(address in searchable_text(value) for address in self._new_addresses):
-            return value
+            return value, form_of(value)
         return type(value)
 
 

@@ -36,6 +36,7 @@ class OrderEvidence:
         self._sent = [self._messages_of(automaton) for automaton in space.automata]
         self._failing_nodes = {automaton.number for automaton in space.automata if self._has_dropped_error(automaton)}
         self._ordered_nodes = {node for node, _ in effects if self._orders_all_arrivals(space.automata[node])}
+        self._mixed = {node: self._mixed_collections(space.automata[node]) for node in {node for node, _ in effects}}
         self._absorbed = self._absorbed_channels()
 
     def ordered_sources(self) -> frozenset[Source]:
@@ -63,11 +64,21 @@ class OrderEvidence:
         effects = (effect for (node, _), effect in self._effects.items() if node == automaton.number)
         return any(effect.affects & automaton.read_by_conditions for effect in effects)
 
+    def _mixed_collections(self, automaton: NodeAutomaton) -> set[str]:
+        """Return the collections of a node that can get equal values of different forms, such as 2 and 2.0."""
+        tables = {collection.name for collection in automaton.program.collections if collection.kind == "table"}
+        names = {name for (node, name), effect in self._effects.items() if node == automaton.number and effect.affects & tables}
+        messages = [message.no for message in self._space.messages if message.node == automaton.number and message.channel in names]
+        inputs = [stimulus.no for stimulus in automaton.inputs if stimulus.collection in names]
+        return automaton.mixed_collections(messages + inputs) if names else set()
+
     def _matters_at_node(self, source: Source) -> bool:
         node, name = source
         effect = self._effects[source]
         # If two rows cause an error only together, the node keeps the first and drops the second.
         if node in self._ordered_nodes or (effect.may_raise and node in self._failing_nodes):
+            return True
+        if effect.affects & self._mixed[node]:  # Of two equal rows, the first stays.
             return True
         # `content()` and `==` of views read more than `reads=` names.
         return any((node, affected) in self._reads.collections for affected in effect.affects) or bool(

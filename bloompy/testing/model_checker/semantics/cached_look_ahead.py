@@ -58,8 +58,6 @@ class CachedNextStateCheck(NextStateCheck):
         clock = (batch.step, batch.now, batch.rand, pause_s) if self._guarded.reads_clock else None
         trial: tuple[Any, ...] = names, rows, most_ticks, clock, *cache.forms.of(names, rows).items()
         if trial not in cache.passed:
-            for name, table_rows in zip(names, rows, strict=True):
-                cache.forms.note(name, table_rows)
             self._scout = cache.scout
             if cache.forms.is_mixed():
                 self.forget()

@@ -13,9 +13,10 @@ timers of the node count from -1 downwards. So stimulus -1 is `inputs[0]`, stimu
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from bloompy.base.human_readable_text import start_model_clock
+from bloompy.base.memo_dict import Memo
 from bloompy.engine.machine import Machine
 from bloompy.engine.one_input_machine import OneInputMachine
 from bloompy.engine.rows.tick_types import TickBatch
@@ -147,6 +148,8 @@ class NodeAutomaton:
             was_atomic=ATOMIC in model.relaxed,
         )
         self._rows = StimulusRows(self._parts, address_book, network)
+        self._have_mixed_forms = Memo(self._rows.have_mixed_forms)
+        self._tried_alone: set[int] = set()
         self.own_requests = frozenset(operation.no for operation in operations if not self._rows.is_remote_request(operation))
         self.blocking_requests = frozenset(
             (operation.collection, operation.rows[0])
@@ -277,13 +280,13 @@ class NodeAutomaton:
         """Return whether another order of a tick's stimuli could have another result.
 
         That is so if the node has split the tick, or if several inputs change the same table, which happens in the order of the calls.
-        It is always so if each of them gets a tick of its own.
+        It is also so if they bring equal values of different forms, and always if each of them gets a tick of its own.
         """
         if len(outcome.stimuli) < 2:
             return False
         names = [self._messages[no].channel if no >= 0 else self.inputs[-1 - no].collection for no in outcome.stimuli]
         shared = {name for name in names if names.count(name) > 1}
-        if not self._keeps_row_order:
+        if shared and not self._keeps_row_order and not self._have_mixed_forms[outcome.stimuli]:
             shared = {name for name in shared if name in self.staged and self.program.by_name[name].kind == "table"}
         return bool(shared or outcome.split_choices or self.takes_one_input)
 
@@ -323,6 +326,20 @@ class NodeAutomaton:
             if first_visits.get(local.no) == origin.no:
                 return True
         return False
+
+    def mixed_collections(self, stimulus_numbers: Iterable[int]) -> set[str]:
+        """Return the collections that get equal values of different forms, in the states so far or from these messages and inputs.
+
+        A table keeps the first of two equal rows, so the states of one order may never show the second. That is why each stimulus
+        is also tried alone, right after the node's start.
+        """
+        for no in sorted(set(stimulus_numbers) - self._tried_alone):
+            for start in self.local_states[self.unstarted].transitions.get((), ()):
+                self._tried_alone.add(no)
+                started = self.local_states[start.local]
+                if started.up and (no,) not in started.transitions:
+                    self._evaluator.try_out(started, (no,))
+        return self.program_states.mixed_collections()
 
     def would_react(self, local: LocalState, timer: str, count: int) -> bool:
         """Return whether the node would send or change something if the periodic `timer` fired now, with the number `count`."""

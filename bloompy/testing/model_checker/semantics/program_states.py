@@ -75,7 +75,7 @@ class ProgramState:
         pending: those pending changes that can affect the next tick.
         has_pending: whether the pending changes need a further tick.
         filled_scratches: the scratches that an input has filled so far. Only scratches that rules also fill are tracked.
-        table_forms, forms: the forms of `tables`, and those of `rows`.
+        table_forms, forms: the forms of `tables`, and those of `rows` and of the temporaries.
         step: the number of ticks so far, or 0 if no rule reads `self.step`.
     """
 
@@ -159,6 +159,9 @@ class ProgramStates:
             if collection.kind != "temporary" and (collection.name not in transient_names or collection.name in observe)
         ]
         self._views = [name for name in self.visible if name not in self._tables]
+        # Nothing outside the rules reads a temporary, but a moved machine could keep one of its values in another form.
+        temporaries = [collection.name for collection in collections if collection.kind == "temporary"]
+        self._derived = self._views + [name for name in temporaries if name not in transient_names]
         self._observed = [name for name in self.visible if name in observe]
         self.has_extra_state = self._reads_step or bool(self._mixed_scratches) or bool(self._observed) or keeps_row_order
         # An evaluator compiles the program again when an input first fills a mixed scratch, and moving cannot undo that.
@@ -178,7 +181,7 @@ class ProgramStates:
         tables = tuple(rows.values())
         if self._keeps_row_order:
             durable = {name: self._in_store_order(name, table_rows) for name, table_rows in durable.items()}
-        forms = self._forms.of(rows, tables)
+        forms = self._forms.of([*rows], tables)
         state = ProgramState(tables, "down", rows, durable, table_forms=forms, forms=forms)
         return self._states.setdefault((tables, "down", variant, *forms.items()), state)
 
@@ -189,6 +192,10 @@ class ProgramStates:
             objects = {id(row): row for state in self._states.values() for row in state.durable.get(name, ())}
             rows_by_table[name] = list({(row, form_of(row)): row for row in objects.values()}.values())
         return rows_by_table
+
+    def mixed_collections(self) -> set[str]:
+        """Return the collections that have had equal values of different forms in one column, in any states so far."""
+        return self._forms.mixed_collections()
 
     def _in_store_order(self, table: str, rows: Sequence[PlainRow]) -> tuple[PlainRow, ...]:
         """Return the rows of a durable table in the order in which a store loads them: by their encoded keys."""
@@ -220,14 +227,16 @@ class ProgramStates:
         if self._keeps_row_order:
             row_order = tuple([tuple(evaluator.read(name).values()) for name in self.visible])
             beside_tables += row_order, tuple([(name, tuple(changes)) for name, changes in changes_by_name.items()]), inbox
-        if (pending or observed) and (form := form_of((pending, observed))):
+        if pending and (form := form_of(pending)):
+            beside_tables += (form,)
+        if observed and (form := form_of(observed)):
             beside_tables += (form,)
         state = self._states.get((tables, beside_tables, variant, *table_forms.items()))
         if state is None:
             tables = self._shared_tables(tables, table_forms, before)
             views = {name: frozenset(evaluator.read(name).values()) for name in self._views}
             rows = dict(zip(self._tables, tables, strict=True)) | views
-            view_forms = self._forms.of(views, views.values()) if views else NO_FORMS
+            view_forms = self._derived_forms(evaluator) if self._derived else NO_FORMS
             forms = {**table_forms, **view_forms} if view_forms else table_forms
             durable = {name: _rows_on_disk(evaluator.read(name), changes_by_name.get(name, {})) for name in self._durable_tables}
             origin = StateOrigin(before, tuple(batches))
@@ -256,8 +265,10 @@ class ProgramStates:
                 shared.append(old)
             else:
                 shared.append(new)
-                self._forms.note(name, new)
         return tuple(shared)
+
+    def _derived_forms(self, evaluator: LookaheadEvaluator) -> Forms:
+        return self._forms.of(self._derived, [rows.values() for rows in map(evaluator.read, self._derived)])
 
     def _read_tables(self, evaluator: LookaheadEvaluator) -> tuple[frozenset[PlainRow], ...]:
         return _row_sets(map(evaluator.read, self._tables))
@@ -296,8 +307,10 @@ class ProgramStates:
 
     def take_back_stray(self, machine: Machine) -> None:
         """Keep a machine for moving it later. It is in a state that the model does not have."""
-        tables = self._read_tables(cast(LookaheadEvaluator, machine.evaluator))
-        self.take_back(machine, ProgramState(tables, "stray", {}, {}, table_forms=self._forms.of(self._tables, tables)))
+        evaluator = cast(LookaheadEvaluator, machine.evaluator)
+        tables = self._read_tables(evaluator)
+        forms = {**self._forms.of(self._tables, tables), **self._derived_forms(evaluator)}
+        self.take_back(machine, ProgramState(tables, "stray", {}, {}, forms=forms))
 
     def new_machine(self, state: ProgramState) -> Machine:
         """Return a new machine that has the durable tables of a state, and has not ticked yet."""
@@ -333,7 +346,7 @@ class ProgramStates:
         if not isinstance(evaluator, IncrementalEvaluator):  # The reference evaluator cannot resume.
             self._can_move = False
             return None
-        begins_anew = current.table_forms != wanted.table_forms and self._forms.is_mixed()
+        begins_anew = current.forms != wanted.forms and self._forms.is_mixed()
         if begins_anew:
             if not evaluator.reset():
                 return None

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Hashable
+
+from bloompy.base.memo_dict import Memo
 from bloompy.engine.rows.tick_types import PlainRow, TickBatch
+from bloompy.runtime.transports.value_forms import form_of
 from bloompy.testing.model_checker.description.message_numbering import Undeliverable
 from bloompy.testing.model_checker.description.network_models import NetworkModel
 from bloompy.testing.model_checker.description.stimuli import ClientOperation, ExternalInput, Stimuli, TimerFiring
@@ -22,6 +26,7 @@ class StimulusRows:
         self._messages = address_book.messages
         self._network = network
         self._batches_by_stimuli: dict[Stimuli, TickBatch] = {}
+        self._forms_by_stimulus: Memo[int, dict[Hashable, Hashable]] = Memo(self._forms_of_values)
 
     def batch(self, local: LocalState, stimuli: Stimuli, step: int, draw: float, time: NodeTime) -> TickBatch:
         """Return the input of a tick: the rows of the stimuli, of the node's inbox, and of the due timers.
@@ -63,7 +68,7 @@ class StimulusRows:
             if no >= 0:
                 event = self._messages[no].channel, self._messages[no].row
                 # A "set" network offers each message forever, so its copies could fill the queue without end.
-                if not (self._network.keeps_delivered and event in queue):
+                if not (self._network.keeps_delivered and event in queue and _has_same_form(event, queue)):
                     queue.append(event)
             elif isinstance(external := self._node.inputs[-1 - no], ExternalInput):
                 queue += self.events_of(external)
@@ -72,6 +77,25 @@ class StimulusRows:
     def events_of(self, external: ExternalInput) -> list[Event]:
         """Return the rows that an input brings to the node itself."""
         return [] if self.is_remote_request(external) else events_of(external, self._node.instance)
+
+    def have_mixed_forms(self, stimuli: Stimuli) -> bool:
+        """Return whether two stimuli bring equal values of different forms to one column. A tick then keeps the one that comes first."""
+        earlier: dict[Hashable, Hashable] = {}
+        for no in stimuli:
+            forms = self._forms_by_stimulus[no]
+            if earlier | forms != forms | earlier:
+                return True
+            earlier |= forms
+        return False
+
+    def _forms_of_values(self, no: int) -> dict[Hashable, Hashable]:
+        """Return the form of each value that a stimulus brings, by its collection, its column and the value."""
+        events: list[Event] = []
+        if no >= 0:
+            events = [(self._messages[no].channel, self._messages[no].row)]
+        elif isinstance(external := self._node.inputs[-1 - no], ExternalInput):
+            events = self.events_of(external)
+        return {(name, column, value): form_of(value) for name, row in events for column, value in enumerate(row)}
 
     def is_remote_request(self, stimulus: ExternalInput) -> bool:
         """Return whether an input is a client's request to another node. It goes into the network, and not into the client's tick."""
@@ -94,3 +118,8 @@ class StimulusRows:
                 requests = {operation.collection: operation.rows} if self.is_remote_request(operation) else {}
                 return progress._replace(is_waiting=True), self._node.router.sent_to_others(requests)
         return progress, []
+
+
+def _has_same_form(event: Event, queue: list[Event]) -> bool:
+    """Return whether a queue has an event that is equal to this one, and also has its form."""
+    return form_of(event) in [form_of(queued) for queued in queue if queued == event]
