@@ -1,9 +1,14 @@
 """Retries with exponential back-off and jitter."""
 
+from collections.abc import Mapping
+from typing import Any
 from zlib import crc32
 
 from bloompy import Bloom, interface, param, periodic, row, rule, scratch, table
 from bloompy.values.stable_order import stable_text
+
+_SUMMED_GAPS = 1_000
+"""When `Retry` adds up its gaps, it takes all that come after this many to be equal."""
 
 
 def backoff_s(attempt: int, first_s: float, factor: float, most_s: float) -> float:
@@ -112,6 +117,17 @@ class Retry(Bloom):
     def gap_s(self, number: int, draw: float, key: object) -> float:
         """Return the seconds between attempt `number` and the next, with jitter. `draw` is the random number of the tick."""
         return backoff_s(number, self.first_s, self.factor, self.most_s) * (1.0 - self.jitter * spread(draw, key))
+
+    @classmethod
+    def __total_wait_s__(cls, params: Mapping[str, Any]) -> float | None:
+        """Tell a test after how many seconds a key gives up at the latest. Return 0 for never, and None if a subclass has other gaps."""
+        if cls.gap_s is not Retry.gap_s:
+            return None
+        attempts: int = params["attempts"]
+        numbers = range(1, int(min(attempts, _SUMMED_GAPS)) + 1)
+        gaps_s = [backoff_s(number, params["first_s"], params["factor"], params["most_s"]) for number in numbers]
+        gaps_s = [max(gap_s, params["resolution_s"]) for gap_s in gaps_s]
+        return sum(gaps_s) + (attempts - len(gaps_s)) * gaps_s[-1] if gaps_s else 0.0
 
     @rule
     def tries(self) -> None:

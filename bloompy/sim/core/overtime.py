@@ -43,6 +43,9 @@ class Overtime:
         length_from: what sets the length of the run: the test's own calls, the `for_s` of a model, or the default for models.
         has_clients: whether a coroutine or a call has begun. Their timeouts were chosen for the usual faults.
         room_s: the longest overtime that the test's `must` has allowed. It is 0 before that call, and if it allowed none.
+        is_allowed: whether the run belongs to a campaign whose faults may outlast timeouts. Such a test can't rely on their usual end.
+        is_first_run: whether this is the run without faults with which a campaign begins.
+        is_lingering: whether that run has reached its goals, and only goes on so that a long timeout can end.
         has_left_test: whether the rest of the test was left out. This happens only in `OvertimeOfOldToken`.
     """
 
@@ -53,6 +56,9 @@ class Overtime:
         self.length_from: Literal["test", "for_s", "default"] = "test"
         self.has_clients = False
         self.room_s = 0.0
+        self.is_allowed = False
+        self.is_first_run = False
+        self.is_lingering = False
         self.has_left_test = False
         for decision in (*decisions.given("overtime"), *decisions.given("must_overtime")):
             self.seconds = decision.value

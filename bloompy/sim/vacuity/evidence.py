@@ -7,6 +7,7 @@ without an answer. So a check only records how many things it applied to, with `
 It adds up these counts in a `Ledger`, inside a `with gathering()` block. It fails if a check never applied to anything in any run.
 
 The ledger also collects *doubts*: signs that a test is weaker than its author thinks. Each doubt gives one warning for the whole search.
+Finally, it collects what the runs have left unchecked, which the verdict line names without any warning.
 """
 
 from __future__ import annotations
@@ -57,10 +58,14 @@ class Ledger:
     Attributes:
         tallies: how many things each check applied to, by the name of the check.
         doubts: the message of each warning about the test, with its hint.
+        gaps: the checks that some run has left out, by a phrase that says when. The inner dicts serve as ordered sets.
+        cases: for each case that the test could cover, whether any run has covered it.
     """
 
     tallies: dict[str, Tally] = field(factory=dict)
     doubts: dict[str, str] = field(factory=dict)
+    gaps: dict[str, dict[str, None]] = field(factory=dict)
+    cases: dict[str, bool] = field(factory=dict)
 
     def add(self, name: str, tally: Tally) -> None:
         """Add a tally to the total of a check.
@@ -77,6 +82,16 @@ class Ledger:
         for name, tally in other.tallies.items():
             self.add(name, tally)
         self.doubts |= other.doubts
+        for circumstance, checks in other.gaps.items():
+            self.gaps.setdefault(circumstance, {}).update(checks)
+        for case, is_covered in other.cases.items():
+            self.cases[case] = is_covered or self.cases.get(case, False)
+
+    def unchecked(self) -> list[str]:
+        """Return a phrase for each gap, for each case that no run has covered, and for each check that applied to nothing."""
+        gaps = [f"{' and '.join(checks)} {circumstance}" for circumstance, checks in self.gaps.items()]
+        cases = [case for case, is_covered in self.cases.items() if not is_covered]
+        return list(dict.fromkeys([*gaps, *cases, *(name for name, tally in self.tallies.items() if not tally.applied)]))
 
     def raise_if_vacuous(self, runs: int) -> None:
         """Fail if a check applied to nothing. For a check with `only_warn`, give a warning instead.
@@ -154,6 +169,18 @@ def note_doubt(message: str, *, hint: str) -> None:
         warn_doubtful(message, hint=hint)
     else:
         ledger.doubts.setdefault(message, hint)
+
+
+def note_gap(check: str, circumstance: str) -> None:
+    """Record that this run has left out a check, such as "'freed'", in a circumstance such as "if an input never comes"."""
+    if (ledger := _LEDGER.get()) is not None:
+        ledger.gaps.setdefault(circumstance, {})[check] = None
+
+
+def note_case(case: str, *, is_covered: bool) -> None:
+    """Record whether this run has covered a case, such as "b staying down". The verdict line names it unless some run has."""
+    if (ledger := _LEDGER.get()) is not None:
+        ledger.cases[case] = is_covered or ledger.cases.get(case, False)
 
 
 def is_example_of_hypothesis() -> bool:

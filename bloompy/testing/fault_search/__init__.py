@@ -5,7 +5,7 @@ pytest plugin build on it; see `docs/pytest.md`.
 
 Where to begin:
 
-- `campaign.py` runs a test with many seeds, until a run fails.
+- `campaign.py` runs a test with many seeds, until a run fails. `campaign_verdict.py` finds what it has not checked if none does.
 - `nemesis/` chooses when and where the faults of a run strike.
 - `parallel/` spreads the runs of a long campaign over all cores.
 - `running.py` makes a single run, or repeats a run from its replay token. `server_rules.py` notices an outdated token.

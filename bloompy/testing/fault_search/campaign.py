@@ -36,10 +36,12 @@ from bloompy.errors import IncompleteExploration, InjectedNothing, NeverReached,
 from bloompy.errors.cell_tracebacks import show_below
 from bloompy.sim.argument_checks import check_count
 from bloompy.sim.evaluator_pool import EvaluatorPool
-from bloompy.sim.faults import Faults
+from bloompy.sim.faults import NO_FAULTS, Faults
 from bloompy.sim.vacuity.discarded_verdicts import warn_if_discarded
 from bloompy.sim.vacuity.evidence import Ledger
+from bloompy.sim.vacuity.verdict_line import Verdict
 from bloompy.sim.vacuity.weak_tests import is_decorator_running, warn_doubtful
+from bloompy.testing.fault_search.campaign_verdict import unchecked_faults, unchecked_rules, unchecked_timeouts
 from bloompy.testing.fault_search.continuation import Continuation
 from bloompy.testing.fault_search.coverage_summary import coverage_sentence
 from bloompy.testing.fault_search.gc_tuning import with_batched_gc
@@ -77,7 +79,7 @@ def _reject_record(record: logging.LogRecord) -> bool:
 
 @define(kw_only=True, eq=False)
 class Campaign:
-    """The result of `campaign`.
+    """The result of `campaign`. If no run has failed, printing it begins with the verdict line, which names what was not checked.
 
     Attributes:
         runs: how many runs the campaign made, up to the first failure. Runs for shrinking do not count.
@@ -118,6 +120,8 @@ class Campaign:
     situations: int = 0
     late_situations: int = 0
     remarks: tuple[str, ...] = ()
+    _mix: Faults = field(default=NO_FAULTS, repr=False)
+    _has_ended: bool = field(default=False, init=False, repr=False)
 
     @property
     def never_reached(self) -> tuple[str, ...]:
@@ -171,8 +175,27 @@ class Campaign:
             warn_doubtful("the result of a campaign is true, although it was interrupted", hint="call its check()")
         return True
 
+    def _verdict(self) -> Verdict:
+        """Return the verdict line of a campaign without a failure."""
+        claim = f"sampled {self._runs_of_planned()} before the time limit" if self.out_of_time else f"sampled {counted(self.runs, 'run')}"
+        return Verdict(claim).without(
+            *unchecked_faults(self.survey, self.counts, self._mix),
+            *unchecked_timeouts(self.survey, self.counts),
+            *(f"sometimes({name!r})" for name in self.never_reached),
+            *self.evidence.unchecked(),
+            *unchecked_rules(self.survey),
+        )
+
+    @property
+    def _has_verdict(self) -> bool:
+        return self._has_ended and self.runs > 0 and self.failure is None and not self.interrupted
+
     @fitted_to_stdout
     def __str__(self) -> str:
+        return f"{self._verdict()}\n{self._figures()}" if self._has_verdict else self._figures()
+
+    def _figures(self) -> str:
+        """Return one line with the numbers of runs, frames and faults, and with how the campaign has ended."""
         runs_text = self._runs_of_planned() if self.runs < self.planned and self.failure is None else counted(self.runs, "run")
         parts = [f"{runs_text} in {self.seconds:.3g} s, {counted(self.frames, 'frame')}"]
         parts.append(f"faults: {_format_counts(self.counts)}" if self.counts else "no faults")
@@ -211,9 +234,10 @@ class Campaign:
         else:
             headline = f"no failure in {counted(self.runs, 'run')}{', but the test checked too little' if gaps else ''}"
         verdict: result_cards.Verdict = "undecided" if self.interrupted or self.out_of_time or gaps or not self.runs else "passed"
-        return result_cards.card(
-            verdict, "\n".join([headline, *gaps]), result_cards.remarks(str(self), self.coverage, *self.evidence.doubts)
-        )
+        lines = [headline, *gaps]
+        if self._has_verdict:
+            lines = [str(self._verdict()), *(() if verdict == "passed" else lines)]
+        return result_cards.card(verdict, "\n".join(lines), result_cards.remarks(self._figures(), self.coverage, *self.evidence.doubts))
 
     def _runs_of_planned(self) -> str:
         return f"{self.runs:,} of {counted(self.planned, 'run')}"
@@ -309,7 +333,7 @@ def campaign(
     mix = Faults.mix() if faults is None else faults
     # `trace=False` means the same as the default: runs keep no trace unless the test reads it.
     sim_options = {name: value for name, value in (options or {}).items() if name != "trace" or value}
-    result = Campaign(planned=runs, allowed=mix.kinds, untraced="trace" not in sim_options)
+    result = Campaign(planned=runs, allowed=mix.kinds, mix=mix, untraced="trace" not in sim_options)
     start = time.monotonic()
     plans = RunPlans(result, first_seed, mix, {"pool": EvaluatorPool(), **sim_options}, has_time_limit=time_limit_s is not None)
     continuation = None if archive_path is None else Continuation(archive_path, mix, first_seed)
@@ -351,6 +375,7 @@ def _finish(result: Campaign, plans: RunPlans, parallel: ParallelRuns, continuat
     result.seconds = time.monotonic() - start
     result.processes = parallel.most_processes
     result.why_one_process = parallel.why_one_process
+    result._has_ended = True
 
 
 def _run_until_failure(

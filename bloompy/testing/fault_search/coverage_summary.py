@@ -27,7 +27,7 @@ FAULT_NOUNS = {
 }
 """The singular and the plural noun for each kind of fault."""
 
-_USUAL_FAULTS = ("crash", "partition", "pause", "drop", "delay", "duplicate")
+USUAL_FAULTS = ("crash", "partition", "pause", "drop", "delay", "duplicate")
 """If one of these kinds of faults never happened, the sentence says so, even if the test did not ask for this kind."""
 
 _CLOCK_FAULTS = frozenset({"skew", "drift", "jump"})
@@ -56,16 +56,21 @@ def coverage_sentence(statistics: CampaignStatistics, counts: Mapping[str, int],
     if unused := [name for name, used in channels.items() if not used]:
         gaps.append(f"no message arrived on {_first_names(unused, 'other channel')}")
     # If there were no faults at all, the first clause already says so.
-    if faults and (absent := [_singular(kind) for kind in dict.fromkeys((*_USUAL_FAULTS, *allowed)) if not counts.get(kind)]):
+    if faults and (absent := [_singular(kind) for kind in dict.fromkeys((*USUAL_FAULTS, *allowed)) if not counts.get(kind)]):
         gaps.append(f"no run had a {_listed(absent, 'or')}")
     if "skew" in allowed and "jump" not in allowed:
         gaps.append("no clock jumped, because the faults have no clock_jumps")
-    if _CLOCK_FAULTS.isdisjoint(allowed) and any(program.reads_clock for program in statistics.first.programs):
+    if lacks_wrong_clocks(statistics, allowed):
         gaps.append("rules read the clock, but no random fault made it wrong, because the faults have no skew_s, drift or clock_jumps")
     if timeouts := timeouts_beyond_faults(statistics):
         gaps.append(timeouts)
     gaps += _spared_parts(statistics)
     return "; ".join([covered, *gaps]) + "."
+
+
+def lacks_wrong_clocks(statistics: CampaignStatistics, allowed: Sequence[str]) -> bool:
+    """Return whether rules read the clock, although none of the allowed kinds of faults makes it wrong."""
+    return _CLOCK_FAULTS.isdisjoint(allowed) and any(program.reads_clock for program in statistics.first.programs)
 
 
 def timeouts_beyond_faults(statistics: CampaignStatistics) -> str:

@@ -24,7 +24,7 @@ from bloompy.sim.faults import Faults
 from bloompy.testing.fault_search.archive import Archive, BranchPoint, PointChooser
 from bloompy.testing.fault_search.nemesis.campaign_statistics import CampaignStatistics
 from bloompy.testing.fault_search.nemesis.fault_plan import FaultPlan
-from bloompy.testing.fault_search.nemesis.fault_planner import FaultPlanner
+from bloompy.testing.fault_search.nemesis.fault_planner import FaultPlanner, allows_overtime
 from bloompy.testing.fault_search.run_summary import RunSummary
 from bloompy.testing.fault_search.running import Plan
 
@@ -95,6 +95,7 @@ class RunPlans:
         self._totals = totals
         self._first_seed = first_seed
         self._mix = mix
+        self._allows_overtime = allows_overtime(mix)
         self._options = options
         self.archive = Archive()
         self.taken = 0
@@ -118,7 +119,8 @@ class RunPlans:
             raise StopIteration
         self.taken += 1
         if number == 0:
-            return Plan(seed=self._first_seed, options=self._options, untraced=self._totals.untraced, aim=FaultPlan())
+            no_faults = FaultPlan(allows_overtime=self._allows_overtime)
+            return Plan(seed=self._first_seed, options=self._options, untraced=self._totals.untraced, aim=no_faults)
         if number + BATCH_RUNS >= EARLY_RUNS and (number - EARLY_RUNS) % BATCH_RUNS == 0:
             self._plan_batch(number + BATCH_RUNS)
         if number >= EARLY_RUNS:
@@ -201,7 +203,8 @@ class RunPlans:
             branch = planner.plan_branch(seed, point.moment.tick, point.moment.begun)
             fault_plan = evolve(parent, branches=(*parent.branches, branch))
             return evolve(point.plan, options=self._options, untraced=totals.untraced, aim=fault_plan)
-        fault_plan = evolve(planner.plan(seed, totals.never_injected), records_situations=self._keeps_archive)
+        fault_plan = planner.plan(seed, totals.never_injected)
+        fault_plan = evolve(fault_plan, records_situations=self._keeps_archive, allows_overtime=self._allows_overtime)
         if number >= _FIRST_OUTLASTING_RUN:
             turn = number % (_EARLY_OUTLASTING_GAP if number < EARLY_RUNS else _LATER_OUTLASTING_GAP)
             if turn == 0:
@@ -212,7 +215,7 @@ class RunPlans:
         # PCT makes links slow, and then hardly any input can overtake a late frame in time.
         if number % 2 == 0 and not fault_plan.overtaking_wait_s:
             depth = Random(f"{seed} depth").randint(2, MOST_DEPTH)
-            frames_per_run = max(totals.frames // totals.runs, 1)
+            frames_per_run = max((totals.frames - totals.survey.first.lingering_frames) // totals.runs, 1)
             plan = evolve(plan, order="pct", depth=depth, frames=frames_per_run)
         return plan
 

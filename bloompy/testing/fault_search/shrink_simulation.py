@@ -117,6 +117,8 @@ class _AimingLog(DecisionLog):
 class DraftSimulation(Simulation):
     """A simulation that takes its faults and the test's choices from a draft. Without a draft, it replays its schedule.
 
+    With a draft, it takes only the settings of a played model from its schedule, because these belong to the test.
+
     Whatever the draft says, each choice stays within the limits that the test gives for it.
     """
 
@@ -132,13 +134,14 @@ class DraftSimulation(Simulation):
         self.network.on_send = self._aiming.note_frame
 
     def _new_decisions(self, schedule: Schedule | None, random: Random) -> DecisionLog:
+        assert schedule is not None
         if self._draft is None:
-            assert schedule is not None
             faults = tuple(Fault(decision) for decision in schedule.decisions if is_change(decision))
         else:
             faults = self._draft.faults
             skips = [Decision("skip", (number,), True) for number in sorted(self._draft.skipped)]
-            schedule = Schedule((*(fault.decision for fault in faults), *skips))
+            settings = [decision for decision in schedule.decisions if decision.kind == "play"]
+            schedule = Schedule((*(fault.decision for fault in faults), *skips, *settings))
         self._aiming = _AimingLog(schedule, faults, self.agenda)
         return self._aiming
 

@@ -262,6 +262,7 @@ class _Shrinker:
         # The schedule has all faults and delays, so the attempts need neither random faults nor a random order.
         self._plan = evolve(outcome.plan, faults=None, order="latency", options=options, untraced="trace" not in options)
         self._tried_drafts: set[str] = set()
+        self._misses_goal: dict[str, bool] = {}  # The answers of `_fails_by_omission`, by the identity of the draft without faults.
         self.best: Outcome | None = None
         self.runs = 0
         self.progress = ProgressLine("shrinking a failing run", self._status)
@@ -455,10 +456,11 @@ class _Shrinker:
         outcome, actual = self._run(draft, simulation)
         is_same_failure = outcome.kind == self._original.kind and not self._fails_by_overhang(outcome)
         # A fault may have hit later than the draft intended, so check the limits again.
-        if not is_same_failure or weight(outcome) >= self._best_weight() or not self._limits.allow(actual):
-            outcome.sim.close()
-        else:
+        is_smaller = is_same_failure and weight(outcome) < self._best_weight() and self._limits.allow(actual)
+        if is_smaller and not self._fails_by_omission(outcome, actual):
             self._keep(outcome, actual)
+        else:
+            outcome.sim.close()
         return outcome
 
     def _run(self, draft: Draft | None, simulation: type[DraftSimulation]) -> tuple[Outcome, Draft]:
@@ -491,6 +493,23 @@ class _Shrinker:
         The *overhang* of a run is how long its pauses and delays continue after the test has ended the faults.
         """
         return isinstance(outcome.error, NoProgress) and outcome.sim.overhang_s > max(self._original.sim.overhang_s, _SMALL_OVERHANG_S)
+
+    def _fails_by_omission(self, outcome: Outcome, draft: Draft) -> bool:
+        """Return whether the run of a model may have missed its goal only because shrinking has left out an input that isn't optional.
+
+        A correct barrier does that too, so the run would neither show the bug nor pass once it is fixed. We rule this out only if the
+        same inputs reach all goals without the faults.
+        """
+        if not isinstance(outcome.error, NoProgress) or not outcome.sim._lacks_required_inputs or self._original.sim._lacks_required_inputs:
+            return False
+        if not draft.faults:
+            return True
+        faultless = draft.with_faults(())
+        if faultless.identity not in self._misses_goal:
+            control, _ = self._run(faultless, DraftSimulation)
+            control.sim.close()
+            self._misses_goal[faultless.identity] = isinstance(control.error, NoProgress)
+        return self._misses_goal[faultless.identity]
 
     def _best_weight(self) -> Weight:
         assert self.best is not None

@@ -44,7 +44,7 @@ Moment: TypeAlias = "float | tuple[str, int] | tuple[str, int, int] | Before"
 A time means the moment before anything happens at that time. A tick means the moment right after that tick.
 """
 
-_KINDS_ALWAYS_KEPT = frozenset({"draw", "skip", "link", "inputs", "overtime", "must_overtime"})
+_KINDS_ALWAYS_KEPT = frozenset({"draw", "skip", "link", "inputs", "play", "overtime", "must_overtime"})
 """The kinds of decisions that every fork keeps. They are not faults, but choices of the test and latencies of links."""
 
 _TIMED_KINDS = frozenset({"partition", "pause", "jump"})

@@ -8,4 +8,7 @@ Begin with `search.py`, which has the course of a run. It uses the other files:
 - `views.py` shows simulated nodes as the view of a model, and `properties.py` checks the properties on that view.
 - `permanent_crashes.py` decides which nodes stay down when the faults end.
 - `patience.py` decides how long a goal may take, and must last. `timeout_effects.py` finds the timeouts that can change it.
+- `deadline.py` waits for a goal during that time, and longer while the run makes progress.
+- `run_length.py` decides how long the faults last, and whether the run goes on until a long timeout has ended.
+- `tick_budget.py` limits what such waits may cost.
 """

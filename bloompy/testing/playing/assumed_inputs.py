@@ -1,7 +1,8 @@
-"""Finds the goals of a test that take its inputs for granted, so that runs which leave out inputs do not blame the program for them.
+"""Finds the goals of a test that take its inputs for granted, so that runs which leave out unmarked inputs need not wait for them.
 
 In a model, an input may never come. Yet many tests say "eventually b has the row", and mean "once the input has come".
 We recognize such a goal because it fails in a run without any input or fault. It is then checked only in runs that give every input.
+A test that marks inputs as optional needs none of this, because all its goals must be reached without them.
 """
 
 from __future__ import annotations

@@ -11,6 +11,7 @@ from collections.abc import Collection, Sequence
 from bloompy.errors import StoreError
 from bloompy.sim.faults import Faults
 from bloompy.sim.simulation import Simulation
+from bloompy.sim.vacuity.evidence import note_case, note_gap
 from bloompy.testing.playing.description import PlayedModel
 
 
@@ -18,6 +19,7 @@ def end_faults(sim: Simulation, model: PlayedModel) -> list[str]:
     """End the faults, and return the addresses of the nodes that stay down."""
     __tracebackhide__ = True
     staying_down = [] if sim._restarts_all_nodes else _staying_down(sim, model)
+    _note_coverage(sim, model, staying_down)
     if not staying_down:
         sim.calm()
         return []
@@ -31,14 +33,30 @@ def end_faults(sim: Simulation, model: PlayedModel) -> list[str]:
 
 def describe_crashes(model: PlayedModel, faults: Faults | None) -> str:
     """Return a sentence for the summary if the model and the faults disagree on which nodes may stay down, or else ""."""
-    numbers = {number for budget in model.crashes for number in budget.nodes}
-    may_stay_down = any(not model.members[number].restarts for number in numbers)
+    may_stay_down = bool(_may_stay_down(model))
     has_forever = faults is not None and bool(faults.crashes and faults.forever)
     if may_stay_down and not has_forever:
         return "No node stayed down, as model.crash(restart=False) would allow, because faults= has no crashes with forever=."
     if has_forever and not may_stay_down:
         return "Every node restarted when the faults ended, because the model has no model.crash(restart=False)."
     return ""
+
+
+def _note_coverage(sim: Simulation, model: PlayedModel, staying_down: Collection[str]) -> None:
+    """Tell the verdict line which nodes never stay down, although the model or the faults would let them."""
+    crashed = sim.schedule._permanently_crashed
+    permitted = _may_stay_down(model)
+    for address in (member.address for member in model.members):
+        if address in permitted or address in crashed:
+            note_case(f"{address} staying down", is_covered=address in staying_down)
+        if address in permitted and address in crashed and staying_down and address not in staying_down:
+            note_gap("more nodes staying down", "than model.crash(times=) allows")
+
+
+def _may_stay_down(model: PlayedModel) -> set[str]:
+    """Return the addresses of the nodes that the model lets crash, but never restart."""
+    members = (model.members[number] for budget in model.crashes for number in budget.nodes)
+    return {member.address for member in members if not member.restarts}
 
 
 def _staying_down(sim: Simulation, model: PlayedModel) -> list[str]:

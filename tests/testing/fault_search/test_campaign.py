@@ -78,7 +78,7 @@ def test_a_right_protocol_passes_and_what_happened_is_counted():
     found = campaign(partial(talking, right=lambda said, heard: set(heard) <= set(said)), runs=40)
     assert (found.runs, found.failure, found.never_injected) == (40, None, ())
     found.check()
-    assert str(found).startswith("40 runs in ")
+    assert str(found).startswith("sampled 40 runs\n40 runs in ")
     assert f"crash {found.counts['crash']}" in str(found)
 
 
@@ -136,7 +136,7 @@ def test_a_time_limit_ends_a_campaign_between_two_runs_which_are_told_one_by_one
     told = []
     found = campaign(lambda sim: None, runs=1000, time_limit_s=0.0, on_run=lambda found: told.append(found.runs))
     assert (found.runs, told, found.out_of_time) == (1, [1], True)
-    assert re.fullmatch(r"1 of 1,000 runs in \S+ s, 0 frames; no faults; stopped at its time limit", str(found))
+    assert re.fullmatch(r"sampled 1 of 1,000 runs before the time limit; .*\n1 of 1,000 runs in \S+ s, 0 frames; no faults; stopped at its time limit", str(found))
     assert not campaign(lambda sim: None, runs=1, time_limit_s=0.0).out_of_time
     assert str(Campaign(runs=1, seconds=0.25)) == "1 run in 0.25 s, 0 frames; no faults"
 

@@ -288,8 +288,8 @@ def test_the_factor_in_a_ballot_is_no_timeout():
 
 
 def test_something_that_never_happened_names_the_timeout_that_no_run_has_reached():
-    with pytest.raises(NeverReached, match=r"No run lasted long enough .* 300 s \(the ttl_s of lease\)"):
-        random_faults(**ONE_RUN)(lending(lambda model: model.sometimes("released", is_released)))()
+    with pytest.raises(NeverReached, match=r"No run lasted long enough .* 86400 s \(the ttl_s of lease\)"):
+        random_faults(**ONE_RUN)(lending(lambda model: model.sometimes("released", is_released), lease_s=DAY_S, pulse_s=1))()
 
 
 def test_a_rule_that_reads_the_clock_waits_for_whatever_timer_makes_its_node_tick():

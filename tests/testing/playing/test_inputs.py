@@ -2,7 +2,7 @@
 
 import pytest
 
-from bloompy import Bloom, interface, param, periodic, rule, table
+from bloompy import Bloom, channel, interface, param, periodic, rule, table
 from bloompy.errors import ClusterViolation, NoProgress
 from bloompy.sim import Decision, Faults, Schedule
 from bloompy.testing import random_faults, replay, run_once
@@ -30,10 +30,10 @@ class Locks(Bloom):
         self.lock <- (held for held in self.lock if held in self.ended or (self.expires and self.beat))
 
 
-def locking(model, expires=False):
+def locking(model, expires=False, optional=False):
     model.add(Locks, "a", expires=expires)
     model.input("a", "begin", 1)
-    model.input("a", "commit", 1)
+    model.input("a", "commit", 1, optional=optional)
 
 
 def is_freed(model):
@@ -45,21 +45,110 @@ def has_committed(view):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("also_assumes_inputs", [False, True])
-def test_a_goal_that_needs_a_second_input_fails_and_the_report_names_the_input(also_assumes_inputs):
+def test_a_goal_that_needs_an_optional_input_fails_and_the_report_names_the_input():
     @random_faults(faults=PAUSES, processes=1)
-    def test(model):
-        locking(model)
-        if also_assumes_inputs:
-            model.eventually_always("committed", has_committed)
+    def test(model, expires):
+        locking(model, expires, optional=True)
         is_freed(model)
 
     with pytest.raises(NoProgress, match="freed") as caught:
-        test()
-    assert any("commit" in note and "never came" in note for note in caught.value.__notes__)
+        test(expires=False)
+    assert any("commit" in note and "never came" in note and "optional=True" in note for note in caught.value.__notes__)
     report = getattr(caught.value, REPORT)
     assert report.schedule.faults == ()
-    assert replay(test, report.word).error.name == "freed"
+    assert replay(test, report.word, expires=False).error.name == "freed"
+    assert not replay(test, report.word, expires=True).failed
+
+
+@pytest.mark.slow
+def test_the_verdict_names_each_goal_that_was_missed_without_an_unmarked_input():
+    @random_faults
+    def test(model):
+        locking(model)
+        model.eventually_always("committed", has_committed)
+        is_freed(model)
+        model.leads_to("ended", lambda view: bool(view["a"].lock), has_committed)
+        model.eventually("time passes", lambda view: bool(view["a"].beats))
+
+    result = campaign(test, runs=30, faults=PAUSES, processes=1)
+    result.check()
+    verdict = str(result).splitlines()[0]
+    assert "'committed' and 'freed' and 'ended' if an input never comes" in verdict
+    assert "optional=True" in verdict
+    assert "time passes" not in verdict
+
+
+def inputs_that_came(describe, runs=60):
+    """Return the different sets of inputs that the runs of a campaign have given."""
+    seen = set()
+
+    @random_faults(allow="no properties")
+    def test(model):
+        model.add(Locks, "a")
+        describe(model)
+
+    def watched(sim):
+        getattr(test, DECORATED)(sim)
+        seen.add("".join(sorted(row.tx for row in sim["a"].ended)))
+
+    assert campaign(watched, runs=runs, faults=Faults(), processes=1).failure is None
+    return seen
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("names", "optional", "expected"), [
+    ("x", "", {"x"}),
+    ("x", "x", {"x", ""}),
+    ("xy", "", {"xy", "x", "y"}),
+    ("xyz", "y", {"xyz", "xz"}),
+    ("xyz", "yz", {"xyz", "xz", "xy", "x"}),
+])
+def test_only_marked_inputs_are_left_out_if_there_are_any_and_also_all_of_them(names, optional, expected):
+    def describe(model):
+        for name in names:
+            model.input("a", "commit", name, optional=name in optional)
+
+    assert inputs_that_came(describe) == expected
+
+
+class Barrier(Bloom):
+    """Everybody passes once all have arrived. It tells the others only once unless it `resends`, and an `eager` one passes too early."""
+
+    resends = param(True)
+    eager = param(False)
+    again = periodic(0.5)
+    arrive = interface.input("now")
+    tell = channel("@to, who")
+    here = table("who")
+    passed = table("yes")
+
+    @rule
+    def wait(self):
+        self.here <= (self.me for _ in self.arrive)
+        self.here <= (t.who for t in self.tell)
+        self.tell <~ ((name, self.me) for _ in self.arrive for name in "abc" if name != self.me)
+        self.tell <~ ((name, self.me) for _ in self.again if self.resends and self.me in self.here for name in "abc" if name != self.me)
+        self.passed <= (True for _ in self.again if len(self.here) >= (1 if self.eager else 3))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("bug", "error"), [({"resends": False}, NoProgress), ({"eager": True}, ClusterViolation)])
+def test_a_barrier_passes_and_so_does_the_shrunk_run_of_a_bug_once_that_is_fixed(bug, error):
+    @random_faults(faults=Faults(drop=0.3), runs=20, processes=1)
+    def test(model, parameters):
+        for name in "abc":
+            model.add(Barrier, name, **parameters)
+            model.input(name, "arrive", (True,))
+        model.always("nobody is early", lambda view: len(view["a"].here) == 3 or not view["a"].passed)
+        model.leads_to("a passes", lambda view: "a" in view["a"].here, lambda view: bool(view["a"].passed))
+
+    test(parameters={})
+    with pytest.raises(error) as caught:
+        test(parameters=bug)
+    report = getattr(caught.value, REPORT)
+    assert report.operations == ((3, 0) if error is NoProgress else (3, 2))
+    assert isinstance(replay(test, report.word, parameters=bug).error, error)
+    assert not replay(test, report.word, parameters={}).failed
 
 
 @pytest.mark.slow

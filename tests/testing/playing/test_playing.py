@@ -208,9 +208,21 @@ def test_a_lasting_goal_must_stay_true():
 
 
 @pytest.mark.slow
-def test_a_goal_that_relies_on_an_input_gets_a_hint():
-    with pytest.raises(NoProgress, match="No input happened"):
+def test_shrinking_keeps_the_input_that_a_goal_relies_on():
+    with pytest.raises(NoProgress) as caught:
         random_faults(of_posts(lambda model: model.eventually("heard", lambda view: view["b"].heard)))()
+    report = caught.value.bloompy_report
+    assert (report.operations, len(report.schedule.faults)) == ((1, 0), 1)
+
+
+@pytest.mark.slow
+def test_a_goal_that_relies_on_an_input_which_cannot_happen_gets_a_hint():
+    def describe(model):
+        model.input("a", "say", (1,), when=lambda node: node.heard)
+        model.eventually("heard", lambda view: view["b"].heard)
+
+    with pytest.raises(NoProgress, match="No input happened"):
+        random_faults(of_posts(describe, 0))()
 
 
 # -- failures

@@ -50,11 +50,13 @@ from bloompy.sim.vacuity.discarded_verdicts import must_use
 from bloompy.sim.vacuity.evidence import gathering, is_gathering, note_check
 from bloompy.sim.vacuity.failure_comparison import failure_of, kind_of
 from bloompy.sim.vacuity.reporting import VacuityChecks
+from bloompy.sim.vacuity.verdict_line import Verdict
 from bloompy.testing.fault_search.lineage.coverage import ALLOWABLE, LineageCoverage
 from bloompy.testing.fault_search.lineage.detours import DetourSearch, PassedRun
 from bloompy.testing.fault_search.lineage.fault_enumeration import FaultSetEnumerator, FaultSetFrontier, FaultSetSimulation
 from bloompy.testing.fault_search.lineage.fault_formulas import FaultBounds, FaultPlan, Faults, in_order
 from bloompy.testing.fault_search.lineage.hypotheses import FaultHypotheses, Goal
+from bloompy.testing.fault_search.lineage.verdict import lineage_verdict
 from bloompy.testing.fault_search.running import DECORATED, Outcome, Plan
 
 Test: TypeAlias = Callable[[Simulation], object]
@@ -149,7 +151,7 @@ class Trial:
 
 @frozen
 class LineageResult:
-    """The result of a lineage-driven search. Print it for a summary.
+    """The result of a lineage-driven search. Print it for a summary, which begins with the verdict line if the search has passed.
 
     The object is truthy only if the search ended without a counterexample, so you can write `assert lineage_driven(…)`.
 
@@ -199,22 +201,29 @@ class LineageResult:
 
     @fitted_to_stdout
     def __str__(self) -> str:
-        return "\n".join(self._lines())
+        return "\n".join(self._shown_lines())
 
     _repr_pretty_ = print_as_text
 
     def _repr_html_(self) -> str:
         from bloompy.testing.fault_search import run_display  # Imported here, because only notebooks need it.
 
-        headline, *details = self._lines()
+        headline, *details = self._shown_lines()
         if self.schedule is None or self.error is None:
             return result_cards.card("passed" if self else "undecided", headline, result_cards.remarks(*map(str.strip, details)))
         remarks = result_cards.remarks(headline, "" if self.confirmed else "these faults alone do not repeat the failure")
         sections = run_display.run_html(self.sim, self.schedule, self.error)
         return result_cards.card("failed", run_display.error_text(self.sim, self.error), remarks, sections)
 
+    def _verdict(self) -> Verdict:
+        """Return the verdict line of a search that has passed."""
+        return lineage_verdict(self.bounds, self.sim, end_s=self.end_s, runs=self.runs, is_proof=self.complete)
+
+    def _shown_lines(self) -> list[str]:
+        return [str(self._verdict()), *self._lines()] if self else list(self._lines())
+
     def _lines(self) -> Iterator[str]:
-        """Yield the lines of the summary."""
+        """Yield the lines of the summary that follow the verdict."""
         bounds = self.bounds
         losses = f"lost messages before {time_text(bounds.end_s)}" if bounds.omissions else "no lost messages"
         crashes = f"at most {counted(bounds.crashes, 'crash', 'crashes')}" if bounds.crashes else "no crashes"

@@ -47,6 +47,9 @@ class RunStatistics:
         length_from: as in `Overtime`.
         overtime_room_s: the `room_s` of `Overtime`.
         ends_faults: whether the test has called `calm` or `must`.
+        node_count: how many nodes the run has. Each member of a group counts.
+        has_disks: whether any of them has a store.
+        lingering_frames: how many frames were sent while the run only waited for a long timeout. Later runs have no such frames.
     """
 
     programs: dict[TickSignatureTable, None] = field(factory=dict)
@@ -68,6 +71,9 @@ class RunStatistics:
     length_from: str = "test"
     overtime_room_s: float = 0.0
     ends_faults: bool = False
+    node_count: int = 0
+    has_disks: bool = False
+    lingering_frames: int = 0
 
 
 @define

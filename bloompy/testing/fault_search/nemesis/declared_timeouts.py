@@ -78,6 +78,33 @@ def declared_timeouts(host: SimHost) -> list[Timeout]:
     ]
 
 
+def declared_total_waits_s(host: SimHost) -> dict[tuple[str, str], float]:
+    """Return after how many seconds each `Retry` of a node gives up, or 0 if it never does. Its rules have no other long timeout.
+
+    A class declares this in its method `__total_wait_s__`, since no analysis of its rules could add up the growing gaps.
+    The keys are the dotted name of the module, and the name of the class whose rules the declaration is about.
+    """
+    parameters = environment_of(host).parameters
+    totals_s: dict[tuple[str, str], float] = {}
+    for module, module_class, declaring_class in _classes_with_total_wait(type(host.program)):
+        prefix = f"{module}." if module else ""
+        own_parameters = {name.removeprefix(prefix): value for name, value in parameters.items() if name.startswith(prefix)}
+        if (total_s := module_class.__total_wait_s__(own_parameters)) is not None:
+            totals_s[module, declaring_class] = round(total_s, 6) if total_s < _TIMESTAMP_S else 0.0
+    return totals_s
+
+
+@cached_per_class
+def _classes_with_total_wait(program_class: type[Bloom]) -> list[tuple[str, Any, str]]:
+    """Return the dotted name and the class of each module that has `__total_wait_s__`, and the name of the base that defines it."""
+    classes = [("", program_class, base.__name__) for base in program_class.__mro__ if "__total_wait_s__" in vars(base)]
+    for name, declaration in program_class._declared.items():
+        if isinstance(declaration, ModuleDeclaration):
+            for inner, inner_class, base_name in _classes_with_total_wait(declaration.program):
+                classes.append((f"{name}.{inner}" if inner else name, inner_class, base_name))
+    return classes
+
+
 def environment_of(host: SimHost) -> Environment:
     """Return the environment of a node's rules, without the very long times that `bloompy.std` has chosen and the test has not changed.
 

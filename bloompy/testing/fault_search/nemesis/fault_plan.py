@@ -147,6 +147,7 @@ class FaultPlan:
         fragile_clients: the addresses of the clients that earlier runs have found to be fragile (`restarted_clients.py`).
         outlast_s: in an outlasting run, a time that is somewhat longer than a timeout of the program. Otherwise 0.
         hold_s: in a holding run, the time before which no waiting frame arrives. It is about as long as a timeout. Otherwise 0.
+        allows_overtime: whether the campaign's faults may outlast timeouts, in this run or in others.
         overtime_s: how much longer than usual the faults go on (`bloompy/sim/core/overtime.py`).
         is_overtime_at_must: whether the overtime is for the `must` of a `sim` test. Otherwise it is for a model.
         spreads_inputs: whether a model spreads its inputs over the overtime, too.
@@ -167,6 +168,7 @@ class FaultPlan:
     fragile_clients: list[str] = field(factory=list)
     outlast_s: float = 0.0
     hold_s: float = 0.0
+    allows_overtime: bool = False
     overtime_s: float = 0.0
     is_overtime_at_must: bool = False
     spreads_inputs: bool = False

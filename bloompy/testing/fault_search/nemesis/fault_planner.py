@@ -246,12 +246,11 @@ class FaultPlanner:
         return [timeout_s for timeout_s in self._timeouts_s if first.length_from == "default" or timeout_s < first.exposed_s]
 
     def _outlasting_kinds(self) -> dict[Kind, float]:
-        """Return the shares of the kinds of faults that the test allows, and whose length it has not limited."""
-        mix = self._mix
-        allowed = {*mix.kinds, "stall"} if mix.delay else set(mix.kinds)
+        """Return the shares of the kinds of faults that may outlast a timeout in this test."""
+        shares = _unlimited_kinds(self._mix)
         if not self._statistics.first.ends_faults:
-            allowed.discard("crash")  # Such a test may expect to read all nodes at its end.
-        return {kind: share for kind, share in _OUTLASTING_KINDS.items() if kind in allowed and RANGE_OF[kind] in mix.long_tail}
+            shares.pop("crash", None)  # Such a test may expect to read all nodes at its end.
+        return shares
 
     def plan_branch(self, seed: int, tick: int, begun: Iterable[str]) -> Branch:
         """Plan the rest of a run that repeats an earlier run up to a tick. `begun` has the kinds of the faults before this tick."""
@@ -349,6 +348,17 @@ class FaultPlanner:
         wanted_share = max(rate, 0.25 if random.random() < 0.5 else 0.5)
         # Without a focus, a run hits at most `3 * rate` of all frames. The `min` keeps the faults on one channel within that total.
         return {channel: min(wanted_share, 3 * rate * frames.total() / frames[channel]) for channel in channels}
+
+
+def allows_overtime(mix: Faults) -> bool:
+    """Return whether a campaign with these faults may make its runs longer, so that a fault can outlast a timeout."""
+    return mix.until_s is None and bool(_unlimited_kinds(mix))
+
+
+def _unlimited_kinds(mix: Faults) -> dict[Kind, float]:
+    """Return the shares of the kinds of faults that the test allows, and whose length it has not limited."""
+    allowed = {*mix.kinds, "stall"} if mix.delay else set(mix.kinds)
+    return {kind: share for kind, share in _OUTLASTING_KINDS.items() if kind in allowed and RANGE_OF[kind] in mix.long_tail}
 
 
 def _shapes_for(statistics: CampaignStatistics, mix: Faults) -> dict[Shape, float]:

@@ -49,6 +49,8 @@ class NemesisSimulation(Simulation):
         self._start_s = self.now
         self._faults_end_s = math.inf if self.faults.until_s is None else self.faults.until_s
         self._run_statistics = RunStatistics(is_outlasting=bool(plan.outlast_s))
+        self._overtime.is_allowed = plan.allows_overtime
+        self._overtime.is_first_run = plan.weights is None
         if plan.is_overtime_at_must:
             self._overtime.grant_to_must(plan.overtime_s)
         elif plan.overtime_s:
@@ -94,6 +96,8 @@ class NemesisSimulation(Simulation):
             self._run_statistics.overtime_room_s = self._overtime.room_s
             self._run_statistics.length_from = self._overtime.length_from
             self._run_statistics.ends_faults = self.is_calm
+            self._run_statistics.node_count = len(self.hosts)
+            self._run_statistics.has_disks = self._run_statistics.has_our_servers or any(host.disk is not None for host in hosts)
         return self._run_statistics
 
     def _record_outage(self, kind: str) -> None:
@@ -229,7 +233,7 @@ class NemesisSimulation(Simulation):
             self._situations.standings.ended(node)
 
     def _frame_sent(self, frame: SimFrame, link: Link) -> None:
-        """Count a frame that is being sent, and let the frame faults hit it. Do nothing after the faults have ended."""
+        """Count a frame that is being sent, and let the frame faults hit it unless the faults have ended."""
         if frame.sent_s < self._faults_end_s and not self._decisions.is_suspended:
             for channel in frame.channels:
                 self._run_statistics.frames[channel] += 1
@@ -239,6 +243,8 @@ class NemesisSimulation(Simulation):
                 self._frame_faults.on_send(frame, link)
             if self._variations is not None:
                 self._variations.on_send(frame, link)
+        elif self._overtime.is_lingering:
+            self._run_statistics.lingering_frames += 1
 
     def _deliver(self, frame: SimFrame) -> None:
         self._targets.record_arrival(frame)

@@ -21,7 +21,10 @@ from bloompy.language.analysis.dependencies import expressions
 from bloompy.language.ir import nodes
 from bloompy.language.ir.walk import parts, walk
 from bloompy.sim.node_host import SimHost
-from bloompy.testing.fault_search.nemesis.declared_timeouts import Timeout, declared_timeouts, environment_of
+from bloompy.testing.fault_search.nemesis.declared_timeouts import Timeout, declared_timeouts, declared_total_waits_s, environment_of
+
+FROM_INPUT = "a number in an input"
+"""The source of a timeout whose length may come with an input of a model."""
 
 _MAX_NAMED = 3
 
@@ -53,12 +56,12 @@ def timeouts_of(hosts: Iterable[SimHost], input_values: Iterable[object] = ()) -
     for host in hosts:
         environment = environment_of(host)
         if (key := (type(host.program), _numbers_in(environment.parameters.values()), host.main is None)) not in flows:
-            flows[key] = _TimeFlow(host.machine.program, environment, columns, heads)
+            flows[key] = _TimeFlow(host.machine.program, environment, columns, heads, declared_total_waits_s(host))
             timeouts += declared_timeouts(host)
     timeouts += _timeouts_in_conditions(list(flows.values()), columns)
     inputs_s = sorted(_numbers_in(input_values))
     guessed = [timeout.changes for timeout in timeouts if not timeout.source]
-    timeouts += [Timeout(length_s, "a number in an input", changes) for changes in guessed for length_s in inputs_s]
+    timeouts += [Timeout(length_s, FROM_INPUT, changes) for changes in guessed for length_s in inputs_s]
     return sorted(dict.fromkeys(timeouts), key=lambda timeout: timeout.length_s)
 
 
@@ -129,9 +132,19 @@ def _merged(origins: Iterable[_Origins]) -> _Origins:
 
 
 class _TimeFlow:
-    """Follows constants, the clock and counters through the rules of one node. `heads` has the collections that any node fills."""
+    """Follows constants, the clock and counters through the rules of one node.
 
-    def __init__(self, program: nodes.Program, environment: Environment, columns: _Columns, heads: set[str]) -> None:
+    Args:
+        program, environment: the node's rules, and the values that they read.
+        columns: the origins so far, which all nodes share.
+        heads: the collections that any node fills.
+        totals_s: the result of `declared_total_waits_s`.
+    """
+
+    def __init__(
+        self, program: nodes.Program, environment: Environment, columns: _Columns, heads: set[str], totals_s: dict[tuple[str, str], float]
+    ) -> None:
+        self._totals_s = totals_s
         self._program = program
         self._environment = environment
         self._rules = [(rule, *_clauses_and_tests(rule)) for rule in program.rules if rule.kind != "invariant"]
@@ -170,9 +183,14 @@ class _TimeFlow:
                 waits_s |= _in_seconds(origins.numbers)
             elif origins.has_clock and origins.has_input and self._reads_clock(test):
                 guesses_s.update(_GUESSES_S)
-            counted_s |= {round(count * step_s, 6) for count in origins.numbers - origins.factors for step_s in origins.steps_s}
+            if not origins.has_clock:  # A number that is compared with the clock is a time, even if a counter went into it.
+                counted_s |= {round(count * step_s, 6) for count in origins.numbers - origins.factors for step_s in origins.steps_s}
         if rule.operator != "<-":
             self._fill_head(rule, [clause.collection for clause in clauses if isinstance(clause, nodes.Scan)], waits_s | guesses_s)
+        total_s = self._totals_s.get((rule.module, rule.label.partition(".")[0]))
+        if total_s is not None and (waits_s or counted_s):
+            source = f"all attempts of {rule.module or rule.label.partition('.')[0]}"
+            return [Timeout(total_s, source, frozenset([rule.head]))] if total_s else []
         sources = dict.fromkeys(guesses_s, "") | dict.fromkeys(waits_s | counted_s, f"a condition in {rule.label}")
         return [Timeout(length_s, source, frozenset([rule.head])) for length_s, source in sorted(sources.items())]
 

@@ -37,7 +37,7 @@ def test_a_result_says_what_it_checked_and_is_true_only_for_a_pass():
     passed = lineage_driven(greeting(), end_of_faults_s=0.5)
     assert passed
     assert passed.checked == "Checked 1 expected row against 1 loss and 0 crashes; without faults, the nodes send 3 frames, 1 of them before 0.5 s."
-    assert str(passed).splitlines()[1:] == [f"  {passed.checked}"]
+    assert str(passed).splitlines()[2:] == [f"  {passed.checked}"]
     assert lineage_driven(greeting(), end_of_faults_s=0.5, prove=False)
     assert not lineage_driven(greeting(), end_of_faults_s=0.5, max_runs=1)
     assert not lineage_driven(greeting(Simple), end_of_faults_s=0.5)

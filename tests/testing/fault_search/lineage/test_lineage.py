@@ -41,7 +41,9 @@ def test_right_programs_are_complete(case: Case):
     assert not found.found, str(found)
     assert found.complete
     assert found.runs <= case.runs
-    assert str(found).startswith("no counterexample, all faults tried in")
+    verdict, summary, *_ = str(found).splitlines()
+    assert verdict.startswith("proved up to ")
+    assert summary.startswith("no counterexample, all faults tried in")
 
 
 def test_the_schedule_alone_gives_the_counterexample_again():

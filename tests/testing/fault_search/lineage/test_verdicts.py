@@ -60,7 +60,9 @@ def test_a_verdict_is_what_trying_everything_gives(crashes, seeds):
 def test_without_a_proof_nothing_is_called_complete():
     found = lineage_driven(broadcast(Redundant), end_of_faults_s=1.0, crashes=1, prove=False)
     assert (found.found, found.complete, found.exhausted) == (False, False, True)
-    assert str(found).startswith("no counterexample, ")
+    verdict, summary, *_ = str(found).splitlines()
+    assert verdict.startswith("sampled ")
+    assert summary.startswith("no counterexample, ")
     assert "prove=False" in str(found)
 
 
