@@ -76,8 +76,8 @@ class Repaired(Buggy):
 def describe(model, program):
     for name in (*REPLICAS, "writer", "reader"):
         model.add(program, name)
-    model.input("writer", "invoke", ("write",), times=2, when=lambda node: not node.doing)
-    model.input("reader", "invoke", ("read",), times=4, when=lambda node: not node.doing)
+    model.input("writer", "invoke", ("write",), times=2, when=lambda node: not node.doing, optional=True)
+    model.input("reader", "invoke", ("read",), times=4, when=lambda node: not node.doing, optional=True)
     model.timeouts()
 
     def never_back(view):

@@ -59,7 +59,7 @@ def describe(model, program):
     model.add(program, "server")
     for name in CLIENTS:
         model.add(program, name)
-        model.input(name, "invoke", (True,), times=2)
+        model.input(name, "invoke", (True,), times=2, optional=True)
     model.timeouts()
     model.eventually_always("each call has run once",
                             lambda view: view["server"].counter.value == sum(view[name].latest.no for name in CLIENTS))

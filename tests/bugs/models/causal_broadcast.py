@@ -61,7 +61,7 @@ def describe(model, program):
     for name in "abc":
         model.add(program, name, peers=tuple(p for p in "abc" if p != name))
     for name, text in [("a", "lunch?"), ("a", "at noon"), ("b", "I am hungry"), ("c", "pizza")]:
-        model.input(name, "say", (text,))
+        model.input(name, "say", (text,), optional=True)
     model.always("causes come first", lambda view: all(d.past <= texts(node) for node in view for d in node.delivered))
     model.eventually_always("all deliver the same", lambda view: texts(view["a"]) == texts(view["b"]) == texts(view["c"]))
 

@@ -68,9 +68,9 @@ def describe(model, program):
     model.add(program, "root", workers=("a", "b"))
     for name in "abc":
         model.add(program, name)
-    model.input("root", "start", (1,))
+    model.input("root", "start", (1,), optional=True)
     for name, helper in ["ac", "ba", "cb"]:
-        model.input(name, "delegate", (helper,), when=lambda node: len(node.busy) > 0)
+        model.input(name, "delegate", (helper,), when=lambda node: len(node.busy) > 0, optional=True)
     model.timeouts()
     model.always("no work after the end", lambda view: not (view["root"].ended and view.all("busy")))
     model.leads_to("the end is announced", lambda view: view["root"].sent.count > 0, lambda view: len(view["root"].ended) > 0)

@@ -63,7 +63,7 @@ class Repaired(Buggy):
 def describe(model, program):
     for name, neighbours in GRAPH.items():
         model.add(program, name, neighbours=neighbours)
-        model.input(name, "start", (True,))
+        model.input(name, "start", (True,), optional=True)
     model.always("all follow the leader",
                  lambda view: all(node.current.wave == name for name, _ in view.all("leader") for node in view))
     model.leads_to("somebody wins", lambda view: any(node.current.wave for node in view), lambda view: len(view.all("leader")) > 0)

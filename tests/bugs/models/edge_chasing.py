@@ -70,7 +70,7 @@ class Repaired(Buggy):
 def describe(model, program):
     for name, other in ("ab", "bc", "ca"):
         model.add(program, name)
-        model.input(name, "need", (other,), times=2)
+        model.input(name, "need", (other,), times=2, optional=True)
     model.timeouts()
 
     def is_reported(view):

@@ -57,10 +57,10 @@ class Repaired(Buggy):
 def describe(model, program):
     for name in "abc":
         model.add(program, name, peers=tuple(p for p in "abc" if p != name))
-    model.input("a", "pay", (1, "b", 10))
-    model.input("b", "pay", (2, "c", 20))
-    model.input("c", "pay", (3, "a", 40))
-    model.input("a", "audit", (1,))
+    model.input("a", "pay", (1, "b", 10), optional=True)
+    model.input("b", "pay", (2, "c", 20), optional=True)
+    model.input("c", "pay", (3, "a", 40), optional=True)
+    model.input("a", "audit", (1,), optional=True)
 
     def adds_up(view):
         balances = [row.balance for _, row in view.all("recorded")]

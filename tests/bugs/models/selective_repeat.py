@@ -59,6 +59,6 @@ class Repaired(Buggy):
 def describe(model, program):
     model.add(program, "sender")
     model.add(program, "receiver")
-    model.input("sender", "write", ("text",), times=3)
+    model.input("sender", "write", ("text",), times=3, optional=True)
     model.timeouts()
     model.eventually_always("all is delivered", lambda view: set(view["sender"].outbox) == set(view["receiver"].inbox))

@@ -71,7 +71,7 @@ class Repaired(Buggy):
 def describe(model, program):
     for i, name in enumerate(NODES):
         model.add(program, name, others=NODES[i + 1:] + NODES[:i])
-        model.input(name, "want", (1,), times=2, when=lambda node: node.state.phase == "idle")
+        model.input(name, "want", (1,), times=2, when=lambda node: node.state.phase == "idle", optional=True)
     model.timeouts()
     model.always("one at a time", lambda view: sum(node.state.phase == "inside" for node in view) <= 1)
     model.eventually_always("nobody waits", lambda view: all(node.state.phase != "waiting" for node in view))
