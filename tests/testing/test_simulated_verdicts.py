@@ -7,11 +7,13 @@ import pytest
 
 from bloompy import Bloom, channel, interface, param, periodic, rule, table
 from bloompy.sim import Decision, Faults, Schedule, Simulation
+from bloompy.std import KeyValueStore
 from bloompy.testing import lineage_driven, random_faults, run_once
 from bloompy.testing.fault_search import lineage
 from bloompy.testing.fault_search.campaign import campaign
 from bloompy.testing.model_checker import Model
 from bloompy.testing.runner_session import Session, install_session
+from bloompy_paxos import replicated
 
 
 class Post(Bloom):
@@ -105,6 +107,20 @@ def with_impatient_main():
     return run_once(test, schedule=Schedule((Decision("overtime", ("faults",), 5),))).evidence.unchecked()
 
 
+class Divider(Bloom):
+    divide = interface.input("by")
+    quotient = table("value")
+
+    @rule
+    def compute(self):
+        self.quotient <= (1 // d.by for d in self.divide)
+
+
+def with_failing_node(model):
+    model.add(Divider, "c")
+    model.input("c", "divide", 0)
+
+
 FOREVER = {"faults": mix(crashes=2, forever=1.0), "skip": "heard", "allow": "no properties", "runs": 20}
 
 NARROWING = {
@@ -117,6 +133,7 @@ NARROWING = {
         lambda: played(lambda model: model.leads_to("ends", has_said, lambda view: not view["a"].recent), {"keep_s": 86_400}, runs=1, faults=Faults(), allow="long timeouts"),
         "'ends' after a possible timeout of 86400 s (the ttl_s of recent)",
     ),
+    "Simulation.dead_letters": (lambda: played(with_failing_node, runs=1, faults=Faults(), dead_letters="allow"), 'errors in ticks (dead_letters="allow")'),
     "Session.runs": (lambda: played(session={"runs": 2}), "sampled 2 of 8 runs because of --bloompy-runs"),
     "Session.replay": (lambda: played(session={"replay": run_once(lambda sim: None).word}), "sampled 1 run; not checked: any run but that of --bloompy-replay"),
     "Faults.drop": (lambda: played(faults=mix(drop=0)), "lost frames"),
@@ -168,7 +185,7 @@ NOT_NARROWING = {
         add.address input.address input.collection input.operation client.address client.operations client.ask client.may_time_out
         always.name always.predicate every_history.name every_history.check sometimes.name eventually.name eventually.predicate
         leads_to.name leads_to.cause leads_to.effect eventually_always.name eventually_always.predicate
-        Simulation.latency_s Simulation.limits Simulation.start_s Simulation.row_cost_s Simulation.dead_letters
+        Simulation.latency_s Simulation.limits Simulation.start_s Simulation.row_cost_s
     """,
     "only chooses other runs, or changes how they are made or reported": """
         random_faults.first_seed random_faults.processes Simulation.trace Simulation.pool
@@ -208,6 +225,17 @@ def test_every_argument_is_classified():
 def test_the_verdict_names_what_has_narrowed_the_search(argument):
     search, phrase = NARROWING[argument]
     assert phrase in search()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["missing rows", "different replicas"])
+def test_the_verdict_names_a_check_that_allow_switches_off(name):
+    def test(sim):
+        sim.add(replicated(KeyValueStore), "r1,r2,r3")
+        sim.run(for_s=1)
+        sim.sometimes("it ran")
+
+    assert f'(allow="{name}")' in verdict_of(random_faults(runs=1, faults=Faults(), allow=name)(test))
 
 
 @pytest.mark.slow
