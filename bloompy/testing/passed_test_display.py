@@ -10,6 +10,7 @@ from attrs import evolve
 
 from bloompy.base.markup import result_cards
 from bloompy.base.notebook_cells import ipython_shell, shows_html
+from bloompy.sim.vacuity.verdict_line import Verdict
 from bloompy.testing.runner_session import current, install_session
 
 _IS_INSIDE = ContextVar("bloompy inside showing_pass", default=False)
@@ -24,6 +25,7 @@ def showing_pass(test_name: str) -> Iterator[None]:
     if current().under_pytest or _IS_INSIDE.get() or not shows_html():
         yield
         return
+    verdicts: list[Verdict] = []
     sentences: list[str] = []
     is_cut_short = False
 
@@ -32,7 +34,7 @@ def showing_pass(test_name: str) -> Iterator[None]:
         is_cut_short |= out_of_time
         sentences.append("; ".join(line.strip() for line in summary.splitlines()))
 
-    previous = install_session(evolve(current(), on_search_end=note_search, covered=sentences.append))
+    previous = install_session(evolve(current(), on_search_end=note_search, verdict=verdicts.append, covered=sentences.append))
     token = _IS_INSIDE.set(True)
     try:
         yield
@@ -40,5 +42,6 @@ def showing_pass(test_name: str) -> Iterator[None]:
         _IS_INSIDE.reset(token)
         install_session(previous)
     headline = f"{test_name} found no failure before its time limit" if is_cut_short else f"{test_name} passed"
+    headline = "\n".join([*map(str, verdicts), headline])
     html = result_cards.card("undecided" if is_cut_short else "passed", headline, result_cards.remarks(*sentences))
     ipython_shell().display_pub.publish({"text/html": html, "text/plain": "\n".join([headline, *sentences])})

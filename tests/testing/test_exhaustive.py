@@ -61,7 +61,7 @@ def test_the_report_names_a_page_and_a_token_that_is_replayed_before_and_after_a
     [option] = re.findall(r"pytest 'test_it.py::test_small' (--bloompy-replay=\S+)", output)
     assert option in (pytester.path / re.findall("To explore it in a browser: (.*)", output)[0]).read_text()
     run(option).stdout.fnmatch_lines(["The run of --bloompy-replay failed.", "*1 failed*"])
-    run(option, kept_below=100).stdout.fnmatch_lines(["*In the run of --bloompy-replay, the run no longer fails*", "*1 passed*"])
+    run(option, kept_below=100).stdout.fnmatch_lines(["*sampled 1 run (the run no longer fails*(--bloompy-replay)", "*1 passed*"])
     run(option, "-q", sent_below=100).stdout.fnmatch_lines(["*passed in the run of *, but step 2 of 2 is no longer possible: b gets told ('b', 500)*"])
     run(option[:-5]).stdout.fnmatch_lines(["*is not a replay token: it is incomplete*"])
     run(f"--bloompy-replay={Schedule().encode()}").stdout.fnmatch_lines(["The search found a failing run *"])

@@ -265,7 +265,7 @@ test_it: 2 of 5 runs in * s, * frames; *
 *bloompy: campaigns*
 test_it.py::test_it: 5 runs in * s, * frames; faults: *drop *; reached: said 5
 
-# the summary says what passing tests covered
+# the summary says what passing tests covered: -v
 @random_faults(runs=5, faults=Faults(drop=0.9))
 def test_it(sim):
     say(sim, 1)
@@ -275,7 +275,9 @@ def test_all(model):
     model.input("a", "say", (1,))
 -> 2 passed
 *bloompy: what passing tests covered*
+test_it.py::test_all: proved; not checked: crashes, 3 rules that never fired
 test_it.py::test_all: The search covered 1 node, *
+test_it.py::test_it: sampled 5 runs; not checked: crashes, partitions, *, the rule Broadcast.all (test_it.py:18)
 test_it.py::test_it: 5 runs of up to 1.1 s had * lost frame*, fired 2 of 3 rules, and used 1 of 1 channel; no run fired Broadcast.all (test_it.py:18); no run had a crash, *.
 
 # the summary is left out on request: -q
@@ -565,7 +567,7 @@ def test_it_works_in_another_process(pytester):
 def test_the_summary_has_the_searches_of_other_processes(pytester):
     pytester.makepyfile(test_it=PROGRAM + COVERED)
     result = pytester.runpytest_subprocess("-n", "1", "-p", "no:cacheprovider")
-    result.stdout.fnmatch_lines(["*bloompy: what passing tests covered*", "test_it.py::test_it: 2 runs *"])
+    result.stdout.fnmatch_lines(["*bloompy: what passing tests covered*", "test_it.py::test_it: sampled 2 runs; *"])
 
 
 LIGHT = """

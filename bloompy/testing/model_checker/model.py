@@ -36,7 +36,7 @@ class Model(ModelDescription):
     - "unused input": no tick takes an input, for example because its `when` is never true.
     - "no steps": nothing happens after the nodes have started.
     - "short horizon": `until_s` ends before a timer can fire or a row can expire, or a random walk beyond it fails.
-    - "coarse steps": the default `step_s` does not divide a param that ends in `_s`, or a number beside `self.now` in a rule.
+    - "coarse steps": the default `step_s` doesn't divide a param that ends in `_s`, or a duration beside `self.now`.
     - "no dead letters": a rule reads `dead_letter`, and the model has `dead_letters="drop"`.
     - "asymmetry": the rules tell interchangeable nodes apart, for example because they compare addresses.
     - "separate classes": a cluster invariant seems meant for the nodes of another class too, such as a subclass. It does not see them.
@@ -73,6 +73,9 @@ class Model(ModelDescription):
         delay_s: how long a message may be in flight, by the slowest clock. None allows any time.
         step_s: how far a clock advances at once. The default is the longest time that divides all periods and lifetimes, `skew_s` and
             `delay_s`.
+        copies: with "bag" or "fifo", explore nothing after a state in which more than this many equal messages are in flight. This keeps a
+            model with retries finite. Like `within`, it hides the bugs that need more copies, and runs that leave the bound don't have to
+            reach their goals.
 
     Raises:
         UsageError: an argument is wrong.
@@ -117,7 +120,7 @@ class Model(ModelDescription):
         - No rule of the node acts in every tick, for example because it tests for the absence of an input.
         - In a "fifo" network, the messages that it causes share no link with others whose order the receiver could notice.
 
-        If the search sees that an order matters after all, it begins again and keeps that order.
+        If the search sees that an order matters after all, as it does where a table can get both 2 and 2.0, it begins again and keeps it.
 
         Args:
             reduce: skip orders of messages that make no difference (partial-order reduction).

@@ -245,7 +245,7 @@ class Dice(Bloom):
 def test_every_draw_is_tried() -> None:
     found = alone(Dice, 1, 2, name="roll", atomic=True, draws=[0.1, 0.6], allow="no timers").explore()
     assert (found.states, found.ends) == (9, 4)
-    assert "; timers that never fire: a.beat; self.rand is 0.1 or 0.6; " in str(found).splitlines()[0]
+    assert "; timers that never fire: a.beat; self.rand is 0.1 or 0.6; " in str(found).splitlines()[1]
 
 
 @pytest.mark.parametrize(("times", "shown"), [(2, [set(), {(1, 1.0)}, {(1, 1.0), (2, 2.0)}]), (None, [set(), {(1, 0.0)}])])

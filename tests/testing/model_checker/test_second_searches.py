@@ -24,7 +24,7 @@ def test_a_pass_names_its_assumptions_in_one_sentence():
     model = races.broadcast(network="fifo", loss=2, duplication=1, batch=2, atomic=True)
     model.always("few", lambda view: len(view.all("got")) < 3)
     result = model.explore()
-    assert str(result).splitlines()[1] == result.assumptions == (
+    assert str(result).splitlines()[2] == result.assumptions == (
         'The search assumed a "fifo" network, at most 2 lost messages and 1 duplicate and 1 crash of a, pending work that is done at once '
         "(atomic=True), at most 2 messages or inputs a tick (batch=2), and no passing of time."
     )
@@ -201,7 +201,7 @@ def test_a_property_that_fails_only_within_an_atomic_step_gives_no_warning():
 def test_a_second_search_names_the_properties_that_it_leaves_out():
     model = races.cluster(races.Relayed, "a", ("a", "ask", (1,)), atomic=True)
     model.every_step("grows", lambda before, after: len(before["a"].holder) <= len(after["a"].holder))
-    remarks = str(model.explore()).splitlines()[0].split("; ")
+    remarks = str(model.explore()).splitlines()[1].split("; ")
     assert "also searched with larger batches" in remarks
     assert "also searched with atomic=False, but did not check every_step('grows')" in remarks
 

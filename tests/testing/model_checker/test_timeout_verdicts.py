@@ -117,7 +117,7 @@ def all_ended(view):
 
 
 def summary(model):
-    return str(model.explore()).splitlines()[0]
+    return str(model.explore()).splitlines()[-3]
 
 
 def assert_all_verdicts_name(model, name, remedy, within_s=None):
@@ -229,9 +229,9 @@ def test_endless_timeouts_suggest_a_limit():
     with pytest.raises(IncompleteExploration, match=r"model\.timeouts\(times=1\)"):
         model.explore(max_states=2, walks=0).raise_if_failed()
     model.leads_to("rests", all_begun, lambda view: not view["a"].lease)
-    repeated, early = model.explore().counterexample.notes
-    assert repeated.endswith("model.timeouts(times=1)")
-    assert early.startswith("a timeout may end at any moment here")
+    # A goal that fails however long the timeouts are gets no advice that would hide it.
+    [repeated] = model.explore().counterexample.notes
+    assert "It would end however long it were" in repeated
 
 
 def test_an_aged_time_is_shown_as_long_ago(tmp_path):

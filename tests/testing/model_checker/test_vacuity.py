@@ -483,7 +483,7 @@ def without_lines(text):
 def test_the_result_says_what_was_covered(evaluator):
     found = checked(then(talking(loss=1, duplication=1, evaluator=evaluator), "crash")).explore()
     assert found.coverage == "The search covered 2 nodes, 1 property, 1 of 1 channel, 3 of 3 rules, lost messages, duplicates and crashes."
-    assert str(found).splitlines()[1:] == [found.assumptions, found.coverage]
+    assert str(found).splitlines()[2:] == [found.assumptions, found.coverage]
 
 
 def test_the_result_says_what_never_happened():

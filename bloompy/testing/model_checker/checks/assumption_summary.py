@@ -15,7 +15,7 @@ def assumption_sentence(space: StateSpace) -> str:
     """Return a sentence that names the network, the faults, `atomic`, `batch` and the step of time of a model."""
     model = space.model
     merged = merged_messages(space)
-    faults = list(_faults(space))
+    faults = list(fault_bounds(space))
     stimuli = "one message or input" if model.batch == 1 else f"at most {model.batch} messages or inputs"
     assumptions = [
         f'a "{model.network}" network' + (f" in which equal {merged} messages in flight merge" if merged else ""),
@@ -44,7 +44,7 @@ def merging_phrase(space: StateSpace) -> str:
     return f"{phrase}: {safety}"
 
 
-def _faults(space: StateSpace) -> Iterator[str]:
+def fault_bounds(space: StateSpace) -> Iterator[str]:
     """Yield a phrase for each kind of fault that the model allows, such as "1 crash of a or b"."""
     model = space.model
     if model.loss:

@@ -37,7 +37,7 @@ def coverage_sentence(space: StateSpace, complete: bool) -> str:
     covered += [fault for fault, happened in faults.items() if happened]
     unused_by_phrase = {
         "no message was sent in": [name for name, used in channels.items() if not used],
-        "no new row came from": [place for place, fired in rules.items() if not fired],
+        "no new row came from": unfired_rules(space),
         "no tick took": unused_inputs(space),
         "there were no": [fault for fault, happened in faults.items() if not happened],
     }
@@ -73,6 +73,11 @@ def unused_inputs(space: StateSpace) -> list[str]:
         for stimulus in automaton.inputs
         if isinstance(stimulus, ExternalInput) and stimulus.no not in taken[automaton.number]
     ]
+
+
+def unfired_rules(space: StateSpace) -> list[str]:
+    """Return the name and the place of each statement that has derived no new row."""
+    return [place for place, has_fired in _rule_usage(space).items() if not has_fired]
 
 
 def _taken_stimuli(automaton: NodeAutomaton) -> set[int]:

@@ -12,6 +12,7 @@ from attrs import frozen
 from bloompy.errors.rule_notes import rule_lines
 from bloompy.language.compiler.value_guards.tuple_fields import LOST_NAMES_HINT
 from bloompy.testing.model_checker.checks.cluster_invariants import ClusterInvariantChecker, invariants_of
+from bloompy.testing.model_checker.checks.copy_limit import CopyLimit
 from bloompy.testing.model_checker.checks.goals import Goal
 from bloompy.testing.model_checker.checks.history_checker import HistoryChecker
 from bloompy.testing.model_checker.checks.owed_messages import Messages, silence_note
@@ -49,7 +50,8 @@ class PropertyChecker:
     Attributes:
         at_end: the properties that must be true in final states.
         goals: each `eventually`, `leads_to` and `eventually_always`. They need the graph of all states, so `liveness.py` checks them.
-        has_limits: whether the model has a `within`.
+        has_limits: whether the model has a `within` or `copies`.
+        limit_names: the names of these limits.
         has_step_properties: whether the model has an `every_step`.
         histories: checks the `every_history` properties.
         examples: for each `sometimes` that has been true, the run to the first such state, by the name of the property.
@@ -68,11 +70,14 @@ class PropertyChecker:
         self._always = [(prop, CachedPredicate(space, prop, within_atomic_step=True)) for prop in of_kind("always")]
         self._unmet_sometimes = cached("sometimes")
         self._at_end = cached("at_end")
-        self._limits = cached("within")
+        self._limits: dict[str, CachedPredicate | CopyLimit] = {prop.name: is_within for prop, is_within in cached("within")}
+        if model.copies is not None and model.copies_name is not None:
+            self._limits[model.copies_name] = CopyLimit(space, model.copies)
         self._every_step = cached("every_step")
         self.at_end = of_kind("at_end")
         self.goals = [Goal(space, prop) for prop in model.properties if prop.kind in LIVENESS_KINDS]
         self.has_limits = bool(self._limits)
+        self.limit_names = tuple(self._limits)
         self.has_step_properties = bool(self._every_step)
         self.histories = HistoryChecker(space, of_kind("every_history"))
         self.examples: dict[str, Run] = {}
@@ -80,16 +85,17 @@ class PropertyChecker:
 
     def read_sets(self) -> list[ReadSet]:
         """Return what `check_state`, `check_step` and `exceeded_limits` have read so far. A `sometimes` counts only until it is true."""
-        predicates = [*self._always, *self._unmet_sometimes, *self._limits, *self._every_step]
-        return [*(predicate.reads for _, predicate in predicates), *(checker.reads for checker in self._invariant_checkers)]
+        predicates = [*self._always, *self._unmet_sometimes, *self._every_step]
+        readers = [*(predicate for _, predicate in predicates), *self._limits.values()]
+        return [*(reader.reads for reader in readers), *(checker.reads for checker in self._invariant_checkers)]
 
     def channels_of_limits(self) -> set[str]:
         """Return the channels whose messages in flight a `within` has read so far."""
-        return ReadSet.union(predicate.reads for _, predicate in self._limits).channels
+        return ReadSet.union(limit.reads for limit in self._limits.values()).channels
 
     def channels_of_safety(self) -> set[str]:
         """Return the channels whose messages in flight an `always`, an `every_step` or a `within` has read so far."""
-        return ReadSet.union(predicate.reads for _, predicate in (*self._always, *self._every_step, *self._limits)).channels
+        return ReadSet.union(predicate.reads for _, predicate in (*self._always, *self._every_step)).channels | self.channels_of_limits()
 
     def check_state(self, state: State, run_to_state: Callable[[], Run]) -> Violation | None:
         """Check `always`, the cluster invariants and `every_history` in a state. Return the first violation, or None.
@@ -133,7 +139,7 @@ class PropertyChecker:
 
     def exceeded_limits(self, state: State) -> tuple[str, ...]:
         """Return the names of the limits of `within` that a state is outside of."""
-        return tuple([limit.name for limit, is_true in self._limits if not is_true(state)])
+        return tuple([name for name, is_within in self._limits.items() if not is_within(state)])
 
     def missed(self) -> tuple[str, ...]:
         """Return the names of the `sometimes` properties that were not true in any state so far."""

@@ -30,6 +30,7 @@ class UnmodeledFeature:
         name: the name for `Model(allow=…)`, which turns off the warning.
         summary: the text that the first line of the result shows.
         remedy: advice on how to test the feature.
+        gap: the phrase for the verdict, or "" if `idle_timeouts` covers the feature.
         is_doubtful: whether the search warns about the feature. It is False if the author of the model clearly chose this limit.
         stops_timeouts: whether some timeout of a program cannot end without the feature.
     """
@@ -37,6 +38,7 @@ class UnmodeledFeature:
     name: str
     summary: str
     remedy: str
+    gap: str
     is_doubtful: bool = True
     stops_timeouts: bool = False
 
@@ -50,15 +52,20 @@ def unmodeled_features(space: StateSpace) -> Iterator[UnmodeledFeature]:
     # `forgets` is true for a program with delayed tables or early channels. A real crash can lose its last writes.
     if may_lose_writes := [automaton.address for automaton in automata if automaton.number in crashing and automaton.program.forgets]:
         summary = f"crashes that lose no write, in spite of delayed tables or early channels: {', '.join(may_lose_writes)}"
-        yield UnmodeledFeature("no lost writes", summary, "test these crashes in a simulation")
+        yield UnmodeledFeature("no lost writes", summary, "test these crashes in a simulation", "writes that a crash loses")
     if space.model.drops_letters and (readers := [automaton.address for automaton in automata if "dead_letter" in _read_names(automaton)]):
-        yield UnmodeledFeature("no dead letters", f"dead_letter stays empty: {', '.join(readers)}", "test these rules in a simulation")
+        summary = f"dead_letter stays empty: {', '.join(readers)}"
+        yield UnmodeledFeature("no dead letters", summary, "test these rules in a simulation", "rows in dead_letter")
     if any(reads(automaton.program, "rand") for automaton in automata):
-        summary = f"self.rand is {' or '.join(map(str, space.model.draws))}"
+        draws = " or ".join(map(str, space.model.draws))
         remedy = "name the values to try, as in Model(draws=[0.1, 0.9])"
-        yield UnmodeledFeature("one draw", summary, remedy, is_doubtful=len(space.model.draws) == 1)
+        yield UnmodeledFeature(
+            "one draw", f"self.rand is {draws}", remedy, f"draws other than {draws}", is_doubtful=len(space.model.draws) == 1
+        )
     if summary := untried_orders(space):
-        yield UnmodeledFeature("some orders", summary, "make the model smaller, so that at most four such rows come at once")
+        yield UnmodeledFeature(
+            "some orders", summary, "make the model smaller, so that at most four such rows come at once", "some orders of rows"
+        )
 
 
 def untried_orders(space: StateSpace) -> str:
@@ -78,13 +85,22 @@ def _unmodeled_time(space: StateSpace) -> Iterator[UnmodeledFeature]:
         if names := [f"{automaton.address}.{collection}" for automaton in automata for collection in find(automaton)]:
             # If only idle timers show the time to a deadline, the warning about these timers is enough.
             is_doubtful = name != "no clock" or any(clock_behaviour(automaton) for automaton in automata if find(automaton))
-            yield UnmodeledFeature(name, f"{phrase}: {', '.join(names)}", f"add {timeouts_call(space)}", is_doubtful, stops_timeouts=True)
+            yield UnmodeledFeature(
+                name, f"{phrase}: {', '.join(names)}", f"add {timeouts_call(space)}", "", is_doubtful, stops_timeouts=True
+            )
     readers = [automaton for automaton in automata if clock_behaviour(automaton)]
     if unserved := [automaton for automaton in readers if timeless_conditions(automaton) or not automaton.timeouts.clock_use.columns]:
         clocks = ", ".join(f"{automaton.address} ({clock_behaviour(automaton)})" for automaton in unserved)
         conditions = ", ".join(dict.fromkeys(name for automaton in unserved for name in timeless_conditions(automaton)))
         summary = f"clocks that do not show the time: {clocks}" + (f", which matters to {conditions}" if conditions else "")
-        yield UnmodeledFeature("no clock", summary, GIVE_UNTIL, stops_timeouts=bool(conditions))
+        gap = f"conditions on the clock ({conditions})" if conditions else "a moving clock"
+        yield UnmodeledFeature("no clock", summary, GIVE_UNTIL, gap, stops_timeouts=bool(conditions))
+
+
+def idle_timeouts(space: StateSpace) -> list[str]:
+    """Return a name such as "a.beat" for each timer that never fires, and each collection whose rows never time out."""
+    finders = (_idle_timers, _idle_soft_tables, _idle_deadlines) if space.timing is None else ()
+    return [*dict.fromkeys(f"{node.address}.{name}" for node in space.automata for find in finders for name in find(node))]
 
 
 def unaccepted_uses_of_time(space: StateSpace) -> list[str]:

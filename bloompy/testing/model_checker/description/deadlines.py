@@ -114,6 +114,12 @@ def clock_use(instance: Machine) -> ClockUse:
     return use
 
 
+def copied_times(instance: Machine, place: Place) -> set[Place]:
+    """Return the places whose times the rules of an instance write into a place. A time that they take from the clock has no such place."""
+    terms = _Analysis(instance, ()).terms_written_to(place)
+    return {source for term in terms if term.blurred or not term.weight(CLOCK) for source in term.places}
+
+
 class _Analysis:
     """Builds the `ClockUse` of one instance. `SymbolicRules` explains the arguments.
 
@@ -129,7 +135,7 @@ class _Analysis:
         for summary in self._summaries:
             if summary.rule.head and summary.rule.operator != "<-" and self._declared[summary.rule.head].kind in LASTING_KINDS:
                 self._writers[summary.rule.head].append(summary)
-        self._written = Memo(self._terms_written_to)
+        self._written = Memo(self.terms_written_to)
         self._origins = Memo(self._origins_of)
         self._ages = Memo(self._ages_in)
         self._timers: Memo[Place, set[str]] = Memo(lambda place: {origin.collection for origin in self._origins_in(place, "periodic")})
@@ -164,7 +170,8 @@ class _Analysis:
 
     # -- where values come from
 
-    def _terms_written_to(self, place: Place) -> set[Sum]:
+    def terms_written_to(self, place: Place) -> set[Sum]:
+        """Return the terms that the rules write into a place."""
         column, *inner = place.path
         writers = self._writers.get(place.collection, ())
         return {term for summary in writers for term in sums(reduce(item_of, inner, summary.columns[column]))}

@@ -285,7 +285,7 @@ def build_counterexample(space: StateSpace, failure: Failure) -> Counterexample:
     states_before = tuple(failure.run.states[: len(steps)])
     notes = (*(f"before step 1, {text}" for text in _special_starts(space, failure.run).values()), *failure.notes)
     if not failure.is_example:
-        notes += (*pending_change_notes(space, failure), *early_timeout_notes(space, failure.run.steps))
+        notes += (*pending_change_notes(space, failure), *early_timeout_notes(space, failure))
     return Counterexample(failure.what, tuple(steps), failure.loop, space, states_before, notes, failure=failure)
 
 

@@ -12,14 +12,20 @@ from typing import NamedTuple, TypeAlias
 
 from attrs import frozen
 
+from bloompy.base.human_readable_text import listed
 from bloompy.base.markup.value_format import value_text
 from bloompy.base.memo_dict import Memo
+from bloompy.testing.model_checker.checks.copy_limit import copies_in_flight
 from bloompy.testing.model_checker.search.breadth_first import BreadthFirstSearch
 from bloompy.testing.model_checker.semantics.state import State
 from bloompy.testing.model_checker.semantics.state_space import StateSpace
 from bloompy.values.records import record_class
 
 BOUND_MESSAGES = "use model.within(…) to bound the total of all messages in flight, starting at 2"
+
+SUGGESTED_COPIES = 2
+
+BOUND_COPIES = f"pass copies={SUGGESTED_COPIES} to the model, which bounds the equal messages in flight"
 
 _BOUND_IT = "use model.within(…) to bound it"
 
@@ -90,7 +96,28 @@ def find_growth(search: BreadthFirstSearch, walk: Sequence[State]) -> list[Growt
             records[measure] = max(records.get(measure, []), broken, key=len)
     growing = sorted(records, key=lambda measure: len(records[measure]), reverse=True)[:_MAX_FINDINGS]
     findings = [Growth(f"{measure.name} has grown to {_short_text(records[measure][-1].value)}", measure.remedy) for measure in growing]
+    if (piling := piling_copies(search)) is not None:
+        return [_with_piling_copies(piling, findings), *findings[1:]]
     return findings or [_combination(space, list(sample.values()))]
+
+
+def _with_piling_copies(piling: str, others: Sequence[Growth]) -> Growth:
+    """Return the finding that copies pile up, with the first of the others. Each copy may raise a counter, so their remedy comes first."""
+    if not others:
+        return Growth(piling, BOUND_COPIES)
+    return Growth(f"{others[0].finding}, and {piling}", f"{BOUND_COPIES}, and if it still grows, {others[0].remedy}")
+
+
+def piling_copies(search: BreadthFirstSearch) -> str | None:
+    """Return a phrase that says which copies pile up, if `copies=` would help. With time, `delay_s` is the better bound."""
+    space = search.packing.space
+    if space.model.copies is not None or space.timing is not None:
+        return None
+    if space.model.repeats_merged:  # This search only runs because they do.
+        return f"copies of {listed(sorted(space.model.merged))} pile up"
+    states = search.states(range(max(0, search.expanded - _SAMPLE_STATES), search.expanded))
+    count, no = max(((count, no) for state in states for no, count in copies_in_flight(space, state.net).items()), default=(0, 0))
+    return f"copies of {space.messages[no].channel} pile up" if count >= _MIN_RECORDS else None
 
 
 def _records_along(run: Sequence[_Readings]) -> dict[_Measure, list[_Reading]]:

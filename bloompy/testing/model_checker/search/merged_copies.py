@@ -20,7 +20,7 @@ from attrs import evolve, frozen
 from bloompy.base.human_readable_text import listed
 from bloompy.errors import UsageError
 from bloompy.testing.model_checker.description.model import ModelDescription
-from bloompy.testing.model_checker.search.growth import BOUND_MESSAGES, Growth
+from bloompy.testing.model_checker.search.growth import BOUND_COPIES, Growth
 from bloompy.testing.model_checker.search.model_search import ModelSearch, SearchOptions, search_model
 from bloompy.testing.model_checker.search.piling_copies import piling_channels
 from bloompy.testing.model_checker.semantics.assumptions import with_merged_copies
@@ -92,14 +92,14 @@ class _Review:
         if model.until_s is not None:
             return Growth(piling, "give the model a delay_s", is_endless=True)
         if search.checker.at_end:
-            return Growth(piling, 'use network="set", or replace at_end with a goal such as eventually_always', is_endless=True)
-        reads_messages = Growth(piling, f"{BOUND_MESSAGES}, or let no always, every_step or within read view.sent", is_endless=True)
+            return Growth(piling, f'{BOUND_COPIES}, use network="set", or replace at_end with a goal', is_endless=True)
+        reads_messages = Growth(piling, f"{BOUND_COPIES}, or let no always, every_step or within read view.sent", is_endless=True)
         if search.checker.channels_of_safety():
             return reads_messages
         try:
             repeating = self._search_with_repeats(model, channels)
         except UsageError as error:
-            return Growth(f"{piling}, and if they may repeat at any time, {error.message}", BOUND_MESSAGES, is_endless=True)
+            return Growth(f"{piling}, and if they may repeat at any time, {error.message}", BOUND_COPIES, is_endless=True)
         channels = repeating.space.model.merged
         if repeating.checker.channels_of_safety():
             return reads_messages
@@ -108,8 +108,7 @@ class _Review:
             finding = f"{piling}, and the model fails if they may repeat at any time ({repeating.failure.headline})"
             return Growth(finding, 'use network="set" to see such a run')
         if not repeating.complete:
-            growth = next(iter(repeating.growth()), Growth("the search has reached its limit", "make the model smaller"))
-            return Growth(f"{growth.finding}, and {piling}", growth.remedy)
+            return next(iter(repeating.growth()), Growth(piling, BOUND_COPIES))
         self.channels_to_merge = channels
         return None
 

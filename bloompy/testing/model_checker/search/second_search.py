@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import math
 import time
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from copy import copy
 
 from attrs import define, evolve, field, frozen
@@ -105,13 +105,14 @@ class Finding:
         return ATOMIC not in self.names and not _is_about_one_step(self.failure) and not _surprises_predicate(self.failure)
 
     @property
-    def notes(self) -> tuple[str, str]:
-        """The notes of the counterexample, which say where the run comes from, and how to accept it."""
+    def explained_failure(self) -> Failure:
+        """The run with two more notes, which say where it comes from, and how to accept it."""
         if self.names == (REAL_TIMERS,):
             origin = "the model has no until_s, but its rules depend on time. So a second search tried real timers, and found this run"
         else:
             origin = f"the model itself passes, because {self._assumed}. A second search tried {_tried(self.names)}, and found this run"
-        return origin, f"real nodes can make this run. If your cluster cannot, {self._allowing}"
+        remedy = f"real nodes can make this run. If your cluster cannot, {self._allowing}"
+        return evolve(self.failure, notes=(*self.failure.notes, origin, remedy))
 
     @property
     def warning(self) -> str:
@@ -143,11 +144,13 @@ class SecondSearches:
         failure: a run that fails the model, or None.
         doubts: the runs that are a reason to warn.
         remarks: phrases for the summary that say how much was tried.
+        lifted: the assumptions without which the whole proof still holds.
     """
 
     failure: Finding | None = None
     doubts: list[Finding] = field(factory=list)
     remarks: list[str] = field(factory=list)
+    lifted: frozenset[str] = frozenset()
 
 
 def run_second_searches(first: ModelSearch, options: SearchOptions) -> SecondSearches:
@@ -179,9 +182,17 @@ def run_second_searches(first: ModelSearch, options: SearchOptions) -> SecondSea
     attempts.sort(key=lambda attempt: len(attempt.names))
     if failures := [attempt.finding for attempt in attempts if attempt.is_certain]:
         return SecondSearches(failure=failures[0])
+    lifted = frozenset[str]().union(*(attempt.lifted for attempt in attempts))
     if any(attempt.finding for attempt in attempts if len(attempt.names) == 1):
         attempts = [attempt for attempt in attempts if len(attempt.names) == 1]
-    return SecondSearches(None, [attempt.finding for attempt in attempts if attempt.finding], [attempt.remark for attempt in attempts])
+    doubts = [attempt.finding for attempt in attempts if attempt.finding]
+    return SecondSearches(None, doubts, [attempt.remark for attempt in attempts], lifted)
+
+
+def unproved_runs(space: StateSpace, lifted: Container[str]) -> list[str]:
+    """Return a phrase such as "larger batches" for each assumption that a proof still needs. The verdict names timeouts separately."""
+    holding_back = _assumptions_that_hold_back(space, has_real_timers=False)
+    return [_WORDINGS[name].without for name in holding_back if name not in lifted]
 
 
 @frozen
@@ -194,6 +205,7 @@ class _Attempt:
         finding: the run that fails, or None.
         is_complete: whether it has seen all states.
         lacks_properties: whether it is complete, but has left out a property of the model.
+        lifted: those of its assumptions without which it has repeated the whole proof.
     """
 
     names: tuple[str, ...]
@@ -201,6 +213,7 @@ class _Attempt:
     finding: Finding | None = None
     is_complete: bool = False
     lacks_properties: bool = False
+    lifted: frozenset[str] = frozenset()
 
     @property
     def is_certain(self) -> bool:
@@ -213,6 +226,7 @@ class _Runner:
 
     def __init__(self, first: ModelSearch, options: SearchOptions) -> None:
         self._model = first.space.model
+        self._reached_limits = frozenset(first.reached_limits)
         self._failed_requests = first.space.failed_requests()
         self._options = evolve(options, reduce=False)
         self._time_allows = tuple(_uses_of_time(first.space, options.thorough))
@@ -235,9 +249,18 @@ class _Runner:
             left_out = _left_out_titles(self._model, search)
             reservations = ", and ".join(_reservations(search, left_out))
             remark = f"also searched with {tried}, but {reservations}" if reservations else f"also searched with {tried}"
-            return _Attempt(names, remark, is_complete=True, lacks_properties=bool(left_out))
+            return _Attempt(names, remark, is_complete=True, lacks_properties=bool(left_out), lifted=self._lifted(names, search, left_out))
         walks = f" and {counted(search.walker.walk_count, 'random walk')}" if search.walker.walk_count else ""
         return _Attempt(names, f"with {tried}, only {counted(len(search.breadth_first.codes), 'state')}{walks} tried")
+
+    def _lifted(self, names: tuple[str, ...], search: ModelSearch, left_out: list[str]) -> frozenset[str]:
+        """Return the assumptions that a complete second search has shown to be unnecessary."""
+        has_further_limits = not self._reached_limits.issuperset(search.reached_limits)
+        is_partial = left_out or search.unchecked or search.space.model.merged or untried_orders(search.space)
+        # Real timers don't fire at any moment, so a search with them doesn't have all runs of the model.
+        if is_partial or has_further_limits or REAL_TIMERS in names:
+            return frozenset()
+        return frozenset(names) - {ATOMIC} if _excused_titles(search.space) else frozenset(names)
 
     def needs_singles(self, together: _Attempt) -> bool:
         """Return whether searches without single assumptions can add something to the search without all of them."""
@@ -270,8 +293,17 @@ def _assumptions_that_matter(space: StateSpace, is_thorough: bool) -> tuple[list
     model = space.model
     if model.relaxed - {ROW_ORDER}:
         return [], ()
-    automata = space.automata
     has_real_timers = bool(_uses_of_time(space, is_thorough))
+    singles = [name for name in _assumptions_that_hold_back(space, has_real_timers) if name == REAL_TIMERS or name not in model.allow]
+    may_matter = {BATCH: has_real_timers, WHOLE_STEPS: has_real_timers, ROW_ORDER: model.network == "fifo", ATOMIC: model.atomic}
+    together = tuple(name for name in ASSUMPTIONS if name in singles or (may_matter.get(name) and name not in model.allow))
+    return singles, together if singles else ()
+
+
+def _assumptions_that_hold_back(space: StateSpace, has_real_timers: bool) -> list[str]:
+    """Return the assumptions that hold back some step in the states of a search, including those that the model allows."""
+    model = space.model
+    automata = space.automata
     matters = {
         REAL_TIMERS: has_real_timers,
         BATCH: bool(space.messages) or any(automaton.inputs for automaton in automata),
@@ -282,10 +314,7 @@ def _assumptions_that_matter(space: StateSpace, is_thorough: bool) -> tuple[list
         NO_FAILED_CALLS: bool(space.failed_requests()),
         ATOMIC: any(automaton.has_follow_up_ticks for automaton in automata),
     }
-    singles = [name for name in ASSUMPTIONS if matters[name] and (name == REAL_TIMERS or name not in model.allow)]
-    may_matter = {BATCH: has_real_timers, WHOLE_STEPS: has_real_timers, ROW_ORDER: model.network == "fifo", ATOMIC: model.atomic}
-    together = tuple(name for name in ASSUMPTIONS if name in singles or (may_matter.get(name) and name not in model.allow))
-    return singles, together if singles else ()
+    return [name for name in ASSUMPTIONS if matters[name]]
 
 
 def _uses_of_time(space: StateSpace, is_thorough: bool) -> list[str]:
@@ -357,15 +386,21 @@ def _reservations(search: ModelSearch, left_out: list[str]) -> Iterator[str]:
     space = search.space
     if left_out:
         yield f"did not check {listed(left_out)}"
-    if any(automaton.is_within_atomic_step(local) for automaton in space.automata for local in automaton.local_states):
-        kinds = ("always", "leads_to", "eventually_always")
-        if excused := [prop.title for prop in space.model.properties if prop.kind in kinds and prop.cause is not beginning]:
-            yield f"checked {listed(excused)} only while no work was pending"
+    if excused := _excused_titles(space):
+        yield f"checked {listed(excused)} only while no work was pending"
     if merged := merged_messages(space):
         yield f"had only one copy of each {merged} message in flight"
     if orders := untried_orders(space):
         yield f"tried {orders}"
     yield from (error.message for error in search.unchecked)
+
+
+def _excused_titles(space: StateSpace) -> list[str]:
+    """Return the titles of the properties that a search without `atomic` has skipped in some states, because work was pending."""
+    if not any(automaton.is_within_atomic_step(local) for automaton in space.automata for local in automaton.local_states):
+        return []
+    kinds = ("always", "leads_to", "eventually_always")
+    return [prop.title for prop in space.model.properties if prop.kind in kinds and prop.cause is not beginning]
 
 
 def _tried(names: tuple[str, ...]) -> str:

@@ -25,6 +25,8 @@ from bloompy.testing.model_checker.semantics.state import State
 from bloompy.testing.model_checker.semantics.state_space import StateSpace
 from bloompy.testing.model_checker.semantics.timing import lifetimes_s
 
+_WIDEN_LIMITS = "widen model.within(…) or copies="
+
 # -- properties that had nothing to check
 
 
@@ -37,7 +39,7 @@ def no_end_errors(properties: Iterable[Property], limited: bool) -> Iterator[Not
     """
     if limited:
         reason = "no run ends within the limits"
-        remedy = "widen model.within(…)"
+        remedy = _WIDEN_LIMITS
     else:
         reason = "no run ends, because something can always happen"
         remedy = "use eventually(…), or give timers and inputs a limit with times="
@@ -58,7 +60,7 @@ def unchecked_goal_errors(goal: Property, verdict: LivenessVerdict) -> Iterator[
         )
     elif not verdict.has_effect and "no effect" not in goal.allow:
         moment = "" if goal.kind == "eventually_always" else " before it comes true"
-        yield _nothing_checked(goal, f"every fair run leaves the limits{moment}", "widen model.within(…)", "no effect")
+        yield _nothing_checked(goal, f"every fair run leaves the limits{moment}", _WIDEN_LIMITS, "no effect")
 
 
 def _nothing_checked(prop: Property, reason: str, remedy: str, allow_name: str) -> NothingChecked:

@@ -7,19 +7,20 @@ A soft row expires. A deadline in a table or in an arriving message gets an earl
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import product
 from typing import NamedTuple, TypeAlias, cast
 
 from attrs import evolve
 
 from bloompy.base.human_readable_text import NOW_S
+from bloompy.base.memo_dict import Memo
 from bloompy.engine.evaluator_protocols import LookaheadEvaluator
 from bloompy.engine.machine import Machine
 from bloompy.engine.rows.tick_types import Expiry, PlainRow, TickBatch
 from bloompy.schema import Key
 from bloompy.testing.model_checker.description.collection_view import sorted_rows
-from bloompy.testing.model_checker.description.deadlines import ClockUse, Copy, clock_use
+from bloompy.testing.model_checker.description.deadlines import ClockUse, Copy, clock_use, copied_times
 from bloompy.testing.model_checker.description.time_terms import Place
 from bloompy.testing.model_checker.semantics.aged_times import earlier_times, is_number, value_at, with_value
 from bloompy.testing.model_checker.semantics.program_states import ProgramState
@@ -62,7 +63,11 @@ AgedRows: TypeAlias = Mapping[tuple[str, Key], PlainRow | None]
 
 
 class RowTimeouts:
-    """The timeouts of one node. Only those in the collections `chosen` can end. The clock starts at `now_s`."""
+    """The timeouts of one node. Only those in the collections `chosen` can end. The clock starts at `now_s`.
+
+    Attributes:
+        copied_times: for each place, the places whose times the node's rules write into it.
+    """
 
     def __init__(self, instance: Machine, chosen: Collection[str], now_s: float) -> None:
         self._instance = instance
@@ -70,6 +75,7 @@ class RowTimeouts:
         self._waits: dict[tuple[ProgramState, str], list[Wait]] = {}
         self._now_s = now_s
         self.chosen = chosen
+        self.copied_times = Memo(partial(copied_times, instance))
 
     @cached_property
     def clock_use(self) -> ClockUse:
