@@ -7,13 +7,12 @@ import pytest
 
 from bloompy import Bloom, channel, interface, param, periodic, rule, table
 from bloompy.sim import Decision, Faults, Schedule, Simulation
-from bloompy.std import KeyValueStore
 from bloompy.testing import lineage_driven, random_faults, run_once
 from bloompy.testing.fault_search import lineage
 from bloompy.testing.fault_search.campaign import campaign
 from bloompy.testing.model_checker import Model
 from bloompy.testing.runner_session import Session, install_session
-from bloompy_paxos import replicated
+from bloompy_paxos import SimulatedGroup
 
 
 class Post(Bloom):
@@ -231,7 +230,7 @@ def test_the_verdict_names_what_has_narrowed_the_search(argument):
 @pytest.mark.parametrize("name", ["missing rows", "different replicas"])
 def test_the_verdict_names_a_check_that_allow_switches_off(name):
     def test(sim):
-        sim.add(replicated(KeyValueStore), "r1,r2,r3")
+        SimulatedGroup(sim=sim)
         sim.run(for_s=1)
         sim.sometimes("it ran")
 
