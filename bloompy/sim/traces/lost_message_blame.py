@@ -9,7 +9,8 @@ from __future__ import annotations
 
 import math
 from collections import ChainMap
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import partial
 from itertools import islice
 from typing import Any, cast
 
@@ -63,8 +64,21 @@ def undelivered_message_for(cluster: CrossNodeProvenance, absence: Absence) -> M
         return None
     prover = cluster.prover(absence.node, absence.incarnation)
     key_of = prover.program.schemas[absence.collection].key_of
-    candidates = _rows_from_undelivered(cluster, prover, absence.tick, absence.collection, _MAX_RULE_DEPTH)
-    return next((message for row, message in candidates if key_of(row) == absence.key), None)
+
+    def suppliers(tick: int) -> Iterator[MissedMessage]:
+        undelivered = partial(_undelivered, cluster, prover, absence.tick)
+        rows = _rows_from_undelivered(undelivered, prover, tick, absence.collection, _MAX_RULE_DEPTH)
+        return (message for row, message in rows if key_of(row) == absence.key)
+
+    def was_useless(message: MissedMessage) -> bool:
+        """Return whether the node still had the row when the message was lost, and the message wouldn't have renewed it."""
+        if message.fate != "lost" or message.time < prover.world.time(prover, 1):
+            return False
+        run, tick = cluster.moment(absence.node, message.time, None)
+        had_row = run.incarnation == absence.incarnation and absence.key in prover.replay.at(tick)[absence.collection]
+        return had_row and message not in suppliers(tick)
+
+    return next((message for message in suppliers(absence.tick) if not was_useless(message)), None)
 
 
 def unread_message_for(cluster: CrossNodeProvenance, node: str, collection: str, wanted: Any) -> MissedMessage | None:
@@ -137,14 +151,15 @@ def _derive_from_row(prover: Prover, tick: int, rule: Rule, name: str, row: Plai
 
 
 def _rows_from_undelivered(
-    cluster: CrossNodeProvenance, prover: Prover, tick: int, collection: str, depth: int
+    undelivered: Callable[[str], Iterator[MissedMessage]], prover: Prover, tick: int, collection: str, depth: int
 ) -> Iterator[tuple[PlainRow, MissedMessage]]:
     """Yield (row, message) for each row that an undelivered message would have added to a collection in a tick.
 
     The search follows at most `depth` rules backwards from the collection to the channels. It does not go through tables.
+    `undelivered` returns the messages of a channel.
     """
     if prover.program.by_name[collection].kind == "channel":
-        yield from ((message.row, message) for message in _undelivered(cluster, prover, tick, collection))
+        yield from ((message.row, message) for message in undelivered(collection))
         return
     if not depth:
         return
@@ -154,7 +169,7 @@ def _rows_from_undelivered(
         for scanned in _scanned_collections(rule):
             if prover.program.by_name[scanned].kind == "table":
                 continue
-            for row, message in _rows_from_undelivered(cluster, prover, tick, scanned, depth - 1):
+            for row, message in _rows_from_undelivered(undelivered, prover, tick, scanned, depth - 1):
                 yield from ((derived, message) for derived in _derive_from_row(prover, tick, rule, scanned, row))
 
 
