@@ -58,7 +58,9 @@ def shared_names(cls: type[ProgramClass]) -> dict[str, SharedName]:
     shared = {}
     for name in sorted(taken_names(cls, classes)):
         members = {means_ours(base, name): vars(base)[name] for base in reversed(classes) if name in vars(base)}
-        shared[name] = SharedName(members[True], members[False], _is_pinned(members[True], members[False]))
+        # A base of ours that fits a helper to each subclass stores it under the alias, since the user's member has the attribute.
+        ours = getattr_static(cls, alias_of(name), members[True])
+        shared[name] = SharedName(ours, members[False], _is_pinned(ours, members[False]))
     for prefix, module in modules_of(cls).items():
         shared |= {f"{prefix}.{name}": members for name, members in shared_names(module.program).items()}
     return shared

@@ -7,6 +7,7 @@ from typing import Any, ClassVar
 
 from bloompy import Bloom
 from bloompy.base.signatures import signature_of
+from bloompy.program.private_names import alias_of, taken_names
 
 Sites = tuple[tuple[str, str], ...]
 """The name and the data address of some DataNodes."""
@@ -20,6 +21,11 @@ def _without_host(self: Any, writer_host: str, chunk: int, sites: Sites, exclude
     return self.choose_sites(chunk, sites, excluded)
 
 
+# `Placement` puts these functions into users' classes, where the mark of `typing.override` tells them from a user's own helper.
+vars(_with_host)["__override__"] = True
+vars(_without_host)["__override__"] = True
+
+
 class Placement(Bloom):
     """A base of the class that defines `choose_sites`. Its rules call `_choose_sites_for`, which fits the class's own version."""
 
@@ -28,6 +34,9 @@ class Placement(Bloom):
     def __init_subclass__(cls: Any, **options: Any) -> None:
         # We choose here, and not at each call, because the compiler inlines a placement that reads tables, and checks its arguments.
         fitting = _with_host if "writer_host" in signature_of(cls.choose_sites).parameters else _without_host
-        if cls._choose_sites_for is not fitting:
-            cls._choose_sites_for = fitting
+        name = "_choose_sites_for"
+        if name in taken_names(cls, [Placement]):
+            name = alias_of(name)
+        if getattr(cls, name, None) is not fitting:
+            setattr(cls, name, fitting)
         super().__init_subclass__(**options)
