@@ -11,6 +11,7 @@ Begin with `Bloom._compile` and `Bloom.__init__` in `bloom.py`, which call these
 - `batching.py`: decides whether each tick takes only one input.
 - `rule_methods.py`: compiles the rule methods.
 - `taken_names.py`: warns if a user's class takes one of our names. `later_names.py` and `later_name_lists.py` know those that servers add.
+- `table_clashes.py`: warns if two unrelated base classes declare and write the same table.
 - `user_params.py`: finds the params of the user's classes.
 - `assembly.py`: assembles collections, rules and inner modules into a program.
 - `invariant_sets.py`: says which nodes each cluster invariant sees.
