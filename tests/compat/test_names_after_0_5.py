@@ -13,8 +13,8 @@ from tests.boom.namenode_shapes import DATA, files_on
 
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("error::SyntaxWarning")]
 
-OF_JOBTRACKER = "_compared_rate _consult_mixins _eligible _judged_job _offer _work_of".split()
-OF_NAMENODE = "_choose_sites_for _forget_finished_proposals _forwarded _needs_entry _proposed _send_status".split()
+OF_JOBTRACKER = ["_compared_rate", "_consult_mixins", "_eligible", "_judged_job", "_offer", "_work_of"]
+OF_NAMENODE = ["_choose_sites_for", "_forget_finished_proposals", "_forwarded", "_needs_entry", "_proposed", "_send_status"]
 # These are all names with an underscore that 0.6.0 added to any program. `test_new_names.py` keeps later ones from joining them.
 
 FAILS = "raise AssertionError('bloompy has called NAME')"

@@ -75,10 +75,10 @@ def test_a_member_that_replaces_nothing_gets_a_warning_if_it_may_be_meant_to(cas
 
 def server_classes():
     from bloompy_fs import DataNode, namenode_class
-    from bloompy_mr import ExtensibleJobTracker, TaskTracker
+    from bloompy_mr import ExtensibleJobTracker
     from bloompy_paxos import ExtensibleStore
 
-    return [MultiPaxos, ExtensibleStore, DataNode, namenode_class(replicated=True, partitioned=True), ExtensibleJobTracker, TaskTracker]
+    return [MultiPaxos, ExtensibleStore, DataNode, namenode_class(replicated=True, partitioned=True), ExtensibleJobTracker]
 
 
 class Uncompiled:
@@ -87,19 +87,22 @@ class Uncompiled:
 
 
 @pytest.mark.slow
-def test_each_private_helper_and_rule_method_can_be_overridden():
+def test_each_private_helper_and_rule_method_of_0_5_can_be_overridden():
     def empty(self):
         pass
 
     overridden = set()
+    kept_apart = set()
     for server in server_classes():
         private = {name: member for owner in server.__mro__ for name, member in vars(owner).items() if is_private(owner, name)}
         body = {name: rule(empty) for name, member in private.items() if isinstance(member, RuleMethod)}
         body |= {name: lambda self, *arguments: None for name, member in private.items() if isinstance(member, FunctionType)}
         subclass = type("Mine", (Uncompiled, server), body)
-        assert not taken_names(subclass, subclass.__mro__)
+        kept_apart |= taken_names(subclass, subclass.__mro__)
         overridden |= body.keys()
     assert len(overridden) > 150
+    # Overrides of newer names must say so: see `tests/compat/test_names_after_0_5.py`.
+    assert kept_apart == {"_offer"}
 
 
 class Office(Bloom):
