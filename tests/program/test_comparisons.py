@@ -1,6 +1,7 @@
 """`==` and the attributes of a collection mean the same for a program, a simulated node and both views of a model, and never mislead."""
 
 import copy
+import dataclasses
 import enum
 import inspect
 import pickle
@@ -123,6 +124,7 @@ a.nothing, set()
 a.nothing, []
 a.word, {("milk",), ("tea",)}
 a.most, b.most
+a.most, 4
 a.phase, c.phase
 a.task(owner="ann"), b.task(owner="ann")
 a.task(owner="ann"), {MILK, TEA}
@@ -141,6 +143,9 @@ a.task, None
 a.task, object()
 a.task, Todo.task
 a.most, c.most
+a.most, 3
+a.most, {(4,)}
+a.nothing, Todo().task
 a.most, a.task
 a.task(owner="ann"), c.task(owner="ann")
 a.task(owner="ann"), []
@@ -160,8 +165,6 @@ a.phase, "busy"
 a.phase, ("busy",)
 a.phase, None
 a.phase, Color.RED
-a.most, 4
-a.most, {(4,)}
 a.task("milk"), MILK
 a.word("milk"), ["milk"]
 """
@@ -169,23 +172,31 @@ VERDICTS = {pair: verdict for verdict, pairs in ((True, EQUAL), (False, UNEQUAL)
 
 
 def verdicts(left, right):
-    """Return the answers of all four ways to compare two values, each as whether they are equal, or None for an error."""
+    """Return the answers of all four ways to compare two values, each as whether they are equal, or None for False with a warning."""
     answers = set()
     for is_equal in (lambda: left == right, lambda: right == left, lambda: not left != right, lambda: not right != left):  # noqa: SIM202
-        try:
-            answers.add(is_equal())
-        except UsageError as error:
-            assert error.hint
-            answers.add(None)
+        with warnings.catch_warnings(record=True, action="always") as given:
+            answer = is_equal()
+        assert all((warning.category, warning.filename, answer) == (RuntimeWarning, __file__, False) for warning in given)
+        answers.add(None if given else answer)
     return answers
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("own_kind", KINDS)
 @pytest.mark.parametrize("other_kind", KINDS)
-def test_collections_compare_their_rows_or_raise(nodes_by_kind, own_kind, other_kind):
+def test_collections_compare_their_rows_or_warn(nodes_by_kind, own_kind, other_kind):
     names = {**globals(), "a": nodes_by_kind[own_kind][0], "b": nodes_by_kind[other_kind][1], "c": nodes_by_kind[other_kind][2]}
     assert {pair: verdicts(*eval(pair, names)) for pair in VERDICTS} == {pair: {verdict} for pair, verdict in VERDICTS.items()}
+
+
+@pytest.mark.parametrize("pair", [*REFUSED.strip().splitlines(), "a.inner, b.inner"])
+def test_in_a_predicate_a_comparison_that_cannot_be_true_is_an_error(nodes_by_kind, pair):
+    a, b, _ = nodes_by_kind["simulation"]
+    left, right = eval(pair, {**globals(), "a": a, "b": b})
+    with pytest.raises(UsageError) as raised:
+        Simulation().must(lambda: left != right, within_s=1)
+    assert raised.value.hint
 
 
 @pytest.mark.parametrize("kind", KINDS)
@@ -236,6 +247,46 @@ def test_a_selection_is_still_a_list():
     assert (selection == ["x", "y"], selection == ["y", "x"]) == (True, False)
 
 
+@pytest.mark.parametrize("change", """
+rows.sort()
+rows.sort(reverse=True)
+rows.reverse()
+rows.append(rows.pop(0))
+rows.insert(0, MILK)
+rows.extend([MILK])
+rows.remove(("jam", "ann"))
+rows.pop()
+rows[0], rows[1] = rows[1], rows[0]
+del rows[0]
+rows += [MILK]
+rows *= 2
+""".strip().splitlines())
+def test_a_changed_selection_compares_in_order_with_lists_and_still_equals_a_set(change):
+    program = programs()[0]
+    program.add.insert(("jam", "ann"))
+    program.tick()
+    rows = program.task(owner="ann")
+    expected = list(rows)
+    for changed in (rows, expected):
+        exec(change, {**globals(), "rows": changed})
+    assert (verdicts(rows, expected), verdicts(rows, [*expected[1:], expected[0]])) == ({True}, {False})
+    assert verdicts(rows, set(expected)) == {len(set(expected)) == len(expected)}
+
+
+def test_a_copy_of_a_selection_or_a_collection_keeps_its_rows_and_can_be_compared():
+    Report = dataclasses.make_dataclass("Report", ["content"])
+    program = programs()[0]
+    makers = (copy.copy, copy.deepcopy, lambda content: dataclasses.asdict(Report(content))["content"])
+    copies = [(make(program.task(owner="ann")), make(program.task), make(program.most)) for make in makers]
+    program.add.insert(("butter", "ann"))
+    program.tick()
+    for selection, task, most in copies:
+        assert (selection == [MILK, TEA], selection == [], selection != [MILK]) == (True, False, True)
+        assert (task == {MILK, TEA}, task == program.task, task["tea"].owner, most.value) == (True, False, "ann", 4)
+        with pytest.raises(UsageError, match="a copy of 'task'"):
+            task.insert(MILK)
+
+
 def test_a_node_that_is_down_or_has_restarted_is_not_compared_by_old_rows():
     a, b, _ = simulated_nodes()
     before = a.task
@@ -245,8 +296,9 @@ def test_a_node_that_is_down_or_has_restarted_is_not_compared_by_old_rows():
     a.restart()
     a.sim.settle()
     assert (a.task == b.task, a.word == b.word) == (True, False)
+    assert verdicts(before, b.task) == {None}
     with pytest.raises(NodeStopped):
-        before == b.task
+        a.sim.must(lambda: before == b.task, within_s=1)
 
 
 def test_a_group_compares_the_rows_of_all_partitions():
@@ -291,12 +343,12 @@ def test_a_property_of_such_a_column_fails_and_its_report_reads_the_column_too(s
 
 @pytest.mark.parametrize("kind", ["program", "simulation"])
 @pytest.mark.filterwarnings("ignore:outside rules:RuntimeWarning")
-def test_the_name_of_a_collection_refuses_a_comparison_that_means_the_column(nodes_by_kind, kind):
+def test_the_name_of_a_collection_objects_to_a_comparison_that_means_the_column(nodes_by_kind, kind):
     a, b, _ = nodes_by_kind[kind]
     assert (a.phase.name == "phase", a.phase.name != "task", a.phase.name == b.phase.name) == (True, True, True)
     for check in (lambda: a.phase.name != "busy", lambda: a.phase.name in ("init", "busy"), lambda: a.phase.name == Todo().phase.name):
         with pytest.raises(UsageError, match=r"write phase\[\(\)\].name"):
-            check()
+            Simulation().must(check, within_s=1)
 
 
 @pytest.mark.parametrize("column", sorted(HANDLE_ATTRIBUTES))

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from functools import lru_cache, partial
-from types import MethodType, SimpleNamespace
+from types import MethodType
 from typing import Any, NoReturn
 
 from bloompy.errors import UsageError
@@ -26,7 +26,7 @@ def with_state(method: MethodType, /, **state: Any) -> MethodType:
         if name in TICK_VALUES:
             attributes[name] = value
         elif (declaration := getattr(cls, name)).lattice:
-            attributes[name] = SimpleNamespace(value=value)
+            attributes[name] = declaration.bind(declaration.name, _FixedRows({(): declaration.schema.row.make((value,))}))
         else:
             attributes[name] = _handle(declaration, id(value), value)
     attributes["_machine"] = type(attributes["_machine"])(state)
@@ -37,8 +37,7 @@ def with_state(method: MethodType, /, **state: Any) -> MethodType:
 def _handle(declaration: Any, identity: int, rows: frozenset[Any]) -> Any:
     """Return a collection with these rows. All bindings of a rule share it. The identity tells {1} from the equal {1.0}."""
     handle = declaration.bind(declaration.name, _FixedRows({declaration.schema.key_of(row): row for row in sorted_if_possible(rows)}))
-    handle.get = partial(_row_or_default, handle.get, declaration.schema)
-    handle.rows = lambda: _SortedSet(rows)
+    vars(handle).update(get=partial(_row_or_default, handle.get, declaration.schema), rows=lambda: _SortedSet(rows))
     if not declaration.schema.key_indexes and (only_row := next(iter(rows), declaration.said.get("default"))) is not None:
         # As in rules, a column comes before an attribute of the collection, such as `name`.
         handle.__class__ = type(declaration)  # This removes the warnings of `hidden_columns.py`.

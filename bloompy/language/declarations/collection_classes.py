@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from copy import deepcopy
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar, TypeVarTuple, cast, overload
 
@@ -26,7 +27,8 @@ from bloompy.language.collection_options.default_rows import NONE, default_row
 from bloompy.language.declarations.argument_checks import storage_options
 from bloompy.language.declarations.borrowed_schemas import lattice_schema
 from bloompy.language.declarations.hidden_columns import guard_hidden_columns
-from bloompy.language.declarations.row_comparison import Compared, ComparedByRows, check_not_put_into_set, selected_rows
+from bloompy.language.declarations.python_operations import CopiedRows, ReadLikeRows, ReadLikeValue
+from bloompy.language.declarations.row_comparison import Compared, check_not_put_into_set, selected_rows
 from bloompy.language.ir.nodes import Kind
 from bloompy.lattices import Lattice
 from bloompy.schema import Key, Row, Schema
@@ -46,6 +48,10 @@ _METHOD_SUGGESTIONS = {"append": "insert", "add": "insert", "extend": "insert", 
 
 DESCRIBING_ATTRIBUTES = ("name", "kind", "span")
 """The attributes of a collection that are also common names of columns. In rules, `self.role.name` is the column."""
+
+
+class _ReadOnlyColumn(UsageError, AttributeError):
+    """Somebody assigns to a column. This is an AttributeError too, as for any read-only attribute."""
 
 
 class CollectionHost(Protocol):
@@ -73,7 +79,7 @@ class CollectionHost(Protocol):
         """Register a callback, which will be called with each row that appears in the collection."""
 
 
-class Collection(ComparedByRows, Generic[R, *Ts]):
+class Collection(ReadLikeRows, Generic[R, *Ts]):
     """A collection of rows. You declare it in a class body, and each instance of the class has its own rows.
 
     `for`, `len`, `in`, `[]`, `get` and `rows()` read the rows as they were at the end of the last tick. Reading by key takes O(1).
@@ -81,7 +87,7 @@ class Collection(ComparedByRows, Generic[R, *Ts]):
     below, write `program.role[()].name`.
 
     `==` compares the rows with those of another collection, a set or a list, in any order. As the key of a dict, a collection stands
-    for itself, whatever rows it has.
+    for itself, whatever rows it has. `copy.copy` returns a read-only collection that keeps the current rows.
 
     Attributes:
         kind: the kind of the collection, such as "table", "scratch" or "channel".
@@ -92,16 +98,19 @@ class Collection(ComparedByRows, Generic[R, *Ts]):
         name: the name of the collection. In an instance it is the full name, which is dotted for an inner module.
     """
 
+    kind: Kind
+    schema: Schema
+    span: Span
+    said: dict[str, Any]
+    name: str
+    # The host has the rows. It is None in a declaration, and `bind` sets it in a handle.
+    _host: CollectionHost | None
+    # A `Flow` with `records=True` sets this flag. The collection can then have several equal rows, so a key is not unique.
+    _records: bool
+
     def __init__(self, kind: Kind, schema: Schema, span: Span, **said: Any) -> None:
-        self.kind = kind
-        self.schema = schema
-        self.span = span
-        self.said = said
-        self.name = ""
-        # The host has the rows. It is None in a declaration, and `bind` sets it in a handle.
-        self._host: CollectionHost | None = None
-        # A `Flow` with `records=True` sets this flag. The collection can then have several equal rows, so a key is not unique.
-        self._records = False
+        # The views of a model create many collections, so we avoid a call of `__setattr__` for each attribute.
+        self.__dict__.update(kind=kind, schema=schema, span=span, said=said, name="", _host=None, _records=False)
 
     def __init_subclass__(cls) -> None:
         super().__init_subclass__()
@@ -138,7 +147,8 @@ class Collection(ComparedByRows, Generic[R, *Ts]):
         """
         handle = object.__new__(type(self))
         # Each instance binds all its collections, and to copy a dictionary is much faster than to fill one.
-        attributes = handle.__dict__ = self.__dict__.copy()
+        attributes = self.__dict__.copy()
+        _set_attributes(handle, attributes)
         attributes["name"] = attributes["_name"] = name
         attributes["_kind"] = self.kind
         attributes["_host"] = port
@@ -232,6 +242,20 @@ class Collection(ComparedByRows, Generic[R, *Ts]):
     def __contains__(self, key: object) -> bool:
         return self._require_host().row(self._name, self._normal_key(key)) is not None
 
+    def __copy__(self) -> Self:
+        """Return a collection that keeps the current rows. If it followed later ticks, it would always equal the original."""
+        copied = object.__new__(type(self))
+        vars(copied).update(vars(self))
+        if self._host is not None:
+            copied._host = CopiedRows(self.schema, list(self))
+        return copied
+
+    def __deepcopy__(self, memo: dict[int, Any]) -> Self:
+        copied = memo[id(self)] = self.__copy__()
+        if self._host is None:  # The rows of a handle are immutable, so they need no deeper copy.
+            vars(copied).update(deepcopy(vars(self), memo))
+        return copied
+
     def __hash__(self) -> int:
         __tracebackhide__ = True
         if self._host is not None:
@@ -270,8 +294,8 @@ class Collection(ComparedByRows, Generic[R, *Ts]):
         if key is not NONE:
             if isinstance(key, Row):
                 key = self.schema.key_by_names(self._name, key)
-            keyed_row = self.get(key)
-            candidates = [keyed_row] if keyed_row else []
+            keyed_row = self._require_host().row(self._name, self._normal_key(key))
+            candidates = [] if keyed_row is None else [cast(R, self.schema.row.make(keyed_row))]
         elif set(columns) >= set(self.schema.key_names) and not self._records:
             candidates = self._lookup_by_columns(columns)
         rows = [row for row in candidates if all(row[i] == value for i, value in conditions)]  # type: ignore[index]  # A row is a tuple.
@@ -329,7 +353,7 @@ class Collection(ComparedByRows, Generic[R, *Ts]):
         if self._host is None:
             return table_html(self._name, columns, (), 0, self._kind)
         try:
-            return table_html(self._name, columns, rows, len(self), self._kind)
+            return table_html(self._name, columns, rows, self._host.count(self._name), self._kind)
         except UsageError as error:
             return table_html(self._name, columns, (), 0, f"{self._kind}: {error.message}")
 
@@ -348,6 +372,22 @@ class Collection(ComparedByRows, Generic[R, *Ts]):
             if name in _METHOD_SUGGESTIONS and "schema" in vars(self) and hasattr(type(self), _METHOD_SUGGESTIONS[name]):
                 raise AttributeError(f"{self._name} has no {name!r}: write {self._name}.{_METHOD_SUGGESTIONS[name]}(…)")
             raise AttributeError(f"{type(self).__name__!r} object has no attribute {name!r}", name=name, obj=self)
+
+        def __setattr__(self, name, value):
+            """Refuse to assign to a column, because the attribute would hide the real column from all later reads."""
+            self._check_is_no_column(name)
+            super().__setattr__(name, value)
+
+        def __delattr__(self, name):
+            self._check_is_no_column(name)
+            super().__delattr__(name)
+
+    def _check_is_no_column(self, name: str) -> None:
+        if vars(self).get("_host") is not None and self.schema.declared_name(name) in self.schema.index:
+            raise _ReadOnlyColumn(
+                f"{self._name}.{name} is a column, so it cannot be set or deleted",
+                hint=f"call {self._name}.{'upsert' if isinstance(self, Table) else 'insert'}(…), and the next tick makes the change",
+            )
 
     def __dir__(self) -> Iterable[str]:
         """Also list the columns of a collection without a key, which are its attributes."""
@@ -391,21 +431,23 @@ class Collection(ComparedByRows, Generic[R, *Ts]):
     def __lt__(self, query: Operand[R]) -> None:
         self._raise_outside_rule("<")
 
-    def __pos__(self) -> Self:
-        return self
+    if TYPE_CHECKING:
 
-    def __neg__(self) -> Self:
-        return self
-
-    def __invert__(self) -> Self:
-        return self
+        def __pos__(self) -> Self: ...
+        def __neg__(self) -> Self: ...
+        def __invert__(self) -> Self: ...
 
     def _raise_outside_rule(self, operator: str) -> None:
         """Raise the error for a rule statement that Python has executed."""
         raise UsageError(
             f"the rule `self.{self._name} {operator} …` ran as ordinary Python",
-            hint="decorate the method with @rule, and do not call it; outside rules, use .insert(…), .delete(…), .upsert(…)",
+            hint="decorate the method with @rule, and do not call it; outside rules, use .insert(…), .delete(…), .upsert(…), "
+            f"or compare {self._plain_form()}",
         )
+
+
+_set_attributes = vars(Collection)["__dict__"].__set__
+"""Replaces the `__dict__` of a collection, without the cost of calling `__setattr__`."""
 
 
 class Table(Collection[R, *Ts]):
@@ -420,8 +462,11 @@ class Table(Collection[R, *Ts]):
         self._require_host().stage(self._name, "upsert", rows)
 
 
-class LatticeCollection(Collection[Any, Any]):
-    """One value that only grows, such as `lattice.lmax()`. `insert` merges another value into it."""
+class LatticeCollection(ReadLikeValue, Collection[Any, Any]):
+    """One value that only grows, such as `lattice.lmax()`. `insert` merges another value into it.
+
+    `if` and `==` test its `value`, and so do `len`, `in` and `[]` if that is a set, bag or map. A loop yields one row that holds the value.
+    """
 
     def __init__(self, declared: Lattice) -> None:
         schema = lattice_schema(declared.lattice, declared.span)

@@ -21,12 +21,13 @@ from typing import Any, NoReturn
 
 from bloompy.base.our_packages import OUR_PACKAGES
 from bloompy.errors import UsageError
+from bloompy.language.declarations.row_comparison import object_to_comparison
 
 
 def guard_hidden_columns(collection: Any, columns: Iterable[str], *, column_wins: bool) -> None:
     """Make a collection without a key watch the attributes that hide these columns."""
     base: type = type(collection)
-    collection.__class__ = _guarded_class(base, frozenset(columns), column_wins)
+    object.__setattr__(collection, "__class__", _guarded_class(base, frozenset(columns), column_wins))
 
 
 @cache
@@ -93,7 +94,7 @@ def _column_or_none(collection: Any, name: str) -> Any:
 
 
 class _HidingText(str):
-    """The name or the kind of a collection. It refuses a comparison whose answer shows that the caller has meant the column."""
+    """The name or the kind of a collection. It objects to a comparison whose answer shows that the caller has meant the column."""
 
     column: Callable[[], Any]
     error: Callable[[], UsageError]
@@ -106,7 +107,7 @@ class _HidingText(str):
         else:
             is_misleading = not is_equal and other is not None and self.column() == other
         if is_misleading:
-            raise self.error()
+            object_to_comparison(self.error())
         return is_equal
 
     def __ne__(self, other: object) -> bool:
@@ -136,8 +137,9 @@ class _HidingMethod:
         raise UsageError(self._message, hint=self._hint)
 
     def __eq__(self, other: object) -> bool:
-        if isinstance(other, type):  # `inspect.signature` compares everything that can be called with `type`.
-            return False
-        return self._refuse()
+        __tracebackhide__ = True
+        if not isinstance(other, type):  # `inspect.signature` compares everything that can be called with `type`.
+            object_to_comparison(UsageError(self._message, hint=self._hint))
+        return False
 
     __bool__ = __hash__ = __lt__ = __le__ = __gt__ = __ge__ = _refuse

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sized
 
+from bloompy.base.user_code.predicate_calls import calls_predicate
 from bloompy.errors import UsageError
 from bloompy.sim.core.cluster_state import VirtualCluster
 from bloompy.sim.vacuity.predicate_validation import check_returns_condition, is_true
@@ -34,6 +35,7 @@ class Assertions(VirtualCluster):
         self.audit.always_added(name)
         return check
 
+    @calls_predicate
     def sometimes(self, name: str, condition: object = True) -> bool:
         """Note that a run reached an interesting state. A test with `random_faults` fails if none of its runs reached the state.
 

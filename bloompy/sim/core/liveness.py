@@ -10,10 +10,12 @@ from collections.abc import Callable, Sequence
 from typing import Literal
 
 from bloompy.base.human_readable_text import time_text
+from bloompy.base.user_code.predicate_calls import calls_predicate
 from bloompy.errors import NoProgress, SimulationError, UsageError
+from bloompy.language.declarations.python_operations import ReadLikeValue
 from bloompy.sim.core.simulation import SimulationCore
 from bloompy.sim.vacuity.inverted_goals import note_doubts_about_goal
-from bloompy.sim.vacuity.predicate_validation import check_answer_can_be_false, check_returns_condition
+from bloompy.sim.vacuity.predicate_validation import check_answer_can_be_false, check_returns_condition, flag_of
 
 Goal = Callable[[], object]
 """A function that says whether a goal is reached.
@@ -37,6 +39,7 @@ def must(
         sim: the simulation.
         goal: a function, called after every event. When the goal is reached, it returns True or None.
             Until then, it returns False or a description of what is missing. It may also raise an AssertionError.
+            An `lbool` counts as its value.
         within_s: how long the system may take to reach the goal, in virtual seconds.
         name: the name of the goal in the report. By default, the name of the function.
         restart: which nodes restart: "all", "none", a list of addresses, or "majority". With "majority", nodes restart until more than half
@@ -87,6 +90,7 @@ class _GoalStatus:
         self.answer: object = None
         self.call_count = 0
 
+    @calls_predicate
     def is_reached(self) -> bool:
         """Call the goal, and return whether it is reached."""
         self.call_count += 1
@@ -97,6 +101,8 @@ class _GoalStatus:
             # An empty text would count as reached, so it becomes False.
             result = str(error).partition("\n")[0] or False
         if not isinstance(result, bool):
+            if isinstance(result, ReadLikeValue):
+                result = self.answer = flag_of("the goal of sim.must", result)
             check_answer_can_be_false("the goal of sim.must", result)
         # An empty value, such as `[]`, means that nothing is missing.
         self.reached = result is None or result is True or (result is not False and not result)

@@ -13,6 +13,7 @@ from bloompy.program import Bloom
 from bloompy.runtime.driver import Driver
 from bloompy.runtime.node_requests import ask_node, call_node, checked_messages, send_from_node
 from bloompy.sim.coroutines.asyncio_loop import is_closing_coroutine, node_stopped
+from bloompy.sim.program_attributes import assign_to_node, delete_from_node
 
 
 class RunningNode:
@@ -31,6 +32,15 @@ class RunningNode:
         incarnation: 1 for the node's first start, 2 for its second, and so on. A real node does not have this attribute.
     """
 
+    address: str
+    program: Bloom
+    incarnation: int
+    _driver: Driver
+    _note_call: Callable[..., None]  # `TraceWriter.call` for this node
+    _note_input: Callable[[str, Sequence[Any]], None]  # `TraceWriter.send` for this node
+    # Remembers the line that sends rows of a channel. It is None if the run has no trace.
+    _note_send: Callable[[str, Sequence[Any], FrameType], None] | None
+
     def __init__(
         self,
         address: str,
@@ -41,13 +51,9 @@ class RunningNode:
         note_input: Callable[[str, Sequence[Any]], None],
         note_send: Callable[[str, Sequence[Any], FrameType], None] | None,
     ) -> None:
-        self.address = address
-        self.program = program
-        self.incarnation = incarnation
-        self._driver = driver
-        self._note_call = note_call  # `TraceWriter.call` for this node
-        self._note_input = note_input  # `TraceWriter.send` for this node
-        self._note_send = note_send  # remembers the line that sends rows of a channel; None if the run has no trace
+        # Each start of a node comes here, so we avoid a call of `__setattr__` for each attribute.
+        vars(self).update(address=address, program=program, incarnation=incarnation, _driver=driver)
+        vars(self).update(_note_call=note_call, _note_input=note_input, _note_send=note_send)
 
     def __repr__(self) -> str:
         return f"<RunningNode {type(self.program).__name__} {self.address}, start {self.incarnation}>"
@@ -56,6 +62,12 @@ class RunningNode:
         if name.startswith("_"):
             raise AttributeError(name)
         return getattr(self.program, name)
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        assign_to_node(self, self.program, name, value)
+
+    def __delattr__(self, name: str) -> None:
+        delete_from_node(self, self.program, name)
 
     def __dir__(self) -> list[str]:
         return dir_of_proxy(self, self.program)

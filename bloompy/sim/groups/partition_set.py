@@ -113,11 +113,14 @@ class SimPartitions(MemberFaults):
         members: the members of all partitions.
     """
 
+    partitions: list[SimNode]
+
     def __init__(self, sim: VirtualCluster, address: str, partitions: list[SimNode]) -> None:
         self.__dict__["_host"] = partitions[0]._host
         self._address = address
-        self._partitions = self.partitions = partitions
-        self.members = [sim.members[member] for members in sim.layouts[address] for member in members]
+        # The program may have members called `partitions` and `members`, which `__setattr__` protects.
+        self._partitions = self.__dict__["partitions"] = partitions
+        self.__dict__["members"] = [sim.members[member] for members in sim.layouts[address] for member in members]
         self._rows = _PartitionedRows(partitions)
         self._attributes: tuple[Bloom | None, dict[str, Any]] = None, {}  # an instance, and the group's collections and params for it
 

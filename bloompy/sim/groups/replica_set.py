@@ -21,7 +21,7 @@ from bloompy.engine.input_checks import StagedRow
 from bloompy.engine.rows.tick_types import PlainRow, Tick, TickBatch
 from bloompy.errors import NodeStopped, NotDeterministic
 from bloompy.language.ir.nodes import Collection
-from bloompy.program import machine_of
+from bloompy.program import Bloom, machine_of
 from bloompy.runtime.groups.addresses import Layout
 from bloompy.runtime.groups.membership import Membership
 from bloompy.runtime.stores.durable_table_schemas import tables_of
@@ -269,6 +269,10 @@ class SimReplica(SimNode):
         self._running_host()
         return getattr(host.served, name)
 
+    def _program_with(self, name: str) -> Bloom | None:
+        served: Bloom | None = getattr(self.__dict__.get("_host"), "served", None)
+        return served if served is not None and name in vars(served) else super()._program_with(name)
+
     def __dir__(self) -> list[str]:
         served = [name for name in vars(self._host.served) if not name.startswith("_")] if self.up else []
         return sorted({*super().__dir__(), *served})
@@ -289,10 +293,11 @@ class SimReplicas(MemberFaults):
     """
 
     _host: ReplicaSetHost
+    members: list[SimReplica]
 
     def __init__(self, host: ReplicaSetHost) -> None:
         self.__dict__["_host"] = host
-        self.members: list[SimReplica] = []
+        self.__dict__["members"] = []  # The program may have a param of this name.
 
     def __repr__(self) -> str:
         running = sum(member.up for member in self.members)

@@ -9,9 +9,10 @@ from __future__ import annotations
 import ast
 import inspect
 from collections.abc import Callable, Iterable, Iterator, Sequence, Sized
-from typing import cast
+from typing import Any, cast
 
 from bloompy.errors import ClusterViolation, UsageError
+from bloompy.language.declarations.python_operations import ReadLikeValue
 from bloompy.sim.vacuity.check_finder import function_of, syntax_of
 
 _PLAIN_TYPES = frozenset({type(None), int, list, tuple, set, frozenset, dict})
@@ -70,6 +71,8 @@ def is_true(name: str, answer: object) -> bool:
         return answer
     if type(answer) in _PLAIN_TYPES and not answer:  # `run_until` gets such an answer after almost every event.
         return False
+    if isinstance(answer, ReadLikeValue):
+        return _truth_of_lattice(name, answer)
     check_answer_can_be_false(name, answer)
     if type(answer) in (list, tuple) and _hides_false_condition(cast("Sequence[object]", answer)):
         hint = "write all(…) or any(…) around several conditions, and leave out a message after a comma"
@@ -77,10 +80,35 @@ def is_true(name: str, answer: object) -> bool:
     return bool(answer)
 
 
+def _truth_of_lattice(name: str, lattice: Any) -> bool:
+    """Return the truth of a lattice's value. Raise UsageError if that is true although nothing was inserted, as minus infinity is."""
+    value = lattice.value
+    if value and value is not True and value == lattice.lattice.bottom:
+        lattice_name = lattice._compared().name
+        message = f"{name} returned the lattice {lattice_name!r}, whose initial value {value!r:.80} is already true"
+        raise UsageError(message, hint=f"compare {lattice_name}.value with something")
+    return bool(value)
+
+
+def flag_of(name: str, lattice: Any) -> bool:
+    """Return the value of a lattice that a goal or a check of a simulation has returned.
+
+    Raises:
+        UsageError: the value is not a bool. For these functions, a set that isn't empty means a failure, so its truth would say the
+            opposite, and we can't know which the test means.
+    """
+    value = lattice.value
+    if isinstance(value, bool):
+        return value
+    lattice_name = lattice._compared().name
+    hint = f"return a comparison of {lattice_name}.value, or write `bool(…)` or `not …` around it"
+    raise UsageError(f"{name} returned the lattice {lattice_name!r}, which is neither True nor False", hint=hint)
+
+
 def _hides_false_condition(answer: Sequence[object]) -> bool:
     """Return whether a list or tuple looks like `[condition for …]` or `condition, "message"`, and contains a false condition."""
     truths = answer[:1] if len(answer) == 2 and isinstance(answer[1], str) else answer
-    return all(isinstance(truth, bool) for truth in truths) and not all(truths)
+    return all(isinstance(truth, bool | ReadLikeValue) for truth in truths) and not all(truths)
 
 
 def check_answer_can_be_false(name: str, answer: object) -> None:
@@ -110,6 +138,8 @@ def violation(name: str, answer: object) -> ClusterViolation | None:
         return None
     if answer is False:
         return ClusterViolation(name, False)
+    if isinstance(answer, ReadLikeValue):
+        return violation(name, flag_of(name, answer))
     if isinstance(answer, str | bytes) or not isinstance(answer, Iterable):
         raise UsageError(f"{name} returned {answer!r:.80}", hint="return True or False, or the rows that must not be there")
     rows = answer if isinstance(answer, Sized) else list(answer)

@@ -169,7 +169,7 @@ def test_a_node_that_is_down_has_its_durable_rows_and_its_defaults():
     (lambda view: view["a"].tick(), "cannot tick"),
     (lambda view: view.now, "does not keep the clock of a"),
     (lambda view: view["a"].program, "returned a view"),
-    (lambda view: view["a"].program.highest, "returned the lattice 'highest'"),
+    (lambda view: view["a"].program.highest, "reads 'highest', which is not among its reads"),
 ])
 def test_what_a_view_cannot_do(predicate, words):
     model = voters()

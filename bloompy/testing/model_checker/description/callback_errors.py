@@ -6,6 +6,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from bloompy.base.runner_signals import is_skip, is_verdict
+from bloompy.base.user_code.predicate_calls import calls_predicate
 from bloompy.errors import UsageError
 from bloompy.errors.rule_notes import rule_lines
 
@@ -34,6 +35,7 @@ class CallbackError(Exception):
         self.local: tuple[int, int] | None = None
 
 
+@calls_predicate
 def call_back(title: str, function: Callable[..., T], *arguments: Any) -> T:
     """Call a function of the user, which reports name by `title`.
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from types import FrameType
-from typing import Any, NoReturn
+from typing import Any, NoReturn, Self
 
 from bloompy.base.user_code.ownership import is_core_frame
 from bloompy.engine.questions import question_of
@@ -13,14 +13,15 @@ from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import UnorderableValues, UsageError
 from bloompy.language.declarations.collection_classes import HANDLE_ATTRIBUTES, Table, hidden_column_names
 from bloompy.language.declarations.hidden_columns import guard_hidden_columns
-from bloompy.language.declarations.row_comparison import Compared, ComparedByRows
+from bloompy.language.declarations.python_operations import ReadLikeRows, ReadLikeValue
+from bloompy.language.declarations.row_comparison import Compared
 from bloompy.language.ir.nodes import Collection as Declared
 from bloompy.runtime.recording.trace_events import shown
 from bloompy.schema import Key
 from bloompy.values.deterministic_sorting import in_order
 
 
-class CollectionView(ComparedByRows):
+class CollectionView(ReadLikeRows):
     """The rows of one collection at one node.
 
     Read it as you read the collection of a node: with `for`, `len`, `in`, `[]`, `get`, `(column=value)` and `==`. If it has no key, its
@@ -47,6 +48,12 @@ class CollectionView(ComparedByRows):
 
     def __contains__(self, key: Key) -> bool:
         return self.get(key) is not None
+
+    def __copy__(self) -> Self:
+        return self  # A view never changes.
+
+    def __deepcopy__(self, memo: object) -> Self:
+        return self
 
     def __getitem__(self, key: Key) -> Any:
         row = self.get(key)
@@ -127,6 +134,12 @@ class CollectionView(ComparedByRows):
         return f"{{{', '.join(map(repr, self._rows))}}}"
 
 
+class LatticeView(ReadLikeValue, CollectionView):
+    """A lattice at one node. As for the lattice of a program, its value decides its truth."""
+
+    __slots__ = ()
+
+
 class ViewHost:
     """The `CollectionHost` through which the handles of a program read a state. `view_of` returns a collection by its full name."""
 
@@ -146,7 +159,7 @@ class ViewHost:
 
     def count(self, collection: str) -> int:
         """Return the number of rows."""
-        return len(self._view_of(collection))
+        return len(self._view_of(collection)._rows)
 
     def ask(self, collection: str, columns: Mapping[str, Any]) -> frozenset[Any]:
         """Return the rows that have these values in these columns."""

@@ -12,15 +12,15 @@ from typing import Any, Protocol
 from bloompy.base.human_readable_text import did_you_mean
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import UsageError
-from bloompy.language.declarations import LatticeCollection
-from bloompy.language.declarations.row_comparison import module_comparison_error
+from bloompy.language.declarations.python_operations import member_assignment_error
+from bloompy.language.declarations.row_comparison import object_to_module_comparison
 from bloompy.language.ir.nodes import Collection as Declared
 from bloompy.language.ir.nodes import Program
 from bloompy.program import Bloom
-from bloompy.program.instance_setup import ModuleHandle
+from bloompy.program.instance_setup import ModuleHandle, is_member
 from bloompy.sim.vacuity.predicate_validation import is_true
 from bloompy.testing.model_checker.description.asserting_predicates import only_asserts
-from bloompy.testing.model_checker.description.collection_view import CollectionView, ViewHost, sorted_rows
+from bloompy.testing.model_checker.description.collection_view import CollectionView, LatticeView, ViewHost, sorted_rows
 from bloompy.testing.model_checker.description.message_numbering import ModelMessage
 from bloompy.testing.model_checker.description.viewed_program import viewed_program
 
@@ -59,6 +59,17 @@ class NodeView:
         up: whether the node is running. If it is down, you see its durable tables.
     """
 
+    address: str
+    up: bool
+    _program: Program
+    _rows: Mapping[str, Collection[PlainRow]]
+    _allowed: frozenset[str] | None  # The `reads=` of the property, or None if it may read all collections.
+    _clock: Callable[[], float | None] | None  # Returns the time on the node's clock, or None if the state does not have it.
+    _instance: Bloom | None  # Any instance with the node's params. We never read its rows.
+    _viewed: Bloom | None
+    _cached_views: dict[str, CollectionView]
+    _addressed_rows: dict[str, list[tuple[str, Any]]]  # This node's share of `View.all`, by the name of the collection.
+
     def __init__(
         self,
         address: str,
@@ -69,16 +80,10 @@ class NodeView:
         clock: Callable[[], float | None] | None = None,
         instance: Bloom | None = None,
     ) -> None:
-        self.address = address
-        self.up = up
-        self._program = program
-        self._rows = rows
-        self._allowed = allowed  # The `reads=` of the property, or None if it may read all collections.
-        self._clock = clock  # Returns the time on the node's clock, or None if the state does not have it.
-        self._instance = instance  # Any instance with the node's params. We never read its rows.
-        self._viewed: Bloom | None = None
-        self._cached_views: dict[str, CollectionView] = {}
-        self._addressed_rows: dict[str, list[tuple[str, Any]]] = {}  # This node's share of `View.all`, by the name of the collection.
+        # A search creates many views, so we avoid a call of `__setattr__` for each attribute.
+        attributes = self.__dict__
+        attributes.update(address=address, up=up, _program=program, _rows=rows, _allowed=allowed, _clock=clock, _instance=instance)
+        attributes.update(_viewed=None, _cached_views={}, _addressed_rows={})
 
     @property
     def now(self) -> float:
@@ -104,6 +109,19 @@ class NodeView:
             # Python now finds the attribute directly, so later reads do not call `__getattr__`.
             self.__dict__[name] = attribute
         return attribute
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        self._check_is_no_member(name)
+        super().__setattr__(name, value)
+
+    def __delattr__(self, name: str) -> None:
+        self._check_is_no_member(name)
+        super().__delattr__(name)
+
+    def _check_is_no_member(self, name: str) -> None:
+        """Raise UsageError for a collection, param or module. Many states share one view, and all of them would show the new value."""
+        if name in self._program.by_name or (self._instance is not None and is_member(type(self._instance), name)):
+            raise member_assignment_error(name)
 
     def __dir__(self) -> Iterable[str]:
         return {*super().__dir__(), *self._names_below("")}
@@ -161,7 +179,7 @@ class NodeView:
         if self._instance is None:
             raise self._unknown(name)
         if self._viewed is None:
-            self._viewed = viewed_program(self._instance, ViewHost(self.__getitem__), lambda: self.now)
+            self.__dict__["_viewed"] = viewed_program(self._instance, ViewHost(self.__getitem__), lambda: self.now)
         *modules, attribute = name.split(".")
         owner = reduce(getattr, modules, self._viewed)
         if attribute in vars(owner) or hasattr(type(owner), attribute):
@@ -180,17 +198,18 @@ class NodeView:
     def _new_collection(self, declared: Declared) -> CollectionView:
         """Return a collection's view. Raise UsageError if the property may not read it, or if its rows exist only during a tick."""
         name = declared.name
+        view_class = LatticeView if declared.lattice else CollectionView
         if self._allowed is not None and name not in self._allowed:
             raise UsageError(f"the property reads {name!r}, which is not among its reads", hint=f"reads=(…, {name!r})")
         if name not in self._rows:
             # A node that is down has only its durable tables. All its other collections are empty.
             if not self.up:
-                return CollectionView(declared, (), is_up=False)
+                return view_class(declared, (), is_up=False)
             raise UsageError(
                 f"{self._program.name}.{name} may only have rows during a tick, and a state is between ticks",
                 hint=f"keep the rows in a table, or name the collection: Model(…, observe=({name!r},))",
             )
-        return CollectionView(declared, self._rows[name], self.up)
+        return view_class(declared, self._rows[name], self.up)
 
     def __repr__(self) -> str:
         return f"<{self._program.name} {self.address}{'' if self.up else ', down'}>"
@@ -199,9 +218,16 @@ class NodeView:
 class _InnerModuleView:
     """An inner module of a node. Its collections are attributes, as in `view["ann"].kvs.stored`."""
 
+    _node: NodeView
+    _name: str
+
     def __init__(self, node: NodeView, name: str) -> None:
-        self._node = node
-        self._name = name
+        self.__dict__.update(_node=node, _name=name)
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        if name not in vars(self) and hasattr(self, name):
+            raise member_assignment_error(f"{self._name}.{name}")
+        super().__setattr__(name, value)
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("__"):
@@ -209,12 +235,12 @@ class _InnerModuleView:
         return self._node._look_up(f"{self._name}.{name}")
 
     def __eq__(self, other: object) -> bool:
-        """Raise UsageError for the same module of another view, as the module of a program does."""
+        """Object to the same module of another view, as the module of a program does."""
         if not isinstance(other, _InnerModuleView) or other._name != self._name:
             return NotImplemented
         if other._node is not self._node:
-            raise module_comparison_error(self._name)
-        return True
+            object_to_module_comparison(self._name)
+        return other._node is self._node
 
     def __hash__(self) -> int:
         return hash(self._name)  # A set of the modules of several nodes then compares them, and gets the error.
@@ -385,6 +411,4 @@ def is_true_answer(name: str, answer: object, predicate: Callable[..., object] |
         return predicate is not None and only_asserts(predicate)
     if isinstance(answer, View | NodeView | _InnerModuleView | Bloom | ModuleHandle):
         raise UsageError(f"{name} returned a view, which is always true", hint="test a collection of a node, or the node's .up")
-    if isinstance(answer, CollectionView | LatticeCollection) and answer.lattice:
-        raise UsageError(f"{name} returned the lattice {answer.name!r}, which is always true", hint="test its .value")
     return is_true(name, answer)

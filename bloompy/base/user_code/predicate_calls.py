@@ -1,0 +1,28 @@
+"""Tells whether the running code is a predicate or goal that a simulation or a model has called.
+
+Searches call predicates millions of times, and only a mistake in one raises the question. So we don't set a flag around each call, but
+look at the stack when somebody asks.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable
+from traceback import walk_stack
+from types import CodeType
+from typing import Any, TypeVar
+
+F = TypeVar("F", bound=Callable[..., Any])
+
+_CALLERS: set[CodeType] = set()
+
+
+def calls_predicate(function: F) -> F:
+    """Mark a function that calls a predicate or goal of the user, and return it unchanged."""
+    _CALLERS.add(function.__code__)
+    return function
+
+
+def is_in_predicate() -> bool:
+    """Return whether a function with the mark `calls_predicate` is on the stack."""
+    return any(frame.f_code in _CALLERS for frame, _ in walk_stack(sys._getframe()))
