@@ -10,11 +10,13 @@ import ast
 from bloompy.base.human_readable_text import did_you_mean
 from bloompy.errors import ArityError, UnknownColumn, UnsupportedStatement
 from bloompy.language.compiler.query_compiler_base import QueryBindings
+from bloompy.language.compiler.symbol_table import MethodNames
+from bloompy.language.compiler.syntax.statement_operators import statement_hint
 from bloompy.language.declarations import HANDLE_ATTRIBUTES
 from bloompy.language.ir import nodes
 from bloompy.schema import KeylessRow
 
-STAGING = {"insert": "<+", "delete": "<-", "upsert": "<+-"}
+STAGING: dict[str, nodes.Operator] = {"insert": "<+", "delete": "<-", "upsert": "<+-"}
 """For each method that changes a collection from plain Python, the operator that does the same in a rule."""
 
 
@@ -56,14 +58,16 @@ def misplaced_error(query: QueryBindings, source: nodes.Collection, node: ast.At
     """Return the error for an attribute of a collection that rules cannot use."""
     collection_text = ast.unparse(node.value)
     return UnsupportedStatement(
-        f"{collection_text}.{node.attr} is not allowed in a rule", query.span(node), hint=_hint(source, node.attr, collection_text)
+        f"{collection_text}.{node.attr} is not allowed in a rule", query.span(node), hint=_hint(query.names, source, node)
     )
 
 
-def _hint(source: nodes.Collection, name: str, collection_text: str) -> str:
-    """Return a hint that says what to write instead of `self.c.<name>`. `collection_text` is "self.c" as the rule spells it."""
+def _hint(names: MethodNames, source: nodes.Collection, node: ast.Attribute) -> str:
+    """Return a hint that says what to write instead of `self.c.<name>`."""
+    name = node.attr
+    collection_text = ast.unparse(node.value)
     if name in STAGING:
-        return staging_hint(collection_text, name)
+        return staging_hint(names, node.value, name)
     if source.lattice:
         return f"write {collection_text}.value"
     if name == "get":
@@ -71,6 +75,7 @@ def _hint(source: nodes.Collection, name: str, collection_text: str) -> str:
     return f"read columns from rows: (row.{name if name in source.schema.index else 'column'} for row in {collection_text})"
 
 
-def staging_hint(collection_text: str, name: str) -> str:
+def staging_hint(names: MethodNames, collection: ast.expr, name: str) -> str:
     """Return the hint to use an operator instead of the method `name`, which is "insert", "delete" or "upsert"."""
-    return f"inside rules, write {collection_text} {STAGING[name]} query; .{name}(…) works only outside"
+    hint = statement_hint(names, collection, STAGING[name])
+    return f"inside rules, {hint}; .{name}(…) works only outside" if hint.startswith("write ") else hint

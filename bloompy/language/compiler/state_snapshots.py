@@ -78,6 +78,6 @@ class _FixedRows:
         return self._rows_by_key.get(key)
 
     def stage(self, name: str, *arguments: Any) -> NoReturn:
-        raise UsageError(f"a helper method of a rule can only read {name}", hint=f"return the rows, and write self.{name} <+ … in the rule")
+        raise UsageError(f"a helper method of a rule can only read {name}", hint="return the rows, and fill the collection in the rule")
 
     listen = ask = stage

@@ -206,7 +206,7 @@ class StatementCompiler:
     def target(self, left: ast.expr, operator: nodes.Operator) -> nodes.Collection:
         """Return the collection on the left side of a statement, after checking that this method may fill it with this operator."""
         target = self.names.fillable(left)
-        statement_operators.check(self.names, left, operator, target, self.method.kind)
+        statement_operators.check(self.names, left, operator, target)
         return target
 
     def compile_rule(

@@ -96,6 +96,7 @@ class MethodNames:
 
     Attributes:
         function: the method's Python function.
+        method_kind: "rule", "bootstrap", "migration" or "invariant".
         scope: everything that the method can reach through `self`.
         files: the method's source file, and then those of the helper methods that are inlined from elsewhere.
         syntax: the statements of the method, and the inlined helper methods.
@@ -122,6 +123,7 @@ class MethodNames:
 
     def __init__(self, method: RuleMethod, scope: ClassScope, body: list[ast.stmt]) -> None:
         self.function = method.function
+        self.method_kind = method.kind
         self.temporary_prefix = method.numbered(method.function.__name__)
         self.scope = scope
         code = method.function.__code__

@@ -18,6 +18,7 @@ from bloompy.language.compiler.desugaring.templates import built, placed
 from bloompy.language.compiler.mistakes.statement_errors import assigned_twice_error
 from bloompy.language.compiler.subquery_variable_renaming import free_names
 from bloompy.language.compiler.symbol_table import MethodNames
+from bloompy.language.compiler.syntax.statement_operators import statement_hint
 
 MAX_NODES = 10_000
 """The greatest size of the expression that one name stands for. Each line such as `b = a + a` can double that size."""
@@ -126,7 +127,7 @@ class LocalNames:
                 targets = [target]
                 right_side = placed(ast.BinOp(changed(target, ctx=ast.Load()), operator, operand), statement)
                 if isinstance(old := self.meanings.get(name), Definition) and self.names.collection(old.value) is not None:
-                    hint = "to add rows, write self.collection <= query"
+                    hint = statement_hint(self.names, old.value, "<-" if isinstance(operator, ast.Sub) else "<=")
                     raise UnsupportedStatement(f"rules cannot change {name} in place", self.names.span(statement), hint=hint)
                 if self._shares_container(name):
                     hint = f"write {name} = {ast.unparse(right_side)}"

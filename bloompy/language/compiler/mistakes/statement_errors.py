@@ -15,7 +15,7 @@ from bloompy.errors import RuleError, UnsupportedStatement
 from bloompy.language.compiler import singleton_columns
 from bloompy.language.compiler.rule_decorators import RuleMethod
 from bloompy.language.compiler.symbol_table import MethodNames
-from bloompy.language.compiler.syntax.statement_operators import parse_statement
+from bloompy.language.compiler.syntax.statement_operators import parse_statement, statement_hint, usable_operators
 
 _GENERAL_HINT = "write self.collection <= query, with one of the operators <= <+ <- <+- <~"
 _CHOOSE_HINT = "choose one row: x = min((x for x in self.collection if …), key=lambda x: x.column)"
@@ -54,8 +54,15 @@ def statement_error(names: MethodNames, node: ast.stmt | ast.expr) -> RuleError:
     build_error = _ERROR_BUILDERS.get(type(node))
     if build_error is not None:
         return build_error(names, node)
+    if isinstance(node, ast.Delete) and names.collection(table := _container_of(node.targets[0])) is not None:
+        return UnsupportedStatement("a del statement is not a Bloom statement", names.span(node), hint=statement_hint(names, table, "<-"))
     description, hint = _STATEMENTS.get(type(node), ("this", _GENERAL_HINT))
     return UnsupportedStatement(f"{description} is not a Bloom statement", names.span(node), hint=hint)
+
+
+def _container_of(target: ast.expr) -> ast.expr:
+    """Return `self.c` for `self.c[k]`, and any other expression as it is."""
+    return target.value if isinstance(target, ast.Subscript) else target
 
 
 def _is_statement(names: MethodNames, node: ast.AST) -> bool:
@@ -86,18 +93,24 @@ def _assignment(names: MethodNames, node: ast.Assign | ast.AnnAssign) -> Unsuppo
     target = next((target for target in targets if not isinstance(target, ast.Name)), targets[0])
     hint = _upsert_hint(names, target, node.value or ast.Constant(...)) or _NEW_ROW_HINT
     if names.path(target) is not None:
-        hint = f"write {ast.unparse(target)} <= query, or <+- to replace rows at the next tick"
+        hint = statement_hint(names, target, "<=")
+        if "<+-" in usable_operators(names, target):
+            hint += ", or <+- to replace rows at the next tick"
     return UnsupportedStatement(f"rules cannot assign to {ast.unparse(target)}", names.span(node), hint=hint)
 
 
 def _upsert_hint(names: MethodNames, target: ast.expr, value: ast.expr) -> str | None:
-    """Return the statement that gives a value to `self.c[k]`, `self.c[k].v` or `self.c.v`. Return None for any other target."""
+    """Return the hint for giving a value to `self.c[k]`, `self.c[k].v` or `self.c.v`. Return None for any other target."""
     row = target.value if isinstance(target, ast.Attribute) else target
-    source = row.value if isinstance(row, ast.Subscript) else row
+    source = _container_of(row)
     table = names.collection(source)
-    if table is None or table.kind != "table":
+    if table is None:
         return None
+    if "<+-" not in usable_operators(names, source):
+        return statement_hint(names, source, "<=")
     key = getattr(row.slice, "elts", [row.slice]) if isinstance(row, ast.Subscript) else []
+    if len(key) != len(table.schema.key_indexes):
+        return statement_hint(names, source, "<+-")
     if isinstance(target, ast.Attribute) and table.schema.width > len(key) + 1:
         new_row = f"row({ast.unparse(row)}{'' if key else '[()]'}, {target.attr}={ast.unparse(value)})"
     else:
@@ -109,10 +122,9 @@ def _upsert_hint(names: MethodNames, target: ast.expr, value: ast.expr) -> str |
 def _augmented_assignment(names: MethodNames, node: ast.AugAssign) -> UnsupportedStatement:
     """Return the error for an augmented assignment, such as `self.c += rows`."""
     target_text = ast.unparse(node.target)
-    operator = "<-" if isinstance(node.op, ast.Sub) else "<="
     hint = _upsert_hint(names, node.target, ast.BinOp(node.target, node.op, node.value))
     if names.path(node.target) is not None:
-        hint = f"write {target_text} {operator} query"
+        hint = statement_hint(names, node.target, "<-" if isinstance(node.op, ast.Sub) else "<=")
     hint = hint or _NEW_ROW_HINT
     return UnsupportedStatement(f"rules cannot change {target_text} in place", names.span(node), hint=hint)
 
@@ -123,10 +135,8 @@ def _comparison(names: MethodNames, node: ast.Compare) -> UnsupportedStatement:
         return _chain(names, node)
     # To get the text of the operator, we unparse `0 == 0` and cut off both zeros.
     symbol = ast.unparse(ast.Compare(ast.Constant(0), node.ops, [ast.Constant(0)]))[2:-2]
-    left_text = ast.unparse(node.left)
-    if isinstance(node.ops[0], ast.Lt):
-        return UnsupportedStatement("< is not a Bloom operator", names.span(node), hint=f"did you mean {left_text} <= query?")
-    return UnsupportedStatement(f"{symbol} is not a Bloom operator", names.span(node), hint=_GENERAL_HINT)
+    hint = _GENERAL_HINT if names.path(node.left) is None else statement_hint(names, node.left, "<=")
+    return UnsupportedStatement(f"{symbol} is not a Bloom operator", names.span(node), hint=hint)
 
 
 def _chain(names: MethodNames, node: ast.Compare) -> UnsupportedStatement:
@@ -181,9 +191,11 @@ def _call(names: MethodNames, node: ast.Call) -> UnsupportedStatement:
     if isinstance(function, ast.Attribute) and names.path(function.value) in names.collections:
         name = closest(function.attr, singleton_columns.STAGING)
         text = ast.unparse(function.value)
-        hint = singleton_columns.staging_hint(text, name) if name else _GENERAL_HINT
+        hint = singleton_columns.staging_hint(names, function.value, name) if name else statement_hint(names, function.value, "<=")
         if function.attr == "clear":
-            hint = f"write {text} <- {text}"
+            hint = statement_hint(names, function.value, "<-", text)
+        elif function.attr in ("remove", "discard", "pop"):
+            hint = statement_hint(names, function.value, "<-")
         return UnsupportedStatement(f"rules cannot call {text}.{function.attr}", names.span(node), hint=hint)
     if isinstance(function, ast.Name) and function.id == "print":
         return UnsupportedStatement("rules cannot call print", names.span(node), hint="declare out = stdio(), and write self.out <~ query")
@@ -228,7 +240,7 @@ def _bare_query(names: MethodNames, node: ast.expr) -> UnsupportedStatement:
 def _binary_operation(names: MethodNames, node: ast.BinOp) -> UnsupportedStatement:
     """Return the error for a binary operation as a statement, such as `self.c << rows`."""
     if isinstance(node.op, ast.LShift) and names.path(node.left) is not None:
-        return UnsupportedStatement("<< is not a Bloom operator", names.span(node), hint=f"write {ast.unparse(node.left)} <= query")
+        return UnsupportedStatement("<< is not a Bloom operator", names.span(node), hint=statement_hint(names, node.left, "<="))
     return UnsupportedStatement("an operation is not a Bloom statement", names.span(node), hint=_GENERAL_HINT)
 
 

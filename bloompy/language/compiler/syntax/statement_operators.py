@@ -12,7 +12,8 @@ from attrs import frozen
 
 from bloompy.base.human_readable_text import counted
 from bloompy.base.source_span import Span
-from bloompy.errors import ArityError, IllegalOperator, UnsupportedStatement
+from bloompy.errors import ArityError, IllegalOperator, RuleError, UnsupportedStatement
+from bloompy.language.compiler.class_scope import TICK_VALUES
 from bloompy.language.compiler.symbol_table import MethodNames, shown
 from bloompy.language.ir.nodes import Collection, Operator
 
@@ -29,6 +30,15 @@ TAKES: dict[str, tuple[Operator, ...]] = {
     "temporary": (),
 }
 """The operators that each kind of collection accepts, when it is on the left side of a statement."""
+
+_NOT_IN_METHODS = {"bootstrap": ("<-", "<+-", "<~"), "migration": ("<~",), "invariant": ("<=", "<+", "<-", "<+-", "<~")}
+"""The operators that some kinds of method cannot use."""
+
+_READ_ONLY_HINTS = {
+    "periodic": "its timer fills it, and rules can only read it",
+    "expired": "it gets the rows that expire from its table, and rules can only read it",
+    "temporary": "assign a temporary once: name = query; to fill it with several rules, declare a scratch",
+}
 
 _UNARY: dict[type[ast.AST], str] = {ast.UAdd: "+", ast.USub: "-", ast.Invert: "~"}
 _OPERATORS: dict[str, Operator] = {"+": "<+", "-": "<-", "~": "<~", "+-": "<+-"}
@@ -62,14 +72,14 @@ def parse_statement(names: MethodNames, node: ast.Compare) -> ParsedStatement | 
     operator = _OPERATORS.get(signs)
     if operator is None:
         if signs:
-            raise UnsupportedStatement(f"<{signs} is not an operator", names.span(node), hint="write one of <= <+ <- <+- <~")
+            raise UnsupportedStatement(f"<{signs} is not an operator", names.span(node), hint=_choices_hint(names, node.left))
         return None
     if operator == "<+-":
         _check_adjacent(names, node, right)
     return ParsedStatement(node.left, operator, query)
 
 
-def check(names: MethodNames, left: ast.expr, operator: Operator, target: Collection, kind: str) -> None:
+def check(names: MethodNames, left: ast.expr, operator: Operator, target: Collection) -> None:
     """Reject an operator that the target collection, or this kind of method, does not accept.
 
     Args:
@@ -77,43 +87,91 @@ def check(names: MethodNames, left: ast.expr, operator: Operator, target: Collec
         left: the syntax of the statement's left side, which gives errors their source position.
         operator: the statement's operator.
         target: the collection on the left side.
-        kind: the kind of the method: "rule", "bootstrap" or "migration".
 
     Raises:
         IllegalOperator: the operator is not accepted. The hint says what to write instead.
     """
-    if kind == "bootstrap" and operator not in ("<=", "<+"):
-        raise IllegalOperator(
-            f"a bootstrap method cannot use {operator}", names.span(left), hint="write <= or <+, or move the rule to a @rule method"
-        )
-    if kind == "migration" and operator == "<~":
-        raise IllegalOperator("a migration cannot send messages", names.span(left), hint="move the rule to a @rule method")
     if target.name == "dead_letter":
         raise IllegalOperator(
             "only the node fills dead_letter", names.span(left), hint="rules can read it, and copy its rows to a table of your own"
         )
-    takes = TAKES[target.kind] if not target.lattice else ("<=", "<+")
-    if operator in takes:
-        return
+    if operator not in _operators_of(target):
+        kind = "lattice" if target.lattice else target.kind
+        name = target.name if target.lattice else shown(target.name)
+        raise IllegalOperator(f"the {kind} {name} does not take {operator}", names.span(left), hint=_hint(names, operator, target))
+    if operator not in accepted_operators(names, target):
+        message = "a migration cannot send messages" if names.method_kind == "migration" else f"a bootstrap method cannot use {operator}"
+        choices = " or ".join(accepted_operators(names, target))
+        hint = f"write {choices}, or move the rule to a @rule method" if choices else "move the rule to a @rule method"
+        raise IllegalOperator(message, names.span(left), hint=hint)
+
+
+def _operators_of(target: Collection) -> tuple[Operator, ...]:
+    """Return the operators that a collection accepts in a `@rule` method."""
+    return ("<=", "<+") if target.lattice else TAKES[target.kind]
+
+
+def accepted_operators(names: MethodNames, target: Collection) -> list[Operator]:
+    """Return the operators that a collection accepts in this method."""
+    return [operator for operator in _operators_of(target) if operator not in _NOT_IN_METHODS.get(names.method_kind, ())]
+
+
+def _hint(names: MethodNames, operator: Operator, target: Collection) -> str:
+    """Return the hint for an operator that a collection accepts in no method."""
+    if target.kind in _READ_ONLY_HINTS:
+        return _READ_ONLY_HINTS[target.kind]
+    takes = " ".join(_operators_of(target))
     if target.lattice:
-        raise IllegalOperator(
-            f"the lattice {target.name} does not take {operator}",
-            names.span(left),
-            hint=f"a lattice only grows, and takes {' '.join(takes)}; keep what may shrink in a table",
-        )
+        return f"a lattice only grows, and takes {takes}; keep what may shrink in a table"
     article = "an" if target.kind in ("input", "output") else "a"
-    hint = f"{article} {target.kind} takes {' '.join(takes)}"
-    if target.kind == "periodic":
-        hint = "its timer fills it, and rules can only read it"
-    elif target.kind == "expired":
-        hint = "it gets the rows that expire from its table, and rules can only read it"
-    elif target.kind == "temporary":
-        hint = "assign a temporary once: name = query; to fill it with several rules, declare a scratch"
-    elif operator == "<~":
+    hint = f"{article} {target.kind} takes {takes}"
+    if (accepted := accepted_operators(names, target)) != list(_operators_of(target)):
+        hint = f"{article} {target.kind} takes {' '.join(accepted)} here" if accepted else f"{hint}, but only in a @rule method"
+    if operator == "<~":
         hint += "; only channels, loopbacks and stdio take <~"
     elif operator in ("<-", "<+-"):
         hint += "; only a table keeps rows that can be deleted or replaced"
-    raise IllegalOperator(f"the {target.kind} {shown(target.name)} does not take {operator}", names.span(left), hint=hint)
+    return hint
+
+
+def statement_hint(names: MethodNames, left: ast.expr, wanted: Operator, query: str = "query") -> str:
+    """Return a hint for code that tries to change `left`: a statement that this method accepts, or the reason why there is none.
+
+    Args:
+        names: the names of the method.
+        left: the syntax of what the code tries to change, such as `self.link`.
+        wanted: the operator that says what the code has in mind. Any of them but `<-` may be replaced by one that adds rows, too.
+        query: the right side of the statement.
+    """
+    text = ast.unparse(left)
+    if names.method_kind == "invariant":
+        return "an @invariant only checks rows: change them in a @rule method"
+    try:
+        target = names.fillable(left)
+        accepted = accepted_operators(names, target)
+        operator = wanted if wanted in accepted or wanted == "<-" else next(iter(accepted or _operators_of(target)), wanted)
+        check(names, left, operator, target)
+    except RuleError as error:
+        if names.collection(left) is None and names.path(left) in (*names.scope.parameters, *names.scope.members, *TICK_VALUES):
+            return f"{error.message}; keep a value that changes in a table"
+        return f"{error.message}; {error.hint}"
+    return f"write {text} {operator} {query}"
+
+
+def _choices_hint(names: MethodNames, left: ast.expr) -> str:
+    """Return the hint for a misspelled operator, which lists the operators that the left side accepts."""
+    if len(operators := usable_operators(names, left)) > 1:
+        return f"write one of {' '.join(operators)}"
+    return statement_hint(names, left, "<=")
+
+
+def usable_operators(names: MethodNames, left: ast.expr) -> list[Operator]:
+    """Return the operators with which this method can begin a statement with `left`. It need not be a collection."""
+    try:
+        target = names.fillable(left)
+    except RuleError:
+        return []
+    return [] if target.name == "dead_letter" else accepted_operators(names, target)
 
 
 def _strip_signs(node: ast.expr) -> tuple[str, ast.expr]:
@@ -154,10 +212,13 @@ def _check_adjacent(names: MethodNames, node: ast.Compare, right: ast.expr) -> N
     plus = leftmost
     minus = leftmost.operand
     if (plus.lineno, plus.col_offset + 1) != (minus.lineno, minus.col_offset):
+        hint = statement_hint(names, node.left, "<+", "[(-…,)] to insert the value")
+        if "<+-" in usable_operators(names, node.left):
+            hint += ", or <+- to replace a row"
         raise UnsupportedStatement(
             "`<+ -…` can mean <+ with a negative value, or <+-",
             names.span(minus),
-            hint="write <+ [(-…,)] to insert the value, or <+- to replace a row",
+            hint=hint,
         )
 
 
@@ -166,7 +227,7 @@ def _check_sign_after(names: MethodNames, node: ast.Compare) -> None:
     right = node.comparators[0]
     if isinstance(right, ast.UnaryOp) and (isinstance(right.operand, _QUERIES) or names.collection(right.operand) is not None):
         sign = _UNARY.get(type(right.op), "not")
-        raise UnsupportedStatement(f"<={sign} is not an operator", names.span(right), hint="write one of <= <+ <- <+- <~")
+        raise UnsupportedStatement(f"<={sign} is not an operator", names.span(right), hint=_choices_hint(names, node.left))
 
 
 def uneven_rows_error(span: Span, width: int, target: Collection) -> ArityError:
