@@ -14,6 +14,7 @@ from bloompy.runtime.groups.addresses import layout_of
 from bloompy.runtime.groups.shape import single_node_class
 from bloompy.runtime.machine import current_machine
 from bloompy.runtime.node import Node
+from bloompy.runtime.transports.addresses import check_listen_type
 from bloompy.runtime.transports.credentials import GivenTLS, Secret
 from bloompy.runtime.transports.frame_codec import FrameCodec
 from bloompy.runtime.transports.greeting import Greeting, version_fault
@@ -46,6 +47,7 @@ def jobtracker_node(program: P, listen: str, *, secret: Secret = None, tls: Give
     Example:
         with jobtracker_node(JobTracker(submitters=("ann",)), "h1:9001", tls="tls/h1", store="jobs.db") as node: …
     """
+    check_listen_type(listen)
     # In a group, `me` is the address that all members share.
     if layout_of(program.me) is not None or options.get("joins") is not None:
         # The node cannot see `listen` in our transport. It needs its address early, to ask the other members whether it has lost its store.

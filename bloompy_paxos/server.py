@@ -25,7 +25,7 @@ from bloompy.runtime.node import Node
 from bloompy.runtime.oversized_replies import report_oversized_replies
 from bloompy.runtime.stores.main_file_creation import has_data
 from bloompy.runtime.stores.members.owner_file import OwnedStore, StoreOwner, tokens_in
-from bloompy.runtime.transports.addresses import split_address
+from bloompy.runtime.transports.addresses import check_listen_type, split_address
 from bloompy.runtime.transports.credentials import GivenTLS, Secret
 from bloompy.runtime.transports.side_ports import told_host
 from bloompy_paxos.common.parameter_checks import check_parameters
@@ -93,6 +93,7 @@ def replica_server(
     Starting the node raises LostStore if the directory has lost the replica's votes, and WrongProgram if the program lacks a class that
     the group uses. With an empty directory, the node starts, and ends with LostStore as soon as a member remembers its former store.
     """
+    check_listen_type(listen)
     replica_class = replica_class_of(program)
     limits = connection_limits(pop_max_connections(program, parameters))
     parameters = _completed(replica_class, parameters)

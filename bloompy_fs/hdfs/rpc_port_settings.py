@@ -5,7 +5,7 @@ from __future__ import annotations
 from attrs import frozen
 
 from bloompy.errors import UsageError
-from bloompy.runtime.transports.addresses import is_loopback, split_address
+from bloompy.runtime.transports.addresses import check_listen_type, is_loopback, split_address
 
 WITHOUT_AUTHENTICATION = "hdfs://%s has no authentication and no encryption: %s can read, change and delete all files, as any user"
 """The warning that a server logs at its start. The placeholders are the address, and who can reach it."""
@@ -25,6 +25,7 @@ class HdfsSettings:
     authentication: bool = True
 
     def __attrs_post_init__(self) -> None:
+        check_listen_type(self.listen)
         if "://" in self.listen:
             raise UsageError(f"{self.listen} is a URL, not an address to listen on", hint=f"write {self.listen.partition('://')[2]}")
         if self.authentication and not is_loopback(split_address(self.listen)[0]):

@@ -19,7 +19,7 @@ from attrs import define, field
 
 from bloompy.errors import ParameterError
 from bloompy.runtime.deferred_signals import let_interrupts_through
-from bloompy.runtime.transports.addresses import is_loopback, join_address, local_host_towards
+from bloompy.runtime.transports.addresses import check_listen_type, is_loopback, join_address, local_host_towards
 from bloompy.runtime.transports.credentials import GivenTLS, Secret
 from bloompy_mr.cluster import InProcessCluster
 from bloompy_mr.errors import ClusterError
@@ -92,6 +92,7 @@ class HostedCluster(InProcessCluster):
         self.cpus = _checked_count("cpus", cpus, 1)
         self.map_slots = _checked_count("map_slots", map_slots, 0)
         self.reduce_slots = _checked_count("reduce_slots", reduce_slots, 0)
+        check_listen_type(listen or None)
         self.listen = listen
         self.start_timeout_s = start_timeout_s
         self.heartbeat_s = heartbeat_s

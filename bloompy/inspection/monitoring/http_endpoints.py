@@ -24,7 +24,7 @@ from bloompy.inspection.monitoring.process_metrics import process_metrics
 from bloompy.program import machine_of
 from bloompy.runtime.node import Node
 from bloompy.runtime.observing.health import Health, one_line
-from bloompy.runtime.transports.addresses import is_loopback, split_address
+from bloompy.runtime.transports.addresses import check_listen_type, is_loopback, split_address
 from bloompy.runtime.transports.credentials import GivenTLS, Secret, credentials_of
 from bloompy.runtime.web.access_control import has_password, port_credentials
 from bloompy.runtime.web.background_server import BackgroundServer
@@ -200,6 +200,7 @@ class Monitor(BackgroundServer):
         cluster_credentials = credentials_of(secret, tls)
         http_credentials = port_credentials(cluster_credentials, password)
         self._handler = MonitorHandler(node, cluster_credentials, metrics, health)
+        check_listen_type(listen)
         self._handler.trusts = trusting(listen, http_credentials)
         super().__init__(WebServer(self._handler, listen, secret=http_credentials, public=public_paths(listen, http_credentials)))
 

@@ -41,6 +41,20 @@ def split_address(address: str) -> tuple[str, int]:
     return host, int(port)
 
 
+def check_listen_type(listen: object, option: str = "listen") -> None:
+    """Raise TransportError unless an address to listen on is a text or None. The hint converts a port or a pair of `socket`."""
+    match listen:
+        case None | str():
+            return
+        case (str() as host, int() as port):
+            example = join_address(host or "0.0.0.0", port)
+        case int() if not isinstance(listen, bool):
+            example = join_address("127.0.0.1", listen)
+        case _:
+            example = "127.0.0.1:4000"
+    raise TransportError(f"{option}={listen!r:.200} is not an address", hint=f'write "host:port", as in {option}="{example}"')
+
+
 def check_single_address(address: str) -> None:
     """Raise TransportError unless a text is the address of one node. For the address of a group, the error lists its members."""
     members = members_of(address)

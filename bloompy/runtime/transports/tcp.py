@@ -19,6 +19,7 @@ from bloompy.runtime.interfaces import Receiver
 from bloompy.runtime.transports.addresses import (
     cannot_listen,
     check_listen_address,
+    check_listen_type,
     client_address,
     is_loopback,
     is_return_address,
@@ -83,6 +84,7 @@ class TcpTransport(TcpTransportBase):
     ) -> None:
         super().__init__(secret, tls, limits, address)
         self.frame_bytes = self.limits.frame_bytes
+        check_listen_type(listen)
         self._listen = listen
         self._is_client = is_client or (self.tls is not None and self.tls.user is not None)
         if self._is_client:

@@ -24,7 +24,7 @@ from bloompy.errors import AuthenticationError, TransportError, WireError
 from bloompy.runtime.interfaces import Receiver
 from bloompy.runtime.machine.interface import ALL_INTERFACES
 from bloompy.runtime.machine.name_lookup import addresses_to_bind
-from bloompy.runtime.transports.addresses import cannot_listen, check_listen_address, join_address, split_address
+from bloompy.runtime.transports.addresses import cannot_listen, check_listen_address, check_listen_type, join_address, split_address
 from bloompy.runtime.transports.column_names import attach, detach
 from bloompy.runtime.transports.connections.authentication_handshake import TAG_BYTES, VERSION
 from bloompy.runtime.transports.credentials import Secret, credentials_of
@@ -62,6 +62,7 @@ class UdpTransport:
         self._keys = [
             hmac.digest(shared_secret, f"bloompy {VERSION} datagrams".encode(), "sha256") for shared_secret in credentials.secrets
         ]
+        check_listen_type(listen)
         self._listen = listen
         self.address = address or ""
         self.dropped = 0

@@ -15,7 +15,7 @@ from bloompy.base.resource_errors import is_shortage
 from bloompy.base.throttled_failure_log import ThrottledFailureLog
 from bloompy.base.traceback_logger import traceback_logger
 from bloompy.errors import AuthenticationError
-from bloompy.runtime.transports.addresses import cannot_listen, is_loopback, join_address, split_address
+from bloompy.runtime.transports.addresses import cannot_listen, check_listen_type, is_loopback, join_address, split_address
 from bloompy.runtime.transports.connections.connection_admission import AdmissionControl
 from bloompy.runtime.transports.credentials import GivenTLS, Secret, credentials_of
 from bloompy.runtime.transports.descriptor_budget import accept_backlog, lengthen_queue
@@ -88,6 +88,8 @@ class WebServer:
         open_to_all: bool = False,
         option: str = "--web",
     ) -> None:
+        if not isinstance(listen, socket.socket):
+            check_listen_type(listen)
         self._answer = answer
         self._listen = listen
         self._credentials = credentials_of(secret, tls)
