@@ -24,7 +24,7 @@ from bloompy.errors import WireError
 from bloompy.runtime.clients.session import QUIET_S
 from bloompy.runtime.groups.addresses import members_of
 from bloompy.runtime.machine import machine_for, running_on
-from bloompy.runtime.transports.addresses import join_address, own_address, split_address
+from bloompy.runtime.transports.addresses import check_listen_type, join_address, own_address, split_address
 from bloompy_mr.credentials import cluster_secret_of, fs_secret_of, tls_in
 from bloompy_mr.data.default_sizes import SPLIT_BYTES
 from bloompy_mr.errors import FetchFailed, JobError, UnknownJob
@@ -45,7 +45,7 @@ if TYPE_CHECKING:
     from concurrent.futures import Executor
 
     from bloompy.runtime.transports.credentials import GivenTLS, Secret
-    from bloompy_mr.executor.executor import ClusterExecutor
+    from bloompy_mr.executor.call_dispatcher import CallDispatcher
     from bloompy_mr.online.early import EarlyOutput, EarlyOutputWatcher
 
 
@@ -102,6 +102,7 @@ class Client:
         self.timeout_s = timeout_s
         self.quiet_s = quiet_s
         self.restart_s = restart_s
+        check_listen_type(listen or None)
         self._reply_port = listen
         self.listen = listen or own_address([jobtracker])  # An executor listens on its host.
         self._machine = machine_for(members_of(jobtracker))
@@ -111,8 +112,8 @@ class Client:
         self._writers: dict[int, dict[int, str]] = {}
         # The output directories of this client's latest jobs by job number, until `wait` has seen their end.
         self._own_outputs: dict[int, str] = {}
-        # The executors of this client. They cannot continue after the client is closed.
-        self._executors: WeakSet[ClusterExecutor] = WeakSet()
+        # The dispatchers of this client's executors. They cannot continue after the client is closed.
+        self._dispatchers: WeakSet[CallDispatcher] = WeakSet()
         # The connection to the JobTracker, from its first use on.
         self._connection: JobTrackerRpc | None = None
         self._is_closed = False
@@ -125,15 +126,15 @@ class Client:
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> None:
-        executors = list(self._executors)
+        dispatchers = list(self._dispatchers)
         try:
             # After an error or Ctrl-C, the calls stop at once. A cluster closes its client without passing on the error.
             if error is None and sys.exception() is None:
-                for executor in executors:
-                    executor.finish_background_calls()
+                for dispatcher in dispatchers:
+                    dispatcher.finish_background_calls()
         finally:
-            for executor in executors:
-                executor.abandon()
+            for dispatcher in dispatchers:
+                dispatcher.abandon()
             self._is_closed = True
             self._rpc.close()
 
@@ -396,6 +397,7 @@ class Client:
         - `shutdown()`, the end of the `with` block, and the end of your program wait for all calls and their callbacks. Callbacks run one
           at a time.
         - After `shutdown(wait=False)`, the client waits for the calls when it closes, unless an exception is being raised or handled.
+        - If you drop the executor without a shutdown, its calls finish, and then its threads end and its port closes.
         - If you close the client without a shutdown, it logs a warning and cancels waiting calls. Running ones raise `CallFailed`.
 
         These things differ from `ProcessPoolExecutor`:
@@ -425,8 +427,9 @@ class Client:
         reject_process_pool_options(unsupported)
         self._machine.require_real("an executor, whose futures block real threads,", "submit a Job, or use a LocalCluster without sim=")
         self.check_running()
+        check_listen_type(listen or None)
         executor = ClusterExecutor(self, listen or join_address(split_address(self.listen)[0], 0), name, priority)
-        self._executors.add(executor)
+        self._dispatchers.add(executor.dispatcher)
         return executor
 
     def status(self, jobid: int) -> JobStatus:

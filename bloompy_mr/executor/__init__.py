@@ -6,6 +6,7 @@ sends the result back. So the JobTracker never sees the arguments, and the machi
 Where to begin:
 
 - `executor`: what users call.
+- `call_dispatcher`: queues the calls, and runs the background thread.
 - `call_batch_jobs`: submits and watches the jobs.
 - `future_callbacks`: runs the callbacks of futures, and delays the end of the program while calls are pending.
 - `call_task` and `call_handout_server`: the worker's end and the executor's end of the protocol.

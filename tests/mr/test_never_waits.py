@@ -15,7 +15,7 @@ from bloompy.errors import CallTimeout, ClientClosed
 from bloompy_mr import Client, Job, JobStatus, LocalCluster, TaskTracker
 from bloompy_mr.errors import CallFailed, ClusterError, JobFailed
 from bloompy_mr.executor import call_state
-from bloompy_mr.executor.executor import ClusterExecutor
+from bloompy_mr.executor.call_dispatcher import CallDispatcher
 from bloompy_mr.jobs.jobfile import JobFile
 from bloompy_mr.worker.__main__ import TaskWorker
 from bloompy_mr.worker.tracker_protocol import Hello, framed
@@ -71,7 +71,7 @@ def test_a_program_without_with_gets_its_result_and_ends(cluster):
 def test_an_executor_from_before_the_start_of_its_client_works_after_it(cluster):
     client = Client(cluster.address, secret=SECRET)
     executor = client.executor()
-    executor._watch()  # Its thread does the same four times a second.
+    executor.dispatcher._watch()  # Its thread does the same four times a second.
     with client, executor:
         assert executor.submit(abs, -1).result(HANG_S) == 1
 
@@ -107,9 +107,9 @@ def test_the_death_of_a_clients_thread_fails_the_calls_of_its_executor():
 @pytest.mark.parametrize("step", ["_next_batch", "_submit", "_watch"])
 def test_the_death_of_an_executors_thread_reaches_all_waiting_and_later_calls(step, cluster, monkeypatch):
     with Client(cluster.address, secret=SECRET) as client, client.executor() as executor:
-        with executor._condition:  # The thread cannot take a call before the fault is planted.
+        with executor.dispatcher._condition:  # The thread cannot take a call before the fault is planted.
             futures = [executor.submit(time.sleep, FOR_EVER_S) for _ in range(2)]
-            monkeypatch.setattr(ClusterExecutor, step, raise_planted)
+            monkeypatch.setattr(CallDispatcher, step, raise_planted)
         for outcome in futures:
             assert_clear(outcome, CallFailed, says=cluster.address, cause=Planted)
         assert_clear(in_thread(lambda: executor.submit(abs, 1)), CallFailed, cause=Planted)

@@ -191,7 +191,7 @@ def test_a_killed_job_and_a_closed_client_end_their_calls(cluster: LocalCluster,
 
 def test_an_executor_that_workers_cannot_reach_says_so(cluster: LocalCluster) -> None:
     with cluster.client.executor() as executor:
-        desk = executor._server  # type: ignore[attr-defined]
+        desk = executor.dispatcher._server  # type: ignore[attr-defined]
         with pytest.raises(ClusterError, match="cannot listen at"):
             cluster.client.executor(listen=f"127.0.0.1:{desk.work.port}")
         desk._secret = b"so no worker gets in"
@@ -209,7 +209,7 @@ def test_a_call_without_a_tasktracker_says_why_it_waits(caplog: pytest.LogCaptur
 
 
 def test_a_peer_with_another_secret_is_turned_away(executor: Executor) -> None:
-    work = executor._server.work  # type: ignore[attr-defined]
+    work = executor.dispatcher._server.work  # type: ignore[attr-defined]
     for secret, name, why in [(b"another", work.session, "does not know the secret"), (SECRET, "other", "another executor listens")]:
         with pytest.raises(AuthenticationError, match=why):
             ExecutorConnection(socket.create_connection((work.host, work.port)), secret, name, serves=False)
@@ -264,3 +264,18 @@ def test_dask_uses_it(executor: Executor) -> None:
 def test_a_secret_may_be_text() -> None:
     with LocalCluster(map_slots=1, secret="sésame".encode()) as own, Client(own.address, secret="sésame") as client, client.executor() as executor:
         assert executor.submit(abs, -1).result() == 1
+
+
+def test_a_dropped_executor_finishes_its_calls_and_then_ends(cluster: LocalCluster, tmp_path: Path) -> None:
+    executor: Any = cluster.client.executor()
+    thread = executor.dispatcher._thread
+    port = executor.dispatcher._server.work.port
+    future = executor.submit(waiting_for(tmp_path / "go"))
+    results = executor.map(abs, [-1, -2])
+    del executor
+    assert list(results) == [1, 2]
+    (tmp_path / "go").touch()
+    assert future.result(PATIENCE_S) == "went"
+    thread.join(PATIENCE_S)
+    assert not thread.is_alive()
+    assert port not in {link.laddr.port for link in psutil.Process().net_connections() if link.status == psutil.CONN_LISTEN}
