@@ -521,6 +521,10 @@ class ReplicaDriver(Driver):
         self.calls.fail(channel, row, error)
         self.pending_asks.fail(channel, row, error)
 
+    def _hold_notice(self, report: Callable[[], None]) -> None:
+        """Report at once. `set_aside` adds no row to `dead_letter` here, so there is nothing to wait for."""
+        report()
+
     # -- stopping
 
     async def drain(self) -> None:
