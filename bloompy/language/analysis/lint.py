@@ -18,6 +18,7 @@ from bloompy.language.analysis.dependencies import Reference, references
 from bloompy.language.analysis.generated_collections import MIRROR
 from bloompy.language.analysis.interfaces import abstract_modules, fed_inputs
 from bloompy.language.analysis.lost_duplicates import OF_SETS, LostDuplicates, find_lost_duplicates
+from bloompy.language.analysis.missing_timers import REMEDY, describe_unwoken, unwoken_timeouts
 from bloompy.language.analysis.nonmonotone_reasons import clocks
 from bloompy.language.analysis.null_joins import find_null_joins
 from bloompy.language.analysis.private_data_flow import PrivacyAnalysis, has_private
@@ -39,7 +40,8 @@ class Finding:
     Attributes:
         level: "warning" for something that is probably a mistake, "note" for something worth knowing.
         kind: a stable name of the check: "never-read", "never-filled", "unused", "never-fires", "never-violated", "stays", "only-grows",
-            "sent-once", "never-rests", "elsewhere", "endless", "counted-once", "none-joined", "not-replayed", "private-sent", "abstract".
+            "sent-once", "never-rests", "no-timer", "elsewhere", "endless", "counted-once", "none-joined", "not-replayed", "private-sent",
+            "abstract".
         collection: the collection that the finding is about.
         message: what is wrong.
         hint: what to do.
@@ -66,7 +68,7 @@ def lint(program: Program, behaviors: CollectionBehaviors | None = None, cls: ty
     """
     linter = _Linter(program, behaviors or CollectionBehaviors(program))
     findings = [*linter.reading_and_filling(), *linter.firing(), *linter.tables(), *linter.sends(), *linter.recursion()]
-    findings += [*linter.resting(), *linter.counts()]
+    findings += [*linter.resting(), *linter.timeouts(), *linter.counts()]
     findings += _privacy_findings(PrivacyAnalysis(program, cls)) if has_private(program, cls) else ()
     for module in abstract_modules(program):
         findings.append(Finding("warning", "abstract", module.name, module.message, module.hint, module.interface.span))
@@ -261,6 +263,12 @@ class _Linter:
                     )
                     hint = f"write <= to have the rows as long as their cause is there, or make {rule.head} a table"
                     yield Finding("warning", "never-rests", rule.head, message, hint, rule.span, rule.label)
+
+    def timeouts(self) -> Iterator[Finding]:
+        """Yield a note for each timeout that nothing wakes. It is no warning, because the program may be a module, or be ticked by hand."""
+        for rule in unwoken_timeouts(self.program):
+            if not rule.module:
+                yield Finding("note", "no-timer", rule.head, describe_unwoken(rule), REMEDY, rule.span, rule.label)
 
     # -- recursion
 

@@ -37,6 +37,7 @@ from bloompy.language.analysis.collection_behavior import (
 )
 from bloompy.language.analysis.dependencies import expressions
 from bloompy.language.analysis.generated_collections import is_seen
+from bloompy.language.analysis.guarded_inserts import are_guarded
 from bloompy.language.analysis.interfaces import fed_inputs
 from bloompy.language.analysis.key_conflict_check import ambiguous, have_disjoint_keys
 from bloompy.language.analysis.nonmonotone_reasons import Obstruction, aggregate_span, clocks, is_compilers_read
@@ -101,7 +102,9 @@ class OrderAnalysis:
     points: tuple[Point, ...]
 
 
-def order(program: Program, changing: Collection[str] = (), remote: Collection[tuple[str, Span]] = ()) -> OrderAnalysis:
+def order(
+    program: Program, changing: Collection[str] = (), remote: Collection[tuple[str, Span]] = (), one_input: bool = False
+) -> OrderAnalysis:
     """Find the points of order of a program.
 
     Args:
@@ -109,8 +112,9 @@ def order(program: Program, changing: Collection[str] = (), remote: Collection[t
         changing: the tables that outside code may fill at any time. The analysis assumes that outside code fills all other tables before
             the first message arrives.
         remote: (label, span) of each rule that needs rows of other nodes.
+        one_input: whether each tick takes one input, as with `__batch__ = "message"`.
     """
-    finder = _PointFinder(program, CollectionBehaviors(program, changing, remote))
+    finder = _PointFinder(program, CollectionBehaviors(program, changing, remote), one_input)
     return OrderAnalysis(finder.behaviors, tuple(finder.points()))
 
 
@@ -120,6 +124,7 @@ class _PointFinder:
 
     program: Program
     behaviors: CollectionBehaviors
+    one_input: bool
     # Maps a collection to the rules that change it locally, that is, with any operator but `<~`.
     _fills: dict[str, list[Rule]] = field(factory=dict)
     # Maps a collection that is not constant to the rules that read it, without invariants.
@@ -346,6 +351,8 @@ class _PointFinder:
         kind = self.program.by_name[name].kind
         if schema.all_key or schema.lattices or kind in OUTSIDE or rule.operator in ("<-", "<+-") or not self.conflicts_matter(name):
             return
+        if self.one_input and name not in self.behaviors.changing and are_guarded(self._fills[name], self.program):
+            return  # The first row still wins, which the guard reports as a "negation" point.
         nature = self.behaviors.derived(rule)
         # A table keeps the rows of earlier ticks. So the collections that feed it must have only one row for each key during the whole run.
         if nature != CONSTANT and (span := ambiguous(rule, self.program, lambda read: self.has_one_row_per_key(read, kind == "table"))):

@@ -13,6 +13,7 @@ from bloompy.base.human_readable_text import time_text
 from bloompy.base.user_code.predicate_calls import calls_predicate
 from bloompy.errors import NoProgress, SimulationError, UsageError
 from bloompy.language.declarations.python_operations import ReadLikeValue
+from bloompy.sim.core.pending_work import describe_missing_timers
 from bloompy.sim.core.simulation import SimulationCore
 from bloompy.sim.vacuity.inverted_goals import note_doubts_about_goal
 from bloompy.sim.vacuity.predicate_validation import check_answer_can_be_false, check_returns_condition, flag_of
@@ -118,7 +119,8 @@ def _check_addresses(sim: SimulationCore, addresses: Sequence[str]) -> None:
 
 
 def describe_nodes(sim: SimulationCore) -> str:
-    """Return a text with the current time, the number of running nodes, and the addresses of the nodes that are down."""
+    """Return a text with the current time, the number of running nodes, the nodes that are down, and any missing timer."""
     hosts = [host for host in sim.hosts.values() if not host.stand_in]
     down = ", ".join(sim.shown_name(host.address) for host in hosts if not host.up)
-    return f"at {time_text(sim.now)} {sum(host.up for host in hosts)} of {len(hosts)} nodes are up" + (f", down: {down}" if down else "")
+    state = f"at {time_text(sim.now)} {sum(host.up for host in hosts)} of {len(hosts)} nodes are up" + (f", down: {down}" if down else "")
+    return state + describe_missing_timers(sim)

@@ -42,6 +42,15 @@ def describe_pending_work(sim: VirtualCluster, clients: Iterable[Task]) -> str:
     return f"{text}, down: {', '.join(down)}" if down else text
 
 
+def describe_missing_timers(sim: VirtualCluster) -> str:
+    """Return a clause to append to the hint of a wait that has failed, if running nodes have timeouts that nothing wakes. Else ""."""
+    from bloompy.language.analysis.missing_timers import REMEDY, describe_unwoken, unwoken_timeouts  # Only a failing test needs it.
+
+    programs = {id(host.machine.program): host.machine.program for host in sim.hosts.values() if host.up and hasattr(host, "machine")}
+    sentences = dict.fromkeys(describe_unwoken(rule) for program in programs.values() for rule in unwoken_timeouts(program))
+    return f"; {'; '.join(sentences)}: if the test waits for that, {REMEDY}" if sentences else ""
+
+
 def describe_recent_work(sim: VirtualCluster, since_s: float) -> list[str]:
     """Return phrases about the work that no frame in flight shows. A request spends most of its time inside the log of its group."""
     in_flight = {channel for frame in frames_in_flight(sim) for channel in frame.channels}

@@ -36,7 +36,8 @@ class MemberFaults(SimNode):
 
     def _running_members(self) -> list[SimNode]:
         if not (running := [member for member in self._members() if member.up]):
-            raise NodeStopped(f"{self.address} is down", hint="restart() it first")
+            hints = (member._host.spare_hint(self.address) for member in self._members())
+            raise NodeStopped(f"{self.address} is down", hint=next(filter(None, hints), "restart() it first"))
         return running
 
     @uninterrupted

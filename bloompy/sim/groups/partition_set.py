@@ -44,7 +44,8 @@ class _PartitionedRows:
     def _machine(self, index: int) -> Machine:
         partition = self._partitions[index]
         if not partition._host.up:
-            raise NodeStopped(f"{partition.address} is down", hint="restart() it first, or ask only the partitions that are `up`")
+            hint = partition._host.spare_hint() or "restart() it first, or ask only the partitions that are `up`"
+            raise NodeStopped(f"{partition.address} is down", hint=hint)
         return machine_of(partition.program)
 
     def _holders(self, collection: str) -> range:

@@ -113,7 +113,8 @@ class ReplicaSetHost(SimHost):
         # During a deploy, the test's rows have the columns of the version that this node shows.
         member = max(running, key=lambda member: member.version == self.version, default=None)
         if member is None:
-            raise NodeStopped(f"all replicas of {self.address} are down", hint="restart() them first")
+            hints = (member.spare_hint(self.address) for member in self.members)
+            raise NodeStopped(f"all replicas of {self.address} are down", hint=next(filter(None, hints), "restart() them first"))
         return member
 
     def _pass_on(self, collection: Collection, operation: str, rows: Sequence[StagedRow]) -> bool:
