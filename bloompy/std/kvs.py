@@ -35,6 +35,8 @@ class KeyValueStore(KeyValueProtocol):
     There is only one copy, so the store is unavailable while its node is down. `KeyValueClient` has an example.
     """
 
+    __exact_tables__ = ("store",)  # A put of False replaces a stored 0, although the two rows are equal.
+
     delete = interface.input("request -> key")  # a request to remove a key
 
     store = table("key -> value", durable=True, default=None)  # the current value of a key

@@ -19,6 +19,7 @@ class DurableTables:
     def __init__(self, prepared: PreparedProgram, relations: Mapping[str, Relation]) -> None:
         self._relations = relations
         self._names = prepared.durable_tables
+        self._exact = prepared.lowered.exact_tables
         self._derived = sorted(name for name in self._names if name in prepared.component_numbers)  # the tables that `<=` rules fill
 
     def commit(self, batch: TickBatch, moves: Mapping[str, Moved], stored_moves: Mapping[str, Moved], commit: Commit | None) -> None:
@@ -36,7 +37,8 @@ class DurableTables:
             for name in (*self._derived, *batch.changes):
                 table = self._relations[name]
                 if (table.inserted or table.deleted or name in moves or name in stored_moves) and name in self._names:
-                    table_changes[name] = durable_changes(table, moves.get(name, _NO_ROWS), stored_moves.get(name, _NO_ROWS))
+                    stored = stored_moves.get(name, _NO_ROWS)
+                    table_changes[name] = durable_changes(table, moves.get(name, _NO_ROWS), stored, name in self._exact)
             if table_changes:
                 for name, moved in moves.items():
                     table_changes.setdefault(name, moved)

@@ -37,6 +37,7 @@ from bloompy.engine.rows.tick_types import (
 )
 from bloompy.errors import InvariantViolation, KeyConflict, RowError
 from bloompy.language.analysis.dependencies import reads_tick, references
+from bloompy.language.analysis.exact_tables import are_alike, exact_tables
 from bloompy.language.analysis.guarded_rules import GuardedRules, guarded_rules
 from bloompy.language.analysis.stratification import strata
 from bloompy.language.ir.nodes import Collection, Program, Rule
@@ -153,6 +154,7 @@ class Naive:
         self.on_violation: Callable[[InvariantViolation], None] | None = None
         self._queries = {id(rule): NestedLoopQuery(rule, program, environment) for rule in program.rules}
         self._strata = strata(program)
+        self._exact_tables = exact_tables(program)
         self._staged: frozenset[str] = frozenset()  # the collections that have received transient rows from outside
         self._tally: RuleTally | None = None
         self._guarded: GuardedRules | None = None  # the rules that each tick runs ahead
@@ -351,7 +353,8 @@ class Naive:
                 rows = self._table_after(name, facts, pending, batch.changes.get(name, {}))
                 # Write only the keys that change, so that all other rows keep their origins.
                 for key in {**facts.rows[name], **rows}:
-                    if facts.rows[name].get(key) != rows.get(key):
+                    old_row = facts.rows[name].get(key)
+                    if old_row != rows.get(key) or (name in self._exact_tables and not are_alike(old_row, rows[key])):
                         _, origin, _ = pending.places.get(key, (None, "inserted", False))
                         facts.put(name, key, rows.get(key), origin)
             else:
@@ -393,7 +396,7 @@ class Naive:
             if existing is not None and existing != row and (is_staged.get(key) or not upsert):
                 old_origin = "inserted" if is_staged.get(key) else origins[key]
                 raise _conflict(schema, name, (existing, row), (old_origin, origin))
-            if existing != row:
+            if existing != row or (upsert and name in self._exact_tables):
                 rows[key] = row
         return rows
 
@@ -632,7 +635,8 @@ class Naive:
             new = new_state.stored[name]
             if deleted_keys := [key for key in old if key not in new]:
                 deleted[name] = deleted_keys
-            if changed_rows := [row for key, row in new.items() if old.get(key) != row]:
+            is_exact = name in self._exact_tables
+            if changed_rows := [row for key, row in new.items() if old.get(key) != row or (is_exact and not are_alike(old[key], row))]:
                 upserted[name] = changed_rows
         return DurableChanges(deleted, upserted)
 

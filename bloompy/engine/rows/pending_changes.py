@@ -11,6 +11,7 @@ from typing import TypeAlias
 
 from bloompy.engine.rows.tick_types import Expiry, KeyChange, PendingKeyChange, PlainRow
 from bloompy.errors import KeyConflict
+from bloompy.language.analysis.exact_tables import are_alike
 from bloompy.language.ir.nodes import Rule
 from bloompy.schema import Key, Schema
 
@@ -114,7 +115,7 @@ class PendingChanges:
 
     def unsettled(self) -> PendingChanges:
         """Return a copy that can be resolved again. The copy has the same changes, but `settled` and `moved` are reset."""
-        copy = PendingChanges(self._name, self._schema, ())
+        copy = type(self)(self._name, self._schema, ())
         copy._right_sides = self._right_sides
         copy.places = self.places
         copy.replacing = self.replacing
@@ -226,3 +227,21 @@ class PendingChanges:
             deleted = None if rows_to_delete is None else frozenset(rows_to_delete)
             changes[key] = PendingKeyChange(self.places.get(key), key in self.replacing, deleted, held, self.after(key, held, None))
         return changes
+
+
+class ExactChanges(PendingChanges):
+    """The pending changes of an exact table (`analysis/exact_tables.py`), in which an upsert may replace an equal row."""
+
+    __slots__ = ()
+
+    def resolve(self, rows: Mapping[Key, PlainRow]) -> None:
+        """Compute `moved`, including the upserts that only change types."""
+        super().resolve(rows)
+        for key in self.replacing:
+            if key not in self.moved and not are_alike(rows[key], self.places[key]):
+                self.moved[key] = self.places[key]
+
+    def after(self, key: Key, held: PlainRow | None, change: KeyChange | None) -> PlainRow | None:
+        """Return the row that a key has after its staged and pending changes. Of two equal rows, the upserted one wins."""
+        row = super().after(key, held, change)
+        return self.places[key] if key in self.replacing and row == self.places[key] else row

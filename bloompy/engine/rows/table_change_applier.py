@@ -8,10 +8,11 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TypeAlias
 
-from bloompy.engine.rows.pending_changes import PendingChanges
+from bloompy.engine.rows.pending_changes import ExactChanges, PendingChanges
 from bloompy.engine.rows.relation import Relation
 from bloompy.engine.rows.staged_changes import StagedChanges
 from bloompy.engine.rows.tick_types import KeyChange, PlainRow
+from bloompy.language.analysis.exact_tables import are_alike
 from bloompy.schema import Key
 
 Moved: TypeAlias = Mapping[Key, PlainRow | None]
@@ -56,14 +57,14 @@ def apply_changes(relation: Relation, changes: Mapping[Key, KeyChange], pending:
             row = staged.operations[0][1]
         else:
             row = pending.after(key, old_row, staged)
-        if row is not old_row and (row is None or row != old_row):
+        if row is not old_row and (row is None or row != old_row or (type(pending) is ExactChanges and key in pending.moved)):
             moved[key] = row
     if moved:
         touch(relation)
         relation.move(moved)
 
 
-def durable_changes(relation: Relation, moved: Moved, stored: Moved) -> dict[Key, PlainRow | None]:
+def durable_changes(relation: Relation, moved: Moved, stored: Moved, is_exact: bool = False) -> dict[Key, PlainRow | None]:
     """Return what the store must write for a table: the new row of each changed key, or None to delete the key.
 
     The store is one step ahead of the table: each commit already includes the pending changes for the next tick.
@@ -72,6 +73,7 @@ def durable_changes(relation: Relation, moved: Moved, stored: Moved) -> dict[Key
         relation: the table, with the delta of this tick.
         moved: the pending changes that this tick has requested. The result includes them.
         stored: the pending changes of the previous tick, which the store already has.
+        is_exact: whether a pending change may replace a row by an equal one.
     """
     # First find what the store has now, for each key that changed in this tick.
     in_store: dict[Key, PlainRow | None] = dict.fromkeys(map(relation.key, relation.inserted))
@@ -81,7 +83,7 @@ def durable_changes(relation: Relation, moved: Moved, stored: Moved) -> dict[Key
     changes: dict[Key, PlainRow | None] = {}
     for key, stored_row in in_store.items():
         row = moved[key] if key in moved else rows.get(key)
-        if row != stored_row:
+        if row != stored_row or (is_exact and not are_alike(row, stored_row)):
             changes[key] = row
     # For all other keys, the store agrees with the table, so every pending change is a change of the store.
     changes.update((key, row) for key, row in moved.items() if key not in in_store)

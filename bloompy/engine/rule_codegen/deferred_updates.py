@@ -28,13 +28,14 @@ from bloompy.language.ir.nodes import Rule
 from bloompy.schema import Schema
 
 
-def deferred_update_lines(table: str, schema: Schema, sides: Sequence[tuple[Rule, str]]) -> Iterator[str]:
+def deferred_update_lines(table: str, schema: Schema, sides: Sequence[tuple[Rule, str]], is_exact: bool) -> Iterator[str]:
     """Yield the lines that compute the dict `_moved`. It maps each key that will change to its new row, or to None for a deletion.
 
     Args:
         table: the name of the variable that holds the table's `Relation`.
         schema: the schema of the table.
         sides: the statements that change the table, each with the name of the variable that holds the rows of its right side.
+        is_exact: whether `<+-` also replaces an equal row whose values have other types.
     """
     key = key_of_row(schema)
     insertions = [(rule.operator == "<+-", side) for rule, side in sides if rule.operator != "<-"]
@@ -60,7 +61,7 @@ def deferred_update_lines(table: str, schema: Schema, sides: Sequence[tuple[Rule
             yield "        if _there != _row: raise _Unusual"
             yield "        continue"
         yield "    _old = _held.get(_key)"
-        yield "    if _old != _row:"
+        yield "    if _old != _row or not _are_alike(_old, _row):" if is_exact and is_upsert else "    if _old != _row:"
         if not is_upsert:
             # `<+` may replace a row that is deleted in the same tick. The general path decides all other cases.
             unless_deleted = f" and not ({old_is_deleted})" if old_is_deleted else ""

@@ -579,7 +579,7 @@ class TickFunctionWriter:
         if variable_sinks and (declared.kind is not RelationKind.TABLE or declared.schema.lattices):
             self._add(reads, [], [variables_have_rows], gather)
         elif variable_sinks:
-            compute_moved = deferred_update_lines(self._table(name), declared.schema, variable_sinks)
+            compute_moved = deferred_update_lines(self._table(name), declared.schema, variable_sinks, name in self.lowered.exact_tables)
             right_sides = [self.names.get(sink, "_none") for _, sink in sinks]
             lines = [
                 # `_replace` discards the pending changes that the general path computed in an earlier tick.

@@ -88,6 +88,7 @@ class Collection:
         records: whether the collection keeps duplicate rows (bag semantics), as in a `Flow` with `records=True`.
         counts: whether the running instance fills the collection with counters about its rules, for the compiler stage `traced`.
         computed_from: for a view that no tick maintains, the table from which it is computed each time that Python code reads it.
+        exact: whether the table's class names it in `__exact_tables__`. `analysis/exact_tables.py` says what that means.
     """
 
     name: str
@@ -110,6 +111,7 @@ class Collection:
     records: bool = False
     counts: bool = field(default=False, repr=False)
     computed_from: str = field(default="", eq=False, repr=False)
+    exact: bool = field(default=False, eq=False, repr=False)
 
     @property
     def checks_derived_rows(self) -> bool:

@@ -1,0 +1,127 @@
+"""A key-value store returns the value that was put last, even if it equals the earlier one, as False equals 0."""
+# ruff: noqa: B015
+
+from itertools import permutations
+
+import pytest
+
+from bloompy import rule, scratch
+from bloompy.lattices import Map
+from bloompy.sim import Simulation
+from bloompy.std import KeyValueClient, KeyValueServer, KeyValueStore, VersionedStore
+from bloompy_paxos import SimulatedGroup
+
+FAMILIES = [
+    (0, False, 0.0, -0.0),
+    (3, 3.0),
+    ((1, "a"), (True, "a")),
+    (("a", (2, (0,))), ("a", (2, (0.0,)))),
+    (frozenset({1, "a"}), frozenset({1.0, "a"})),
+    (frozenset({(1,)}), frozenset({(True,)})),
+]
+PAIRS = [pair for family in FAMILIES for pair in permutations(family, 2)]
+
+
+def exactly(value):
+    """Return a form of the value in which equal values of different types differ."""
+    if isinstance(value, tuple | frozenset):
+        return type(value)(map(exactly, value))
+    return repr(value)
+
+
+@pytest.mark.parametrize("evaluator", ["codegen", "naive"])
+@pytest.mark.parametrize("has_other_changes", [False, True])
+def test_a_store_on_one_node(evaluator, has_other_changes):
+    sim = Simulation()
+    node = sim.add(lambda **given: KeyValueStore(evaluator=evaluator, **given), "a", store=True)
+    # The first round is long enough for the fast path, and the second restarts after each put.
+    for restarts in (False, True):
+        for number, value in enumerate(value for pair in PAIRS * (1 if restarts else 3) for value in pair):
+            node.put.insert((number, "k", value))
+            if has_other_changes:
+                node.store.upsert(("other", number))
+            sim.run(for_s=1)
+            if restarts:
+                node.restart()
+                sim.run(for_s=1)
+            assert exactly(node.store["k"].value) == exactly(value)
+
+
+def test_puts_in_consecutive_ticks_with_changes_from_outside():
+    for first, second in PAIRS:
+        store = KeyValueStore()
+        for number, value in enumerate([first, second, first, second]):
+            store.put.insert((number, "k", value))
+            store.store.upsert(("other", number))
+            store.tick()
+        store.store.upsert(("other", -1))
+        store.get.insert((9, "k"))
+        store.tick()
+        assert exactly(store.response[9].value) == exactly(second)
+
+
+@pytest.mark.slow
+def test_a_server_whose_requests_come_back_to_back():
+    sim = Simulation()
+    sim.add(KeyValueServer, "server")
+    client = sim.add(KeyValueClient, "client")
+    values = [value for pair in PAIRS for value in pair]
+    answers = {}
+    client.response.on_insert(lambda response: answers.update({response.no: response.value}))
+    for number, value in enumerate(values):
+        client.request.insert((2 * number, "server", "put", "k", value), (2 * number + 1, "server", "get", "k", None))
+    sim.run(for_s=20)
+    assert [exactly(answers[2 * number + 1]) for number in range(len(values))] == [*map(exactly, values)]
+
+
+@pytest.mark.slow
+def test_a_versioned_store():
+    sim = Simulation()
+    node = sim.add(VersionedStore, "a")
+    context = Map()
+    for number, value in enumerate(value for pair in PAIRS for value in pair):
+        answer = node.call("put", (number, "k", value, context), reply="response")
+        sim.run(for_s=1)
+        context = answer.result().context
+        assert exactly(answer.result().values) == exactly((value,))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("copies", [1, 4])  # A replica installs a snapshot with many changes over several ticks.
+def test_replicas_after_snapshots_and_restarts(copies):
+    group = SimulatedGroup(keep=5, keep_s=0.0)
+    pairs = dict(enumerate(PAIRS * copies))
+    for key, (first, _) in pairs.items():
+        group.put("ann", key, first)
+    group.sim.run(for_s=2)
+    lagging = next(replica for replica in group.replicas if replica is not group.elect())
+    lagging.crash()
+    for key, (_, second) in pairs.items():
+        group.put("ann", key, second)
+        assert exactly(group.get("bob", key)) == exactly(second)
+    for number in range(30):
+        group.put("ann", "filler", number)
+    lagging.restart()
+    for _ in range(2):
+        group.sim.run(for_s=10)
+        for replica in group.replicas:
+            assert [exactly(replica.kvs.store[key].value) for key in pairs] == [exactly(second) for _, second in pairs.values()]
+        for replica in group.replicas:
+            replica.restart()
+
+
+class Described(KeyValueStore):
+    text = scratch("key -> text")
+
+    @rule
+    def describe(self):
+        self.text <= ((s.key, repr(s.value)) for s in self.store)
+
+
+def test_a_view_of_a_subclass_agrees_with_the_table():
+    store = Described()
+    for number, value in enumerate(value for pair in PAIRS for value in pair):
+        store.put.insert((number, "k", value))
+        store.tick()
+        store.tick()
+        assert store.text["k"].text == repr(store.store["k"].value)
