@@ -93,4 +93,5 @@ def test_the_prediction_agrees_with_the_runs(schema, statements):
 
 def test_an_input_that_an_outer_class_fills_may_have_several_rows():
     _, outer = classes_of("id -> v", GUARDED, "message")
-    assert can_conflict(outer) and predicts_conflict(outer)
+    assert can_conflict(outer)
+    assert predicts_conflict(outer)
