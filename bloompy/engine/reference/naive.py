@@ -192,10 +192,13 @@ class Naive:
 
     def pending(self) -> bool:
         """Return whether the `<+`, `<-` and `<+-` of the last tick will change something in the next tick."""
-        return any(
-            not self._is_table(name) or self._table_after(name, self._state.facts, pending, {}) != self.read(name)
-            for name, pending in self._state.pending.items()
-        )
+        return any(not self._is_table(name) or self._will_change(name, pending) for name, pending in self._state.pending.items())
+
+    def _will_change(self, table: str, pending: Pending) -> bool:
+        """Return whether pending changes will change a table."""
+        rows = self.read(table)
+        next_rows = self._table_after(table, self._state.facts, pending, {})
+        return next_rows != rows or (table in self._exact_tables and not all(are_alike(row, next_rows[key]) for key, row in rows.items()))
 
     def pending_collections(self) -> list[str]:
         """Return the collections that the `<+`, `<-` and `<+-` of the last tick will change in the next tick."""
