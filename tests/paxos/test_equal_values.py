@@ -120,7 +120,7 @@ class Described(KeyValueStore):
 
 def test_a_view_of_a_subclass_agrees_with_the_table():
     store = Described()
-    for number, value in enumerate(value for pair in PAIRS for value in pair):
+    for number, value in enumerate([0, False, 0.0, 3, 3.0, (1,), (True,)]):
         store.put.insert((number, "k", value))
         store.tick()
         store.tick()
