@@ -8,8 +8,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable
-from traceback import walk_stack
-from types import CodeType
+from types import CodeType, FrameType
 from typing import Any, TypeVar
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -25,4 +24,7 @@ def calls_predicate(function: F) -> F:
 
 def is_in_predicate() -> bool:
     """Return whether a function with the mark `calls_predicate` is on the stack."""
-    return any(frame.f_code in _CALLERS for frame, _ in walk_stack(sys._getframe()))
+    frame: FrameType | None = sys._getframe()
+    while frame is not None and frame.f_code not in _CALLERS:
+        frame = frame.f_back
+    return frame is not None
