@@ -54,6 +54,7 @@ from bloompy.errors import UsageError
 from bloompy.language.analysis.dependencies import ranks_rows
 from bloompy.language.compiler.quoting.one_line_source import rule_source_text
 from bloompy.language.compiler.quoting.written_forms import WrittenForms
+from bloompy.language.ir.inlined_subqueries import is_inlined_subquery
 from bloompy.language.ir.nodes import Clause, Condition, Exists, Expression, Member, Program, Python, RowVariable, Rule, Scan, Variable
 from bloompy.language.ir.printer import expression_text
 from bloompy.language.ir.rewrite import rebuild
@@ -357,7 +358,10 @@ class _PlanStepDescriber:
             if not hop.is_key:
                 self.builder.index_users.setdefault((hop.relation, hop.columns), {})[self.plan_name] = None
             yield StepPlan(f"find {name} by key: {columns}" if hop.is_key else f"probe {name} by index: {columns}", scan.span.line)
-        if stage.test.asked is not None:
+        if stage.test.site is not None and any(map(is_inlined_subquery, stage.test.site.enclosing)):
+            # The test of an inlined subquery consists of generated code, which would mean nothing to the reader.
+            yield StepPlan("skip unless this changes what the nested query reads", scan.span.line)
+        elif stage.test.asked is not None:
             self.display_names = _readable_names(stage.test.site.clauses or () if stage.test.site else ()) | self.display_names
             yield StepPlan(f"skip unless the answer has flipped: {self.text(stage.test.asked)}", scan.span.line)
 

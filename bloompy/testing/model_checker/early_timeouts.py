@@ -55,12 +55,12 @@ def with_accuracy_tried(
             accurate.copies = SUGGESTED_COPIES
         search = first_search(accurate, options.remaining(started_at)).search
 
-    found = None if search.failure is None else (search.space, search.failure)
-    if found is None and search.complete:
+    space_and_failure = None if search.failure is None else (search.space, search.failure)
+    if space_and_failure is None and search.complete:
         second = run_second_searches(search, evolve(options.remaining(started_at), walks=None)).failure
-        found = None if second is None else (second.space, second.explained_failure)
-    if found is not None:
-        return found
+        space_and_failure = None if second is None else (second.space, second.explained_failure)
+    if space_and_failure is not None:
+        return space_and_failure
     if not search.complete or search.unchecked:
         states = counted(len(search.breadth_first.codes), "state")
         return space, with_loop_remedy(failure, f"A search of {states} could not tell whether longer timeouts would help")

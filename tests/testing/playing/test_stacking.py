@@ -162,7 +162,7 @@ def test_a_notebook_shows_one_card_for_both_searches():
         passed_test_display.current().under_pytest = False  # This session ends with the test.
         test()
     [shown] = shell.display_pub.publish.call_args_list
-    assert re.fullmatch(r"(?s)test passed\n1 run .*states.*skipped 'all arrive'\.", shown.args[0]["text/plain"])
+    assert re.fullmatch(r"(?s)sampled [^\n]*\nproved [^\n]*\ntest passed\n1 run .*states.*skipped 'all arrive'\.", shown.args[0]["text/plain"])
 
 
 @pytest.mark.slow
