@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterable, Sequence
 from inspect import iscoroutine
 from numbers import Real
@@ -33,6 +34,24 @@ def check_seconds(name: str, value: Any) -> None:
     """Raise UsageError unless the value is a number of seconds, 0 or more."""
     if not _is_number(value) or not value >= 0:
         raise UsageError(f"{name}={value!r:.80} must be a number of seconds, 0 or more")
+
+
+def check_finite_seconds(name: str, value: Any, least_s: float = 0.0) -> None:
+    """Raise UsageError unless the value is a finite number of seconds, and at least `least_s`."""
+    if not _is_number(value) or not least_s <= value < math.inf:
+        raise UsageError(f"{name}={value!r:.80} must be a finite number of seconds, {least_s:g} or more")
+
+
+def check_stall(name: str, value: Any) -> None:
+    """Raise UsageError unless the value can be the length of a starved node's stalls. Very short ones would be too many to simulate."""
+    check_finite_seconds(name, value, least_s=0.001)
+
+
+def check_running_share(name: str, value: Any) -> None:
+    """Raise UsageError unless the value can be the share of the time in which a starved node runs."""
+    if not _is_number(value) or not 0 < value <= 1:
+        hint = f"with {name}=0.1, a node runs for a tenth of the time; to stop it completely, pause it"
+        raise UsageError(f"{name}={value!r:.80} must be a number above 0, and at most 1", hint=hint)
 
 
 def check_bandwidth(name: str, value: Any) -> None:

@@ -128,7 +128,8 @@ class ManualFaults(RandomChoices):
         """End all faults, and restart the nodes that are down.
 
         In a random fault campaign, this also ends the pauses that the campaign injected, and delivers the frames that it delayed.
-        Any other pause that has begun continues to its end. Clocks keep their skew and drift, but no longer jump.
+        Any other pause that has begun continues to its end, and so does a slow fsync. Starved nodes continue at once. Clocks keep their
+        skew and drift, but no longer jump.
 
         Args:
             restart: which nodes restart: "all", "none", a list of addresses, or "majority". With "majority", nodes restart until more
@@ -139,6 +140,9 @@ class ManualFaults(RandomChoices):
         """
         self._before_calm(restart)
         restart = restart if restart is None else self._addresses_to_restart(restart)
+        for node in self.hosts.values():
+            if node.slowdowns is not None:
+                node.slowdowns.calm()
         self.overhang_s = self._longest_overhang_s()
         self._decisions.calm()
         self.mishaps.calm()
@@ -198,7 +202,8 @@ class ManualFaults(RandomChoices):
         return {address for member in members for address in self.member_addresses(member)}
 
     def _longest_overhang_s(self) -> float:
-        """Return the number of seconds until all frames in flight have arrived and all current pauses have ended."""
+        """Return the number of seconds until all frames in flight have arrived and all current pauses and fsyncs have ended."""
         ends = [due for due, call in self.agenda.waiting() if isinstance(call.callback, ArrivalCallback)]
         ends += [host.paused_until(self.now) or self.now for host in self.hosts.values()]
+        ends += [host.slowdowns.stalled_until() or self.now for host in self.hosts.values() if host.slowdowns is not None]
         return max(ends, default=self.now) - self.now

@@ -10,7 +10,7 @@ from bloompy.base.interrupts import uninterrupted
 from bloompy.errors import GroupMismatch, NodeStopped, UsageError
 from bloompy.runtime.groups.shape import shape_of
 from bloompy.sim.groups.member_hosts import ReplicaHost
-from bloompy.sim.node import SimNode
+from bloompy.sim.node import SimNode, _MethodUnlessCollection
 from bloompy.sim.node_host import Make
 from bloompy.sim.tasks import Answer
 
@@ -116,6 +116,20 @@ class MemberFaults(SimNode):
         """Stop all members for some seconds."""
         for member in self._members():
             member.pause(seconds)
+
+    @_MethodUnlessCollection
+    @uninterrupted
+    def starve(self, *, share: float = 0.1, stall_s: float = 1.0, for_s: float | None = None) -> None:
+        """Starve all members, each with stalls of its own. See `SimNode.starve`."""
+        for member in self._members():
+            member.starve(share=share, stall_s=stall_s, for_s=for_s)
+
+    @_MethodUnlessCollection
+    @uninterrupted
+    def slow_disk(self, *, fsync_s: float = 1.0, for_s: float | None = None) -> None:
+        """Make the disks of all members slow. See `SimNode.slow_disk`."""
+        for member in self._members():
+            member.slow_disk(fsync_s=fsync_s, for_s=for_s)
 
     @uninterrupted
     def skew(self, seconds: float) -> None:
