@@ -15,7 +15,7 @@ from bloompy.runtime.observing.tick_rates import Pace
 
 _LOG = logging.getLogger("bloompy.node")
 _LOG_EVERY_S = 1.0
-_WHAT_HAPPENED = {"unreachable": "cannot send to", "incompatible": "no connection with", "overloaded": "no connection with"}
+_WHAT_HAPPENED = {"unreachable": "cannot send to", **dict.fromkeys(("incompatible", "overloaded", "slow"), "no connection with")}
 """How the log line for a rejection begins, by reason. "no connection with" is neutral, because either side may have rejected the other."""
 
 
@@ -36,7 +36,7 @@ class Counters:
         callback_errors: how many exceptions the callbacks of `on_insert` raised.
         refused: how many frames and messages the node rejected, by reason: "malformed", "oversized", "undeclared", "unfit" (for the
             schema), "unauthenticated", "forbidden" (for this user), "incompatible" (its version), "overloaded", "unreachable",
-            "busy" (too many requests are waiting).
+            "busy" (too many requests are waiting), "slow" (a handshake has timed out).
         clock: the function that measures the seconds.
         pace: what the node did in each half second of the last minutes.
     """

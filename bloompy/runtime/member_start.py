@@ -175,6 +175,7 @@ class MemberStart:
         if (replica := self.replica) is not None:
             about.leader = lambda: gate.leader
             about.replicas = lambda: gate.members
+            about.lengthened_timeouts.watch(replica.log_machine)
             counters.pace.leads = lambda: replica.leads
             about.checks.append(lambda: Health(bool(gate.leader), "" if gate.leader else "its partition has no leader"))
             about.checks.append(lambda: Health(not replica.is_sealed, "its group is sealed" if replica.is_sealed else ""))

@@ -39,6 +39,8 @@ def node_metrics(node: Node[Any]) -> Iterator[Metric]:
     yield counter(
         "bloompy_rule_rows_total", "New rows that each rule has found, since the node was first asked.", rows_by_rule, "rule", "place"
     )
+    about_timeout = "The longest timeout that the server has lengthened because of stalls, or 0 if all are normal."
+    yield gauge("bloompy_lengthened_timeout_seconds", about_timeout, max(node.about.lengthened_timeouts.by_peer().values(), default=0.0))
     frames = {"in": counters.frames_received, "out": counters.frames_sent}
     yield counter("bloompy_frames_total", "Frames from and to other nodes.", frames, "direction")
     rows = {"in": counters.rows_received, "out": counters.rows_sent}
@@ -52,7 +54,9 @@ def node_metrics(node: Node[Any]) -> Iterator[Metric]:
     yield counter("bloompy_callback_errors_total", "Callbacks that raised an exception.", counters.callback_errors)
 
 
-_ZERO_REJECTIONS = dict.fromkeys(("malformed", "oversized", "undeclared", "unfit", "unauthenticated", "overloaded", "unreachable"), 0)
+_ZERO_REJECTIONS = dict.fromkeys(
+    ("malformed", "oversized", "undeclared", "unfit", "unauthenticated", "slow", "overloaded", "unreachable"), 0
+)
 """A count of 0 for each reason to reject a message.
 
 We report each reason even before it first occurs. If a counter first appeared with the value 1, Prometheus would not see that as an

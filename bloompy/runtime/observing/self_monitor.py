@@ -109,6 +109,8 @@ class SelfMonitor:
         self._last_beat: _BeatSample | None = None
         self.event_log.add("started", self.began, self.began)
         server_info.checks.append(lambda: Health(True, self.event_detector.elections.remark(machine.clock())))
+        server_info.lengthened_timeouts.watch(machine)
+        server_info.checks.append(lambda: Health(True, server_info.lengthened_timeouts.remark()))
 
     def start(self, clock: Clock) -> None:
         """Run a beat now, and then at every multiple of `BEAT_S` until `stop` is called."""
@@ -154,6 +156,7 @@ class SelfMonitor:
             with suppress(BloomError):  # a node whose store has failed has no rows to read, and is about to end
                 self.event_detector.detect(machine.now, now)
                 self.event_detector.check_silent_nodes(machine.now)
+                self.server_info.lengthened_timeouts.log_changes(machine.member, now)
 
     @only_watches
     def leader_changed(self) -> None:

@@ -14,6 +14,7 @@ from bloompy.base.display_names import default_name
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import UsageError
 from bloompy.runtime.observing.health import Health, run_checks
+from bloompy.runtime.observing.lengthened_timeouts import LengthenedTimeouts
 
 LONGEST_NAME = 64
 
@@ -55,6 +56,7 @@ class ServerInfo:
         replicas: for such a replica, a function that returns the members of its own partition.
         heartbeat: the id of the node's thread, and the monotonic time at which that thread was last responsive; None until the node runs.
         group_layout: the first members of each partition, if the server is in a group.
+        lengthened_timeouts: the timeouts that the server has lengthened because of stalls.
     """
 
     name: str = field(default="", converter=checked_name)
@@ -71,6 +73,7 @@ class ServerInfo:
     heartbeat: tuple[int, float] | None = None
     disk_fault: Callable[[], str] = str
     group_layout: tuple[tuple[str, ...], ...] = ()
+    lengthened_timeouts: LengthenedTimeouts = field(factory=LengthenedTimeouts, init=False)
 
     def called(self, program: type, address: str) -> str:
         """Return the name that pages and recordings show for the server: its given name, or else a `default_name`."""

@@ -16,6 +16,7 @@ Each of the following files has one class, which inherits from the class in the 
 - `quorum_size`: lets a subclass choose other quorums than majorities.
 - `witnesses`: stops a replica that has lost its store.
 - `excuses`: keeps the leader while a member is in a long tick.
+- `stalls`: lengthens the timeouts while the whole group is slow.
 
 The log of a user's class also gets these three (`bloompy_paxos/fallible_programs.py`):
 

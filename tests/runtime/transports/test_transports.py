@@ -301,7 +301,7 @@ async def test_a_peer_that_breaks_the_protocol_loses_its_connection_only(fault: 
                 await peer.frame()
                 peer.send(b"")
             await peer.ended()
-        assert server.counters.refused == {"oversized" if fault == "oversized" else "unauthenticated": 1}
+        assert server.counters.refused == {{"oversized": "oversized", "silent": "slow"}.get(fault, "unauthenticated"): 1}
         if fault != "silent":
             await works(server, secret="a")
 

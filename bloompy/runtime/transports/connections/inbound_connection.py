@@ -95,7 +95,9 @@ class InboundConnection(asyncio.Protocol):
         limit_reads(transport)
         host, port, *_ = transport.get_extra_info("peername") or ("?", 0)
         self.peer = f"{host}:{port}"
-        self._deadline = self._owner.loop.call_later(self._owner.limits.handshake_s, self._on_handshake_timeout)
+        self._began_at = self._owner.loop.time()
+        timeout_s = self._owner.inbound_timeout.seconds(self._began_at)
+        self._deadline = self._owner.loop.call_later(timeout_s, self._on_handshake_timeout, timeout_s)
         self._owner.incoming[self] = None
         self._slot = self._owner.door.enter(self._on_evicted)
         if self._owner.paused:
@@ -222,6 +224,8 @@ class InboundConnection(asyncio.Protocol):
         self._owner.promise(self.address)
         self._reader.limit = self._owner.limits.frame_bytes + TAG_BYTES
         self._deadline.cancel()
+        now = self._owner.loop.time()
+        self._owner.inbound_timeout.note(now - self._began_at, now)
         if not self._handshake.has_link_reports:
             limit_unsent_time(self._transport)
         self._write(ACCEPTED)
@@ -246,12 +250,13 @@ class InboundConnection(asyncio.Protocol):
         """End this connection, which the admission control has evicted."""
         self._end("overloaded", BloomError("too many peers are connected, or have not proved themselves yet"))
 
-    def _on_handshake_timeout(self) -> None:
-        """End this connection, because the handshake has timed out."""
+    def _on_handshake_timeout(self, timeout_s: float) -> None:
+        """End this connection, because the handshake has timed out. The peer will have more time when it tries again."""
+        self._owner.inbound_timeout.note(timeout_s, self._owner.loop.time())
         if self._held:  # This node has not read the handshake, so the peer is not to blame.
             self.close()
             return
-        self._end("unauthenticated", AuthenticationError(f"no proof within {self._owner.limits.handshake_s:g} s"))
+        self._end("slow", TransportError(f"the handshake has taken more than {timeout_s:.3g} s, because this node or its peer is slow"))
 
     # -- frames
 

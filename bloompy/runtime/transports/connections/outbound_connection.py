@@ -161,9 +161,11 @@ class OutboundConnection(asyncio.Protocol):
         limits = self._owner.limits
         deadline = loop.time() + limits.reach_s
         delay_s = _FIRST_DELAY_S
+        # All attempts have the same timeout, so that a peer which has just begun to hang is still given up after `reach_s`.
+        timeout_s = self._owner.outbound_timeout.seconds(loop.time())
         while True:
             try:
-                await self.connect_once()
+                await self.connect_once(accepted_timeout_s=timeout_s)
                 self.trouble = ""
                 self._owner.given_up.pop(self.address, None)
                 self._owner.rejections.pop(self.address, None)
@@ -213,9 +215,10 @@ class OutboundConnection(asyncio.Protocol):
         finally:
             lookup.cancel()
 
-    async def connect_once(self, ip_addresses: Sequence[str] = ()) -> None:
+    async def connect_once(self, ip_addresses: Sequence[str] = (), accepted_timeout_s: float = 0.0) -> None:
         """Connect and shake hands once, at one of `ip_addresses` or else at those that the peer's name has now.
 
+        That may take `Limits.handshake_s`, or `accepted_timeout_s` if that is longer and the peer's machine has accepted the connection.
         Raise BloomError if the handshake fails, and OSError or ValueError if the peer is unreachable.
         """
         ip_addresses = ip_addresses or await self._look_up()
@@ -228,10 +231,17 @@ class OutboundConnection(asyncio.Protocol):
                 # The peer is a client. It keeps the TLS client role even when a server connects back to it.
                 self._encryption = TlsSession(tls.current().server, server_side=True)
         self._take_descriptor()
+        loop = self._owner.loop
+        began_at = loop.time()
         try:
-            async with asyncio.timeout(self._owner.limits.handshake_s):
+            async with asyncio.timeout(self._owner.limits.handshake_s) as timeout:
                 self.ip_address = await connect_to_first(lambda: self, ip_addresses, port)
-                await self._opened
+                if accepted_timeout_s > self._owner.limits.handshake_s:
+                    timeout.reschedule(began_at + accepted_timeout_s)
+                try:
+                    await self._opened
+                finally:
+                    self._owner.outbound_timeout.note(loop.time() - began_at, loop.time())
         except BaseException as error:
             if isinstance(error, TimeoutError) and self._authenticator is not None:
                 return  # This process was stalled, and has read the end of the handshake together with the timeout.

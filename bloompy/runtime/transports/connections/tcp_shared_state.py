@@ -20,6 +20,7 @@ from bloompy.runtime.interfaces import Receiver
 from bloompy.runtime.transports.addresses import is_return_address
 from bloompy.runtime.transports.certificate_subjects import Subject
 from bloompy.runtime.transports.connections.connection_admission import AdmissionControl
+from bloompy.runtime.transports.connections.handshake_timeout import HandshakeTimeout
 from bloompy.runtime.transports.connections.return_paths import Invitation, ReturnPaths
 from bloompy.runtime.transports.connections.transfer_progress import TransferTracker
 from bloompy.runtime.transports.credentials import GivenTLS, Secret, credentials_of
@@ -54,6 +55,7 @@ class TcpTransportBase:
         transfers: what the node knows about its slow transfers, or None if nobody watches them.
         return_key: the key of this node's return address, or b"" if it has none.
         door: the admission control of the listening port.
+        inbound_timeout, outbound_timeout: the timeouts for the handshakes that peers begin, and for those that this node begins.
         serves: whether this node is a server. A client admits peers without checking its connection limit.
     """
 
@@ -88,6 +90,8 @@ class TcpTransportBase:
         self.return_key = b""
         for_servers = self.limits.connections // 10
         self.door = AdmissionControl(self.limits.connections + for_servers, for_servers, spare=2)
+        self.inbound_timeout = HandshakeTimeout(self.limits.handshake_s)
+        self.outbound_timeout = HandshakeTimeout(self.limits.handshake_s)
         self.knows: Callable[[str], object] = ignore
         self.serves = True
         self._promised: set[str] = set()  # the addresses of admitted peers for which a descriptor is reserved
