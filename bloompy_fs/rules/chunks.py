@@ -21,8 +21,10 @@ from bloompy import agg, param, row, rule, scratch, table
 from bloompy_fs.common.argument_types import ChunkLength, Holders, Name, Names, PageSize
 from bloompy_fs.common.declarations import per_file, read, write
 from bloompy_fs.common.operations import FIELDS, FILE, LEASED, NO_ROOM, NONE, WRITING
+from bloompy_fs.common.own_stalls import running_s
 from bloompy_fs.common.permissions import LEASE, READ
 from bloompy_fs.placement import without_nodes
+from bloompy_fs.rules.heartbeats import as_peer
 from bloompy_fs.rules.racks import Racks
 from bloompy_fs.rules.writers import Writers
 
@@ -192,7 +194,10 @@ class Chunks(Writers, Racks):
     def claims(self) -> None:
         # A claim expires after `claim_s`, when its report is overdue. Without this limit, a false claim could stay forever.
         # For example, the DataNode may have reported the loss of the chunk before the commit arrived, and will not report it again.
-        self.unfounded <= (row(c) for s in self.sweep for c in self.claim if s.time - c.since > self.claim_s and c not in self.told)
+        # A slow DataNode gets as long for its report as for its heartbeat.
+        self.unfounded <= (row(c) for s in self.sweep for c in self.claim if s.time - c.since > self.claim_s and c not in self.told
+                           if running_s(self._own_stalls[()], c.since, s.time)
+                           > max(self.claim_s, self._lengthened_timeout[as_peer(c.node)].seconds))
         self.claim <- self.unfounded
         # A claim also ends when a report confirms or refutes it, and when its DataNode registers again or dies.
         self.claim <- (c for t in self.told for c in self.claim(t) if t.length >= c.length or t.state != "ok")

@@ -19,6 +19,7 @@ administrator can also switch it on (`safemode.py`).
 from math import inf
 
 from bloompy import agg, bootstrap, loopback, param, periodic, row, rule, scratch, table
+from bloompy_fs.common.own_stalls import running_s
 from bloompy_fs.placement import shortlist, spread
 from bloompy_fs.rules.purging import REPLICA_PIECE
 from bloompy_fs.rules.replica_counts import ReplicaCounts
@@ -154,7 +155,7 @@ class Copying(ReplicaCounts):
         # The leader leaves safe mode when enough chunks have a replica, or when it has waited long enough.
         self.safe_mode <- (m for r in self.repair for m in self.safe_mode if self.leads
                            and (self.missing_count.n <= (1 - self.safe_share) * self.chunk_count.n
-                                or r.time - m.since > self.safe_timeout_s))
+                                or running_s(self._own_stalls[()], m.since, r.time) > self.safe_timeout_s))
         # Only the leader repairs. It does not repair in the safe mode that follows a start, nor in the safe mode that an administrator
         # switches on.
         self.may_repair <= (b for b in self.leads if not self.safe_mode and not self.readonly)
@@ -188,7 +189,7 @@ class Copying(ReplicaCounts):
         oldest = (row(x, since=since, chunk=chunk) for x in lanes
                   for since, chunk in sorted((u.since, u.chunk) for u in self.unripe_chunk(is_last_copy=x.is_last_copy))[:REPLICA_PIECE])
         for u in oldest:
-            if u.since < u.time and u.time - u.since >= self.propagation_s:
+            if u.since < u.time and running_s(self._own_stalls[()], u.since, u.time) >= self.propagation_s:
                 self.ripe_chunk <+ row(u)
                 self.copying_goes_on <~ ("ripened",)
         # A chunk that has enough replicas again, or is removed, leaves all these tables.
@@ -301,7 +302,7 @@ class Copying(ReplicaCounts):
         oldest = (row(t, since=since, chunk=chunk, node=node) for t in self.copy_timeout_check
                   for since, chunk, node in sorted((i.since, i.chunk, i.node) for i in self.inflight)[:REPLICA_PIECE])
         for i in oldest:
-            if i.time - i.since > self.order_timeout_s:
+            if running_s(self._own_stalls[()], i.since, i.time) > self.order_timeout_s:
                 self.inflight <- row(i)
                 self.timed_out <+- row(i)
                 self.copying_goes_on <~ ("timed out",)

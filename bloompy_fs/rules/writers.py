@@ -9,7 +9,8 @@ The bloompy client commits each flush, so it loses no flushed data. An HDFS clie
 recovery at the DataNodes (`wings/recovery.py`).
 
 The leader measures silence by counting timer events. It does not compare times, because a clock may be set, or the whole cluster may be
-paused. A new leader counts from zero. The leader ends a lease through a log entry that names the lease number.
+paused. It skips an event if it has stalled for most of the time since the last one, and a new leader counts from zero.
+The leader ends a lease through a log entry that names the lease number.
 So all replicas end the same lease, and a newer lease on the file is not affected.
 
 The operation `begin` creates an *unfinished* file, which only its writer can see until it renames the file. Such a file has an implicit
@@ -21,6 +22,7 @@ from bloompy_fs.common.argument_types import ChunkSize, Permission, ReplicaCount
 from bloompy_fs.common.declarations import per_file, read, write
 from bloompy_fs.common.internal_proposals import FORSAKE, LAPSE
 from bloompy_fs.common.operations import FIELDS, FILE, LEASED, MADE, NONE, NOTHING, Route
+from bloompy_fs.common.own_stalls import running_s, stalled_s
 from bloompy_fs.common.permissions import LEASE, WRITE, WRITE_PARENT
 from bloompy_fs.rules import pieces
 from bloompy_fs.rules.namespace import Namespace
@@ -60,7 +62,11 @@ class Writers(Namespace, SafeMode):
     lease = per_file("fid: int -> number: int, holder: str")
     # The leader has heard nothing from the writer of this file for `looks` checks in a row.
     quiet = table("fid: int -> looks: int", default=0)
+    # When the last check of the leases was due.
+    _last_lease_check = table("-> time: float", default=0.0)
 
+    # A check of the leases is due in this tick.
+    __lease_check_due = scratch("time")
     # A check takes a tick for each piece of the open files. This tick takes those with ids above `after`.
     lease_check = scratch("-> after")
     # The ids of these files, in ascending order.
@@ -147,8 +153,13 @@ class Writers(Namespace, SafeMode):
 
     @rule
     def page_through_open_files(self) -> None:
+        # A check counts as `tend_s` of silence. So after a stall, it waits until the NameNode has had the time to read the renewals.
+        self.__lease_check_due <= (row(t) for t in self.tending
+                                   if not stalled_s(self._own_stalls[()], self._last_lease_check.time, t.time)
+                                   or running_s(self._own_stalls[()], self._last_lease_check.time, t.time) >= self.tend_s / 2)
+        self._last_lease_check <+- self.__lease_check_due
         # If the timer fires during a check, that check goes on. A skipped check only makes the leases last longer.
-        self.lease_check <= (0 for t in self.tending if self.open_file and LAPSE not in self.continued_work)
+        self.lease_check <= (0 for t in self.__lease_check_due if self.open_file and LAPSE not in self.continued_work)
         self.lease_check <= (c.after for c in self.continued_work(LAPSE))
         self.lease_check_page <= ((tuple(sorted(o.fid for o in self.open_file if o.fid > c.after)[:pieces.PIECE]),)
                                   for c in self.lease_check)
@@ -160,6 +171,9 @@ class Writers(Namespace, SafeMode):
         # Each successful request of a writer shows that the writer is alive.
         self.tended <= (row(w) for w in self.working if w in self.allowed)
         self.tended <= (row(w) for w in self.wanting if w in self.allowed)
+        # A renewal counts as soon as it arrives, because a leader whose followers stall can't answer it.
+        self.tended <= (row(x) for r in self.fresh(op="tend") for x in self.lease(number=self._ops.argument("lease", r.op, r.args))
+                        if x.holder == r.session)
         # At each check, the leader increments the count of every open file whose writer was silent in this tick.
         # A request of the writer resets the count.
         self.quiet <+- (row(o, looks=self.quiet[o].looks + 1) for o in self.checked_open_file if self.leads and o not in self.tended)

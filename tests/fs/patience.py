@@ -22,7 +22,7 @@ def await_deaths_at(namenode: NameNode, fs: Client, running: Collection[str] = (
         fs.datanodes()
     for row in list(namenode.heard):
         if row.node not in running:
-            namenode.heard.upsert(row._replace(seen=row.seen - namenode.retention_s))
+            namenode.heard.upsert(row._replace(seen=row.seen - 2 * namenode.retention_s))
     wait_for(lambda: {member.node for member in fs.datanodes()} == set(running), "the NameNode to miss the killed DataNodes")
 
 

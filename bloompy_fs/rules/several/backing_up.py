@@ -18,6 +18,7 @@ Images may hold transactions that are under way. The restored partitions finish 
 
 from bloompy import agg, channel, row, rule, scratch, table
 from bloompy_fs.common.internal_proposals import OWN
+from bloompy_fs.common.own_stalls import running_s
 from bloompy_fs.common.subclassing.state_images import copying_state
 from bloompy_fs.placement import COORDINATOR
 from bloompy_fs.rules.several.lending import Lending
@@ -80,7 +81,8 @@ class BackingUp(Lending, RowBoxing, stages=[classmethod(copying_state)]):
         self.backup_cut_reached <= ((m.cut, agg.argmin(m.origin, m.index), agg.argmin(m.sources, m.index)) for m in markers)
         self.backup_cut_passed <+ (row(r, time=self.now) for r in self.backup_cut_reached)
         # A timer deletes old rows, because a table with `ttl_s` would cost something in every tick.
-        self.backup_cut_passed <- (p for t in self.retry for p in self.backup_cut_passed if abs(t.time - p.time) > CUT_LIFETIME_S)
+        self.backup_cut_passed <- (p for t in self.retry for p in self.backup_cut_passed
+                                   if abs(running_s(self._own_stalls[()], p.time, t.time)) > CUT_LIFETIME_S)
 
     @rule
     def spread_backup_markers(self) -> None:
@@ -100,7 +102,8 @@ class BackingUp(Lending, RowBoxing, stages=[classmethod(copying_state)]):
                                   for t in self.backup_cut_taken)
         self.backup_cut_needed <+- (row(t, time=self.now) for t in self.backup_cut_taken)
         self.backup_cut_needed <+- (row(f, time=self.now) for f in self.backup_cut_fetch if f in self.backup_cut_image)
-        self.backup_cut_needed <- (n for t in self.retry for n in self.backup_cut_needed if abs(t.time - n.time) > CUT_LIFETIME_S)
+        self.backup_cut_needed <- (n for t in self.retry for n in self.backup_cut_needed
+                                   if abs(running_s(self._own_stalls[()], n.time, t.time)) > CUT_LIFETIME_S)
         self.backup_cut_image <- ((i.cut,) for t in self.retry for i in self.backup_cut_image if i not in self.backup_cut_needed)
         self.backup_cut_image <- ((r.cut,) for r in self.backup_cut_release)
 

@@ -16,6 +16,7 @@ after all other partitions have declared that none of their files has the chunk.
 
 from bloompy import channel, loopback, row, rule, scratch, table
 from bloompy_fs.common.internal_proposals import RETURNED
+from bloompy_fs.common.own_stalls import running_s
 from bloompy_fs.placement import home_of, index_of
 from bloompy_fs.rules.purging import REPLICA_PIECE
 from bloompy_fs.rules.several.dividing import Dividing
@@ -73,7 +74,7 @@ class Lending(Dividing):
         self.unsettled <- (u for u in self.unsettled if u not in self.owner)
         oldest = (row(t, since=since, chunk=chunk) for t in self.repair
                   for since, chunk in sorted((u.since, u.chunk) for u in self.unsettled)[:SETTLED_PER_ROUND])
-        self.unsettled <- (row(u) for u in oldest if u.time - u.since > self.order_timeout_s)
+        self.unsettled <- (row(u) for u in oldest if running_s(self._own_stalls[()], u.since, u.time) > self.order_timeout_s)
 
     @rule
     def drop(self) -> None:

@@ -22,6 +22,7 @@ from bloompy import agg, interface, loopback, row, rule, scratch, table
 from bloompy_fs.common.extension_checks import RULE_FAILED, failure_words
 from bloompy_fs.common.internal_proposals import TRANSACTIONS, TURN
 from bloompy_fs.common.operations import paths_sought
+from bloompy_fs.common.own_stalls import running_s
 from bloompy_fs.common.paths import name_of, parent_of
 from bloompy_fs.common.two_phase_messages import DECIDE, END, STEPS, UNREACHED, rehearsal_number, share_fault, with_words
 from bloompy_fs.placement import COORDINATOR
@@ -161,7 +162,8 @@ class Rehearsing(Transactions):
                         # A transaction that has waited long for its turn still gets the time for some retries.
                         self.resolved <= (row(t, commit=False, cargo=(), code=UNREACHED)
                                           for b in self.begun_rehearsal_phase(tx=t.tx, phase="ask")
-                                          if self.now - t.time > self.transaction_timeout_s and self.now - b.since > 3 * self.retry_s)
+                                          if running_s(self._own_stalls[()], t.time, self.now) > self.transaction_timeout_s
+                                          and running_s(self._own_stalls[()], b.since, self.now) > 3 * self.retry_s)
                     if p.phase == "decide":
                         self.resolved <= row(t, commit=not p.code, cargo=() if p.code else self.freight[t.tx].cargo, code=p.code)
 

@@ -29,6 +29,7 @@ from bloompy_fs.common.extension_checks import RULE_FAILED, failure_words
 from bloompy_fs.common.internal_proposals import FAILED, FORGET, OWN_BARRIERS, RETURNED, TRANSACTIONS, TURN, UNPLACED
 from bloompy_fs.common.log_entry_compatibility import EARLIER_WRITES
 from bloompy_fs.common.operations import paths_sought
+from bloompy_fs.common.own_stalls import running_s
 from bloompy_fs.common.paths import ROOT, TRASH, lineage, name_of, parent_of
 from bloompy_fs.common.session_names import user_of
 from bloompy_fs.common.two_phase_messages import (
@@ -357,7 +358,7 @@ class Transactions(Moving):
                           for p in self.prompted for t in self.transaction(p) if not self.missing(tx=t.tx)
                           and (t not in self.needs_rehearsal or t in self.objection))
         self.resolved <= (row(t, commit=False, cargo=(), code=UNREACHED) for r in self.retry for t in self.transaction
-                          if r.time - t.time > self.transaction_timeout_s and self.missing(tx=t.tx))
+                          if running_s(self._own_stalls[()], t.time, r.time) > self.transaction_timeout_s and self.missing(tx=t.tx))
         # This is only a proposal. Conflicting decisions may reach the log, and the first one to be applied wins.
         self.proposal <= ((TRANSACTIONS, STEPS * r.tx + DECIDE, 0, "decide", "/", (r.commit, r.time, r.cargo, r.code))
                           for r in self.resolved if self.leads)

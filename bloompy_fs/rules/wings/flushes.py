@@ -29,6 +29,7 @@ from bloompy_fs.common.open_chunk_length import (
     with_size,
 )
 from bloompy_fs.common.operations import EVERYWHERE, FIELDS
+from bloompy_fs.common.own_stalls import running_s
 from bloompy_fs.common.paths import name_of, parent_of
 from bloompy_fs.common.permissions import ANYONE
 from bloompy_fs.common.session_names import user_of
@@ -112,8 +113,9 @@ class Flushes(Pipelines):
         # It is also over after `pipeline_patience_s`. But a NameNode that has just started waits longer for a first answer, because the
         # DataNodes need time to register.
         self.running_since <+ self.starting
-        self.probe_over <= (row(p) for t in self.sweep for p in waiting if t.time - p.since >= self.pipeline_patience_s
-                            and (p.answers or t.time - self.running_since.time >= self.retention_s))
+        self.probe_over <= (row(p) for t in self.sweep for p in waiting
+                            if running_s(self._own_stalls[()], p.since, t.time) >= self.pipeline_patience_s
+                            and (p.answers or running_s(self._own_stalls[()], self.running_since.time, t.time) >= self.retention_s))
         self.probing <- (row(p) for p in self.probe_over)
 
     @rule

@@ -36,8 +36,8 @@ class Generations(Permissions):
 
     @rule
     def renew(self) -> None:
-        # An HDFS client uses one lease number for all its files, so one `renew` keeps all of them alive.
-        self.tended <= (row(x) for a in self.allowed(op="renew") for (number,) in [a.args] for x in self.lease(number=number))
+        # An HDFS client uses one lease number for all its files, so one `renew` keeps all of them alive. It counts on arrival.
+        self.tended <= (row(x) for r in self.fresh(op="renew") for (number,) in [r.args] for x in self.lease(number=number))
 
     @rule
     def check_writers(self) -> None:

@@ -26,7 +26,7 @@ replica. If all DataNodes that answer have restarted, none is intact, and the lo
 
 - at once, if all DataNodes of the pipeline have answered;
 - after `pipeline_patience_s`, if an intact replica is among the answers;
-- otherwise after `retention_s`, if the answers have the length that the writer last told the NameNode.
+- otherwise after `retention_s` (longer for a slow DataNode), if the answers have the length that the writer last told the NameNode.
 
 HDFS differs in three ways. It lets a DataNode lead the recovery, it cuts replicas to the agreed length, and among the replicas of restarted
 DataNodes it takes the shortest.
@@ -43,6 +43,8 @@ from bloompy_fs.common.open_chunk_length import (
     is_certain,
     is_plausible,
 )
+from bloompy_fs.common.own_stalls import running_s
+from bloompy_fs.rules.heartbeats import as_peer
 from bloompy_fs.rules.wings.pipelines import Pipelines
 
 
@@ -124,7 +126,8 @@ class Recovery(Pipelines):
     @rule
     def agree(self) -> None:
         self.stopped_answers <= (row(s, answers=agg.collect((s.node, s.length, s.is_intact))) for s in self.stopped)
-        self.answers_now <= (row(r, s, nodes=self.open_chunk_nodes[r.fid].nodes, waited_s=self.now - self.asking_since[r].since)
+        self.answers_now <= (row(r, s, nodes=self.open_chunk_nodes[r.fid].nodes,
+                                 waited_s=running_s(self._own_stalls[()], self.asking_since[r].since, self.now))
                              for s in self.stopped_answers if self.sweep or self.recovery_reply(generation=s.generation)
                              for r in self.recovering(s) if self.leads and not self.readonly)
         for p in self.answers_now:
@@ -140,6 +143,7 @@ class Recovery(Pipelines):
             # If the pipeline is unknown and no answer shows any bytes, a dead DataNode may have the only replica.
             # Then the recovery waits until all dead DataNodes are back, or are being decommissioned.
             if (p.waited_s >= self.retention_s and is_plausible(p.answers, self.pipeline[p.fid].announced)
+                    and all(p.waited_s >= self._lengthened_timeout[as_peer(node)].seconds for node in p.nodes)
                     and (p.fid in self.pipeline or anybody_has_bytes(p.answers)
                          or not any(s not in self.datanode and s not in self.retiring for s in self.silent))):
                 self.agreed <= row(p)

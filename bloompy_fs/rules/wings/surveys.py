@@ -8,6 +8,7 @@ The file system may change during a survey. As in HDFS, the result is no snapsho
 """
 
 from bloompy import agg, loopback, row, rule, scratch, table
+from bloompy_fs.common.own_stalls import running_s
 from bloompy_fs.common.paths import ROOT, is_under, join
 from bloompy_fs.rules.replication import Replication
 
@@ -172,7 +173,8 @@ class Surveys(Replication):
         self.kept_survey <+- (row(k, used=self.now) for c in self.continued_survey for k in self.kept_survey(survey=c.survey)
                               if k not in self.outdated_survey)
         # A client that begins a new survey must not get further pages from its old one.
-        self.outdated_survey <= (row(k) for t in self.sweep for k in self.kept_survey if t.time - k.used > SURVEY_KEPT_S)
+        self.outdated_survey <= (row(k) for t in self.sweep for k in self.kept_survey
+                                 if running_s(self._own_stalls[()], k.used, t.time) > SURVEY_KEPT_S)
         self.outdated_survey <= (row(k) for s in self.survey_step
                                  for k in self.kept_survey(session=s.session, sought=s.sought, below=s.below))
         self.kept_survey <- self.outdated_survey

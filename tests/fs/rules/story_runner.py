@@ -25,7 +25,7 @@ from bloompy_fs.placement import partition_of
 from bloompy_fs.rules.datanode import DataNode
 from tests import stories as texts
 from tests.fs.rules.namenode_checks import Replica
-from tests.fs.rules.ticks import LENGTH, Stepped, lent
+from tests.fs.rules.ticks import LENGTH, Stepped, lent, skip_time
 
 WORD = re.compile(r'[();]|"[^"]*"|[^\s();]+')
 NAME = re.compile(r"[A-Z][a-z]\w*")
@@ -171,7 +171,12 @@ class Told(Stepped):
         self.tick()
 
     def _wait(self, seconds: float) -> Any:
-        """Time passes at once."""
+        """Time passes at once, as if the NameNode had been running."""
+        skip_time(self.namenode, seconds)
+        self._stalls(seconds)
+
+    def _stalls(self, seconds: float) -> Any:
+        """The NameNode doesn't run for this time, and then fires its timers before it reads any message."""
         self.tick(seconds)
         self.settle()
 
@@ -410,7 +415,12 @@ class ToldPartition:
         return self.again(first, *words)
 
     def wait(self, seconds: float) -> Any:
-        """Ticks until nothing moves."""
+        """Time passes at once, as if the NameNode had been running."""
+        skip_time(self.program, seconds)
+        return self.stalls(seconds)
+
+    def stalls(self, seconds: float) -> Any:
+        """After this time, ticks until nothing moves."""
         self.now += seconds
         self.messages = [(channel, tuple(row)) for _ in range(5) for channel, rows in self.program.tick(self.now).sent.items() for row in rows]
 

@@ -12,7 +12,7 @@ pytestmark = pytest.mark.slow
 
 TOLD = {
     "chunks": Told, "datanode": ToldDataNode, "partitions": ToldPartition, "permissions": Told, "reads": ToldReplica,
-    "recovery": ToldRecovery, "replication": Told, "sessions": Told, "writers": ToldWriters,
+    "recovery": ToldRecovery, "replication": Told, "sessions": Told, "stalls": ToldRecovery, "writers": ToldWriters,
 }  # fmt: skip
 """Who lives through the stories of a file."""
 

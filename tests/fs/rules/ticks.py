@@ -23,6 +23,12 @@ def lent(program: P, to: object) -> P:
     return program
 
 
+def skip_time(program: Any, seconds: float) -> None:
+    """Keep a server from taking the next jump of its clock for a stall, as if it had been running all that time."""
+    if seconds:
+        program._own_stalls.delete(())
+
+
 class Watched(NameNode):
     """The NameNode with what must always hold of it."""
 
