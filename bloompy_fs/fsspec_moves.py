@@ -127,8 +127,7 @@ class BulkMove:
         if directory == "/" or directory in self._targets:
             return
         try:
-            if self._client.stat(directory).is_dir:
-                self._client.rm(directory)
+            self._client._rmdir(directory)
         except FsError as error:
             if error.errno not in (errno.ENOTEMPTY, errno.ENOENT, errno.ENOTDIR):
                 raise

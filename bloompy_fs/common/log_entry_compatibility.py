@@ -18,7 +18,10 @@ WHOLE_TREES = "whole-trees"
 A class with links also accepts pinned writes (`pinned_writes.py`).
 """
 
-FEATURES = (PIPELINES, OPEN_CHUNKS, WHOLE_TREES)
+RMDIR = "rmdir"
+"""A feature of version 0.7.0: an `rm` may have the condition that its path is a directory (`directory_removal.py`)."""
+
+FEATURES = (PIPELINES, OPEN_CHUNKS, WHOLE_TREES, RMDIR)
 """The features that this version understands.
 
 Add a name whenever you change log entries so that an earlier version would apply them differently. A new write needs no name here,

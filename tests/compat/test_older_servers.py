@@ -60,6 +60,13 @@ def test_a_command_that_reads_files_works_or_says_that_the_namenode_is_too_old(n
     assert told.exit_code == 0 or "runs an earlier bloompy" in told.stderr
 
 
+def test_rmdir_works_although_the_namenode_rejects_its_condition(namenode: str) -> None:
+    with Client(namenode, SECRET, timeout_s=90) as client:
+        client.mkdir("/d")
+        client._rmdir("/d")
+        assert not client.exists("/d")
+
+
 def test_health_names_the_versions(namenode: str) -> None:
     mixed = f"versions are mixed: 0.1.0 at {namenode}"
     wait_for(lambda: mixed in (said := run(namenode, "health").output) and f"; {version()} at dn-" in said, "all servers to answer in time")

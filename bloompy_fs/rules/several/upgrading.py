@@ -13,7 +13,8 @@ from typing import NoReturn
 from bloompy import row, rule, scratch
 from bloompy.base.version import version
 from bloompy.errors import IncompatibleVersion
-from bloompy_fs.common.log_entry_compatibility import keeps_a_limit, without_pipelines
+from bloompy_fs.common.directory_removal import without_condition
+from bloompy_fs.common.log_entry_compatibility import RMDIR, keeps_a_limit, without_pipelines
 from bloompy_fs.rules.namenode import NameNode
 
 UPGRADE_FIRST = "this has to wait until all NameNodes run bloompy 0.2.0 or later; `bloompy fs namenodes` shows their versions"
@@ -36,10 +37,12 @@ class Upgrading(NameNode):
 
     @rule
     def propose_what_all_understand(self) -> None:
-        # After the upgrade, proposals pass unchanged. During the upgrade, they lose the arguments that 0.1.0 does not know.
-        self.entry <= (p for p in self.proposal if not self.before_pipelines)
-        self.entry <= (row(p, args=without_pipelines(p.op, p.args)) for b in self.before_pipelines for p in self.proposal
-                       if p.op != "announce")
+        # After the upgrade, proposals pass unchanged. During the upgrade, they lose the arguments that earlier versions do not know.
+        # An `rmdir` then relies on its client's check of the path, as it does in those versions.
+        self.entry <= (row(p, args=without_condition(p.op, p.args) if RMDIR in self.unadopted_feature else p.args)
+                       for p in self.proposal if not self.before_pipelines)
+        self.entry <= (row(p, args=without_pipelines(p.op, without_condition(p.op, p.args)))
+                       for b in self.before_pipelines for p in self.proposal if p.op != "announce")
         # Version 0.1.0 has no `announce`, so we answer this operation with success and do not log it.
         # That is safe, because `announce` only records a length, which readers also get from DataNodes.
         self.verdict <= (row(f, code="", result=()) for b in self.before_pipelines for f in self.fresh(op="announce"))

@@ -9,6 +9,7 @@ from typing import Any
 from zlib import crc32
 
 from bloompy import agg, row, rule, scratch
+from bloompy_fs.common.directory_removal import keeping_condition
 from bloompy_fs.common.extension_checks import (
     checked_rewriting,
     errno_name,
@@ -158,7 +159,8 @@ class ExtensionPoints(Permissions, Mistakes):
             well_formed = (row(r) for r in self.asked if r not in self.answered
                            and not self._ops.request_fault(r.session, r.reqid, r.acked, r.op, r.path, r.args))
             # A retry is rewritten again, perhaps differently. It keeps its number, so only one of its forms is applied.
-            self.rewritten_request <= (row(r, op=op, args=args, code=code, words=words) for r in well_formed
+            self.rewritten_request <= (row(r, op=op, args=keeping_condition(r.op, r.args, op, args), code=code, words=words)
+                                       for r in well_formed
                                        for given in [given_arguments(self._ops, r.op, r.args)]
                                        for new in [self.rewritten(r.op, split_pin(r.op, r.path)[0], given)]
                                        for op, args, code, words in [checked_rewriting(self._ops, r.op, r.path, new)])
