@@ -15,10 +15,12 @@ class FsError(OSError):
     Attributes:
         errno: the number of the error, as in the operating system.
         filename: the path.
+        timed_out: whether the client gave up waiting for a NameNode or for DataNodes, so that a later try may succeed.
     """
 
-    def __init__(self, code: int, message: str, path: str) -> None:
+    def __init__(self, code: int, message: str, path: str, *, timed_out: bool = False) -> None:
         super().__init__(code, message, path)
+        self.timed_out = timed_out or code in (errno.ETIMEDOUT, errno.EHOSTDOWN)
 
 
 class FsNotFound(FsError, FileNotFoundError):

@@ -30,6 +30,7 @@ class AsyncClient(TreeCopyOperations):
             everything. The servers trust any client that has the secret. A client with a user's certificate always acts as that user, and
             naming another user raises CertificateError.
         tls: if the cluster uses TLS, the directory that holds this client's certificate. It may be a user's or a server's certificate.
+        namenode_timeout_s: replaces `timeout_s` for requests to the NameNode, so that you can wait longer for it than for a DataNode.
 
     Every method can raise an `FsError`, which is an OSError with errno and path. An invalid argument raises WrongArgument (a ValueError)
     before anything is sent.

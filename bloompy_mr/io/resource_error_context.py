@@ -73,6 +73,20 @@ def is_failed_sync(error: BaseException) -> bool:
     return isinstance(error, OutputFailed) and isinstance(error.__cause__, SyncFailed)
 
 
+def is_unserved(error: BaseException) -> bool:
+    """Return whether an error, or one of its causes, says that the servers of an `fs://` path did not answer in time."""
+    causes = list[BaseException]()
+    cause: BaseException | None = error
+    while cause is not None and not any(cause is known for known in causes):  # `raise error from error` makes a cycle.
+        causes.append(cause)
+        cause = cause.__cause__
+    if not any(isinstance(cause, OSError) for cause in causes):
+        return False
+    from bloompy_fs.errors import FsError  # Imported late, because most workers never need the file system.
+
+    return any(isinstance(cause, FsError) and cause.timed_out for cause in causes)
+
+
 def note_full_memory(error: BaseException, limit_bytes: int) -> None:
     """If the error is a MemoryError, add notes with the memory limit and tips for using less memory."""
     if isinstance(error, MemoryError):

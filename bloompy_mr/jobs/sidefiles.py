@@ -27,7 +27,7 @@ from bloompy_mr.credentials import FsSecret
 from bloompy_mr.data.private_files import create_private, make_private
 from bloompy_mr.errors import InputError, JobError, OutputFailed
 from bloompy_mr.io.file_systems import FS_SCHEME, TaskFileSystem, files_of, join
-from bloompy_mr.io.resource_error_context import DISK_FAILURES, TaskOutputFile, reporting_write_errors
+from bloompy_mr.io.resource_error_context import DISK_FAILURES, TaskOutputFile, is_unserved, reporting_write_errors
 from bloompy_mr.jobs.jobfile import SideFile
 from bloompy_mr.jobs.work_interface import RenamedSideFile
 
@@ -108,7 +108,7 @@ def _upload(path: str, names: tuple[str, ...], workplace: str, secret: FsSecret)
     except OSError as error:
         hint = "name a local file, or one in a file system: fs://host:port/path; for a directory, list the files in it"
         message = f"the side file {path} cannot be read: {error.strerror or error}"
-        raise JobError(message, hint=None if error.errno in DISK_FAILURES else hint) from error
+        raise JobError(message, hint=None if error.errno in DISK_FAILURES or is_unserved(error) else hint) from error
 
 
 def _copy_and_hash(source: BinaryIO, write: Callable[[bytes], object]) -> str:

@@ -137,10 +137,13 @@ class Fcfs(Queues, Windows, Scheduling):
         self.on_offer <= (row(f, ahead=0 if f.held or len(self.queued(kind=f.kind)) > 1 else self.window[f].tasks - 1, shunned=())
                           for f in self.front(failed=False))
 
-        # A failed task avoids the trackers on which it has failed. But it may run anywhere once it has failed on all trackers, or
-        # `offer_to` times. Otherwise no tracker might be left for it. Each failed task avoids different trackers, so it is offered alone.
-        self.elsewhere <= (row(f) for f in self.failures if f.attempts < self.offer_to
-                           and any((f.jobid, f.taskid, t.name) not in self.failed_on for t in self.tracker))
+        # A failed task avoids the trackers on which it has failed. But it may run anywhere once it has failed on all trackers that have
+        # slots for it, or `offer_to` times. Otherwise no tracker might be left for it.
+        # Each failed task avoids different trackers, so it is offered alone.
+        self.elsewhere <= (row(f) for f in self.failures
+                           if f.attempts + len(self._unserved_attempt(jobid=f.jobid, taskid=f.taskid)) < self.offer_to
+                           for t in self.task(f)
+                           if any(c.slots and (f.jobid, f.taskid, c.tracker) not in self.failed_on for c in self.capacity(kind=t.kind)))
         self.shunned <= (row(x, trackers=agg.collect(x.tracker)) for x in self.failed_on if x in self.elsewhere)
         self.on_offer <= (row(f, tasks=(taskid,), ahead=0, shunned=self.shunned[f.jobid, taskid].trackers)
                           for f in self.front(failed=True) for taskid in f.tasks)

@@ -24,8 +24,11 @@ class Relations(Tables):
                      default=(-1, 0.0, 0.0), durable=True)
     # A reduce attempt has produced a partial result at this `time`. `phase` says how many maps that result covers.
     answered = table("jobid: int, taskid: int, n: int, phase: str -> time: float", durable=True)
-    # The JobTracker restarted at this time. It is still waiting for the trackers that it knew before to report again (see `trackers.py`).
+    # The JobTracker restarted at this time, or came back from a long stall. It is still waiting for the trackers that it knew before to
+    # report again (see `trackers.py`).
     recovering = table("-> since: float")
+    # An attempt of an active job has ended at this `time`, because its file system did not answer (see `outages.py`).
+    _unserved_attempt = table("jobid: int, taskid: int, n: int -> time: float")
 
     # An attempt that has been reported, and whether it `waits` for a slot. Unlike `progress`, this rarely changes with a heartbeat.
     reported_attempt = scratch("jobid, taskid, n -> waits", default=False)

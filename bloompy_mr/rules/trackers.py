@@ -1,12 +1,29 @@
 """How the JobTracker knows which TaskTrackers ("trackers") are alive: heartbeats, expiry, and recovery after its own restart.
 
 These rules keep the table `tracker` up to date. When a tracker leaves that table or restarts, `attempts.py` ends its attempts.
+A slow tracker gets more time, as `bloompy.base.stalls` describes.
 """
 
 from __future__ import annotations
 
 from bloompy import agg, bootstrap, param, periodic, row, rule, scratch, table
+from bloompy.base.stalls import judged_until, lengthened_timeout_s
 from bloompy_mr.rules.relations import Relations
+
+LONGEST_EXPIRY_S = 600.0
+"""The limit of a lengthened timeout."""
+FADING = 0.96
+"""Each heartbeat multiplies a lengthened timeout by this, until it is back at `expiry_s`."""
+
+
+def peer_name(tracker: str) -> str:
+    """Return the key of a tracker in `_lengthened_timeout`."""
+    return "TaskTracker " + tracker
+
+
+def is_stall(silence_s: float, expiry_s: float) -> bool:
+    """Return whether a tracker's silence is too long to be the usual time between its heartbeats, which the JobTracker doesn't know."""
+    return silence_s > expiry_s / 2
 
 
 class Trackers(Relations):
@@ -15,7 +32,7 @@ class Trackers(Relations):
     All times come from the JobTracker's clock, so the clocks of the trackers do not matter.
     """
 
-    # A tracker is lost after this many seconds without a heartbeat.
+    # A tracker is lost after this many seconds without a heartbeat, unless it has stalled recently.
     expiry_s = param(10.0)
     # How often the JobTracker looks for lost trackers.
     check_s = param(1.0)
@@ -24,27 +41,94 @@ class Trackers(Relations):
 
     # A lost tracker, and when its last heartbeat arrived. The cluster page shows these rows.
     silent = table("tracker: str -> seen: float")
+    # The incarnation that a tracker in `silent` had.
+    _silent_incarnation = table("tracker: str -> incarnation: str")
+    # An incarnation that a later start of its tracker has replaced.
+    _replaced_incarnation = table("tracker: str, incarnation: str")
+    # A live tracker that has stalled recently, and how long it may be silent.
+    _lengthened_timeout = table("peer: str -> seconds: float")
+    # The last check that came after a whole period without heartbeats.
+    _quiet_check = table("-> time: float", default=0.0)
     # The timer for finding lost trackers.
     check = periodic(check_s)
     # A tracker that has sent heartbeats in this tick, and the highest `seq` of these heartbeats.
     latest = scratch("tracker -> seq")
     # A tracker that the JobTracker declares lost in this tick.
     lost = scratch("tracker")
+    # At a check, the last time at which the JobTracker is known to have run.
+    __awake = scratch("-> time")
+    # At a check, for how long the JobTracker itself has just stalled.
+    __own_stall = scratch("-> seconds", default=0.0)
+    # The heartbeat that `latest` refers to has come from the tracker's known incarnation, after a stall of this length.
+    __stalled = scratch("tracker -> seconds")
+    # That heartbeat has come from a new incarnation, which replaces this one.
+    __restarted = scratch("tracker -> incarnation")
 
     @rule
     def heartbeats(self) -> None:
         # The newest heartbeat of a tracker registers it or updates its row.
         # After a restart of the tracker, this replaces the old incarnation.
-        self.latest <= (row(h, seq=agg.max(h.seq)) for h in self.heartbeat)
-        self.tracker <+- (row(h, name=h.tracker) for h in self.heartbeat if self.latest[h].seq == h.seq)
-        self.last_seen <+- (row(x, time=self.now) for x in self.latest)
+        self.latest <= (row(h, seq=agg.max(h.seq)) for h in self.heartbeat if h not in self._replaced_incarnation)
+        for h in self.heartbeat:
+            if h in self.latest and self.latest[h].seq == h.seq:
+                self.tracker <+- row(h, name=h.tracker)
+                self.last_seen <+- row(h, time=self.now)
+                self.__restarted <= (row(t, tracker=t.name) for t in self.tracker(name=h.tracker) if t.incarnation != h.incarnation)
+                self.__restarted <= (s for s in self._silent_incarnation(tracker=h.tracker) if s.incarnation != h.incarnation)
+
+    @rule
+    def __ignore_replaced_incarnations(self) -> None:
+        # Incarnations have no order, so the one that the JobTracker hears of later counts as the newer one.
+        # If that is wrong, it sends no further heartbeats and expires, which lets the other one back in.
+        self._replaced_incarnation <+ self.__restarted
+        self._replaced_incarnation <- (r for x in self.lost for r in self._replaced_incarnation(tracker=x.tracker))
 
     @rule
     def expiry(self) -> None:
-        # Remove the trackers that have been silent for `expiry_s`. Such a tracker registers again with its next heartbeat.
-        self.lost <= (row(s) for c in self.check for s in self.last_seen if self.now - s.time > self.expiry_s)
+        # Remove the trackers that have been silent for too long. Such a tracker registers again with its next heartbeat.
+        self.lost <= (row(s) for c in self.check for s in self.last_seen
+                      if self.now - self.__own_stall.seconds - s.time > self.__timeout_s(s.tracker) and s not in self.latest)
         self.tracker <- self.lost
         self.last_seen <- self.lost
+
+    def __timeout_s(self, tracker: str) -> float:
+        """Return how long a tracker may be silent."""
+        peer = peer_name(tracker)
+        return float(self._lengthened_timeout[peer].seconds if peer in self._lengthened_timeout else self.expiry_s)
+
+    @rule
+    def __excuse_own_stalls(self) -> None:
+        # Heartbeats show that the JobTracker has run. So most checks needn't record that, which would cost a group an entry in its log.
+        self.__awake <= (agg.max(max(s.time, min(self._quiet_check.time, self.now))) for c in self.check for s in self.last_seen)
+        self._quiet_check <+- ((self.now,) for a in self.__awake if self.now - a.time >= self.check_s)
+        # For a group, the time without a leader is a stall, too.
+        self.__own_stall <= ((seconds,) for a in self.__awake
+                             for seconds in [self.now - judged_until(self.now, a.time, self.check_s)] if seconds > 0)
+        # The trackers may have to connect again, so the next check must not count the stall either.
+        self.last_seen <+- (row(s, time=s.time + o.seconds) for o in self.__own_stall for s in self.last_seen
+                            if s not in self.latest and s not in self.lost)
+        # After a long stall, the JobTracker knows as little about the attempts as after a restart.
+        self.recovering <+- ((self.now,) for o in self.__own_stall if o.seconds > self.expiry_s)
+
+    @rule
+    def __lengthen_timeouts(self) -> None:
+        for x in self.latest:
+            if x not in self.__restarted:
+                seen = self.last_seen[x].time if x in self.last_seen else self.silent[x].seen if x in self.silent else self.now
+                silence_s = self.now - self.__own_stall.seconds - seen
+                if is_stall(silence_s, self.expiry_s):
+                    self.__stalled <= row(x, seconds=silence_s)
+        for s in self.__stalled:
+            timeout_s = max(lengthened_timeout_s(self.expiry_s, s.seconds, LONGEST_EXPIRY_S), self.__timeout_s(s.tracker))
+            if timeout_s > self.expiry_s:
+                self._lengthened_timeout <+- (peer_name(s.tracker), timeout_s)
+        for x in self.latest:
+            for t in self._lengthened_timeout(peer=peer_name(x.tracker)):
+                if x in self.__restarted or (x not in self.__stalled and FADING * t.seconds <= self.expiry_s):
+                    self._lengthened_timeout <- t
+                elif x not in self.__stalled:
+                    self._lengthened_timeout <+- row(t, seconds=FADING * t.seconds)
+        self._lengthened_timeout <- (t for x in self.lost for t in self._lengthened_timeout(peer=peer_name(x.tracker)))
 
     @bootstrap
     def restart(self) -> None:
@@ -63,9 +147,11 @@ class Trackers(Relations):
     @rule
     def missing(self) -> None:
         # Show a lost tracker on the cluster page until it returns, or until `remember_s` has passed.
-        self.silent <+ (row(x, seen=self.last_seen[x].time) for x in self.lost if x not in self.latest)
+        self.silent <+ (row(x, seen=self.last_seen[x].time) for x in self.lost)
         self.silent <- (g for x in self.latest for g in self.silent(x))
         self.silent <- (g for c in self.check for g in self.silent if c.time - g.seen > self.remember_s)
+        self._silent_incarnation <+ (row(t, tracker=t.name) for x in self.lost for t in self.tracker(name=x.tracker))
+        self._silent_incarnation <- (s for s in self._silent_incarnation if s not in self.silent or s.tracker in self.tracker)
 
     @rule
     def listing(self) -> None:

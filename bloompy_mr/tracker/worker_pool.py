@@ -31,6 +31,7 @@ from attrs import define, field, frozen
 from msgspec.structs import replace
 
 from bloompy.base import os_compat
+from bloompy.base.stalls import judged_until
 from bloompy.base.traceback_logger import traceback_logger
 from bloompy.commands.serving.private_directories import private_directory
 from bloompy.runtime.machine import current_machine
@@ -170,7 +171,9 @@ class WorkerPool:
         self.limits = limits or Limits()
         self._slots = slots
         private_directory(directory)
-        self._hello = tracker_protocol.Hello(secret, fs_secret, str(directory), data_address, self.limits.memory_bytes)
+        self._hello = tracker_protocol.Hello(
+            secret, fs_secret, str(directory), data_address, self.limits.memory_bytes, task_timeout_s=self.limits.task_timeout_s
+        )
         self._events: queue.SimpleQueue[list[AttemptEvent] | BaseException | None] = machine.queue()
         # For each kind of attempt, this holds the attempts that wait for a slot, oldest first.
         self._waiting: dict[str, OrderedDict[Key, PoolAttempt]] = {kind: OrderedDict() for kind in KINDS}
@@ -180,6 +183,7 @@ class WorkerPool:
         self._worker_numbers = itertools.count()
         self._closed = False
         self._loop = machine.new_event_loop()
+        self._checked_at = self._loop.time()
         self._event_buffer = EventBuffer(self._loop, self._events.put)
         new_fork_server: Callable[[], WorkerLauncher] = partial(ForkServerClient, self._loop, launched)
         self._launcher = machine.process_launcher(new_fork_server, lambda start_child: ChildWorkerLauncher(self._loop, start_child))
@@ -503,12 +507,17 @@ class WorkerPool:
         They detect dead and unresponsive workers, revoke unused tickets, kill the workers of idle sessions, and trim the logs.
         """
         self._loop.call_later(CHECK_S, self._check)
+        now = self._loop.time()
+        own_stall_s = now - judged_until(now, self._checked_at, CHECK_S)
+        self._checked_at = now
         for worker in list(self._workers):
+            # If the whole machine has stalled, the worker couldn't make progress either.
+            worker.last_heard = min(worker.last_heard + own_stall_s, now)
             worker.process.check()
             # Take back the worker's unstarted maps. Its current attempt may run for a long time, and those maps should not have to wait for
             # it.
             self._revoke_tickets(worker)
-            silent_s = self._loop.time() - worker.last_heard
+            silent_s = now - worker.last_heard
             if (worker.running or worker.written) and silent_s > self.limits.task_timeout_s:
                 worker.process.kill(f"no progress for {self.limits.task_timeout_s:g} s")
             elif worker.attempt.session and not worker.running and silent_s > SESSION_IDLE_S:

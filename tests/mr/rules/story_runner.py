@@ -112,6 +112,10 @@ class Stage:
     def restart(self, tracker: str) -> None:
         self.beat(tracker, incarnation=f"again {self.next()}")
 
+    def start(self, tracker: str, incarnation: str) -> None:
+        """A heartbeat of this incarnation."""
+        self.beat(tracker, incarnation=incarnation)
+
     def job(self, maps: str, reduces: str, *more: str, jobtracker: str = "jt", secret: bytes = SECRET) -> None:
         """A job of so many tasks; more: `user=ann`, `priority=1`, `output=/out`, `request=7`, `client=a`, `early=1`, `hosts=h1,h2/h3` (by map), `far=150`
         (the only map near t1), `maps=3` (as it says), `signed=5` (the time on its client's clock)."""
@@ -140,11 +144,13 @@ class Stage:
         return len(done)
 
     def report(self, tracker: str, name: str, state: str = "RUNNING", progress: float = 0.0, phase: str = "MAP", seen: int = 5) -> None:
-        """An attempt's state; `waiting` and `answered` are phases, and `0.5` means that it runs and is so far."""
+        """An attempt's state; `waiting`, `answered` and `unserved` are phases, and `0.5` means that it runs and is so far."""
         if state[0].isdigit():
             state, progress = "RUNNING", float(state)
         if state in ("WAITING", "ANSWERED"):
             state, phase = "RUNNING", f"{state} 1" if state == "ANSWERED" else state
+        if state == "UNSERVED":
+            state, phase = "FAILED", state
         counters = (("seen", seen),) if seen and state in ("DONE", "COMMITTED") else ()
         row = (*attempt(name), self.next(), state, phase, progress, counters, f"error {self.seq}" if state == "FAILED" else "")
         self.jt.report.insert(("jt", tracker, *row))
@@ -172,6 +178,10 @@ class Stage:
         self.tick(float(seconds))
         self.beat(*trackers)
 
+    def tick_after(self, seconds: str) -> None:
+        """As `later`, for messages that were waiting already."""
+        self.tick(float(seconds))
+
     def ask(self, question: str, *values: str, jobtracker: str = "jt") -> None:
         """A client's question."""
         getattr(self.jt, question).insert((jobtracker, "c", self.next(), *map(int, values)))
@@ -196,7 +206,7 @@ class Stage:
 
     def tables(self) -> str:
         """Those that hold something of jobs."""
-        kept = {"last_job", "tracker", "last_seen", "silent", "receipt_horizon"}
+        kept = {"last_job", "tracker", "last_seen", "silent", "receipt_horizon", "recovering", "_quiet_check"}
         names = [one.name for one in type(self.jt).program_ir.collections if one.kind == "table" and one.name not in kept]
         return " ".join(name for name in names if len(getattr(self.jt, name))) or "nothing"
 

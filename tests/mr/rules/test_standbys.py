@@ -130,16 +130,16 @@ def test_no_task_runs_again_with_any_scheduling(seeds: Seeds) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("down_s", "repeats_tasks"), [(5.0, False), (15.0, True)])
-def test_tasks_run_again_only_if_the_whole_group_is_down_for_longer_than_expiry_s(down_s: float, repeats_tasks: bool) -> None:
-    """To its rules, the group has only paused. So the TaskTrackers seem to have been silent. The manual names this limit."""
+@pytest.mark.parametrize("down_s", [5.0, 15.0, 60.0])
+def test_no_task_runs_again_because_the_whole_group_was_down(down_s: float) -> None:
+    """To its rules, the group has only stalled, which they must not take for the silence of the TaskTrackers."""
     sim = Simulation(trace=False)
     jobtracker, lives, client = start_cluster(sim)
     jobid = submitted(sim, client, 0)
     sim.run_until(lambda: len(jobtracker.done) >= 2, limit_s=300)
     jobtracker.crash(power_loss=True, down_s=down_s)
     finish_jobs(sim, jobtracker, [jobid])
-    assert bool(repeated_tasks(jobtracker, lives)) == repeats_tasks
+    assert not repeated_tasks(jobtracker, lives)
 
 
 @pytest.mark.slow
