@@ -5,6 +5,7 @@ COMPARISONS: dict[str, list[str]] = {
     "python_store": ["PySyncObj"],
     "replicated_log": ["etcd"],
     "silent_leader": ["etcd"],
+    "starved_group": ["etcd"],
     "groups": [],
     "hdfs_names": ["HDFS", "Java", "hdfs-native"],
     "files": ["HDFS", "Java", "hdfs-native"],

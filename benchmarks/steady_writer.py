@@ -1,4 +1,4 @@
-"""The client of `silent_leader.py`, which runs on a host of the lab: `python -m benchmarks.steady_writer SYSTEM ADDRESS`.
+"""The client of `silent_leader.py` and `starved_group.py`, for a host of the lab: `python -m benchmarks.steady_writer SYSTEM ADDRESS`.
 
 It writes one new key after the other, and prints the times of each write. Once `STOP_FILE` exists, it reads all keys back.
 """
@@ -15,7 +15,7 @@ from http.client import HTTPException
 from pathlib import Path
 from typing import NamedTuple, TypeVar
 
-from tests.hosts.connections import EtcdConnection, StoreConnection
+from tests.hosts.connections import DirectoryConnection, EtcdConnection, StoreConnection
 from tests.hosts.waiting import PATIENCE_S
 
 STOP_FILE = "stop-writing"
@@ -38,6 +38,20 @@ class ImpatientEtcdConnection(EtcdConnection):
     TIMEOUT_S = 0.1
 
 
+class PatientEtcdConnection(EtcdConnection):
+    """A starved member needs seconds for a request, so this waits as long as our own clients do."""
+
+    TIMEOUT_S = 30.0
+
+
+_CONNECTIONS = {
+    "store": StoreConnection,
+    "namenode": DirectoryConnection,
+    "etcd": ImpatientEtcdConnection,
+    "patient-etcd": PatientEtcdConnection,
+}
+
+
 def acknowledged_writes(output: str) -> list[Write]:
     """Parse what a writer has printed so far."""
     *complete_lines, _ = output.split("\n")
@@ -54,7 +68,7 @@ def _retried(request: Callable[[], T]) -> T:
 
 
 def main(system: str, address: str) -> None:
-    connection = ImpatientEtcdConnection(address) if system == "etcd" else StoreConnection(address)
+    connection = _CONNECTIONS[system](address)
     deadline = time.monotonic() + _LIFETIME_S
     written = {}
     while not Path(STOP_FILE).exists() and time.monotonic() < deadline:

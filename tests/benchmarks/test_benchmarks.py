@@ -17,7 +17,7 @@ from tests.campaigns.seeds import Seeds
 NAMES = [*COMPARISONS, *GUARDS]
 FOREIGN = [
     "campaigns", "python_store", "replicated_log", "silent_leader", "hdfs_names", "files", "file_memory", "empty_tasks",
-    "separate_hosts", "model_checkers",
+    "separate_hosts", "model_checkers", "starved_group",
 ]  # fmt: skip
 """These benchmarks need a peer that only `.ci/foreign` installs, or a lab of hosts for a minute."""
 EXPENSIVE = [

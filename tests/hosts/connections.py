@@ -46,6 +46,24 @@ class FileSystemConnection:
             return None
 
 
+class DirectoryConnection:
+    """Stores each key with its value as the name of a directory, which takes one write of the NameNodes and no DataNode."""
+
+    def __init__(self, address):
+        from bloompy_fs import Client
+
+        self._client = Client(address, _secret())
+        self._listed = {}
+
+    def put(self, key, value):
+        self._client.mkdir(f"/{key}={value}")
+
+    def get(self, key):
+        if key not in self._listed:  # No key is written twice, so we needn't list the directory for each one.
+            self._listed = dict(entry.name.split("=") for entry in self._client.ls("/"))
+        return self._listed.get(key)
+
+
 class TicketsConnection:
     def __init__(self, address):
         from bloompy import Node

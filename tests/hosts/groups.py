@@ -97,6 +97,11 @@ class Group:
 
         return wait_until(only_leader, f"exactly one of {', '.join(candidates)} leads the {self.system.name} group", interval_s=0.5)
 
+    def metric(self, host_name, name):
+        """Return the value of a member's metric that has no labels."""
+        page = wait_until(lambda: self._page(host_name, "metrics"), f"{host_name} serves its metrics", interval_s=0.5)
+        return float(re.search(rf"^{name} (\S+)", page, re.MULTILINE)[1])
+
     def _leaders_by_metric(self, candidates):
         leading = re.compile(rf"^{self.system.leader_metric} 1", re.MULTILINE)
         return [host_name for host_name in candidates if leading.search(self._page(host_name, "metrics") or "")]

@@ -256,7 +256,7 @@ class InboundConnection(asyncio.Protocol):
         if self._held:  # This node has not read the handshake, so the peer is not to blame.
             self.close()
             return
-        self._end("slow", TransportError(f"the handshake has taken more than {timeout_s:.3g} s, because this node or its peer is slow"))
+        self._end("slow", TimeoutError(f"the handshake has taken more than {timeout_s:.3g} s, because this node or its peer is slow"))
 
     # -- frames
 
@@ -383,7 +383,7 @@ class InboundConnection(asyncio.Protocol):
         """Close the connection at once."""
         self._transport.abort()
 
-    def _end(self, reason: str, error: BloomError) -> None:
+    def _end(self, reason: str, error: Exception) -> None:
         """Report the error with `reason` as its category, and close the connection.
 
         For some errors in the handshake, first tell the peer why.
