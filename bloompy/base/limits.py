@@ -91,7 +91,7 @@ class Limits:
         sync_ticks: how many ticks can share one fsync. With 1, each tick has its own fsync.
         delay_s: how many seconds a change of a table with `durable="delayed"` may take to reach the disk.
         outgoing_bytes: the maximum number of bytes queued for one peer. Beyond that, the node drops frames for this peer.
-        handshake_s: how many seconds a new connection has to authenticate.
+        handshake_s: how many seconds a new connection has to authenticate. After one has missed that, the next ones get up to 60 s.
         reach_s: how many seconds the node tries to reach a peer before it drops the messages to it.
         linger_s: how many seconds the node may delay deferred changes (`<+`, `<-`, `<+-`), so that they can share a tick with incoming
             messages. The node delays them only if earlier ticks with deferred changes had no effect beyond updating rows.
