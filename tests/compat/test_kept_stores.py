@@ -109,7 +109,7 @@ def test_a_file_system_of_several_namenodes(kept: Any, kind: str) -> None:
 
 @pytest.mark.slow
 @needs_loopback
-@pytest.mark.parametrize(("commit", "features"), [("6295190", ["hdfs-pipelines"]), ("feca6de", ["hdfs-pipelines", "open-chunks"]), ("23dd703", ["hdfs-pipelines", "open-chunks", "whole-trees"])])
+@pytest.mark.parametrize(("commit", "features"), [("6295190", ["hdfs-pipelines"]), ("feca6de", ["hdfs-pipelines", "open-chunks"]), ("23dd703", ["hdfs-pipelines", "open-chunks", "whole-trees"]), ("fe957fe", ["hdfs-pipelines", "open-chunks", "rmdir", "whole-trees"])])
 def test_namenodes_that_have_adopted_a_feature(commit: str, features: list[str], tmp_path: Path) -> None:
     directory = unpacked(commit, "replicated-file-system", tmp_path)
     stores = sorted(directory.glob("names-*.db"))
