@@ -327,7 +327,7 @@ class ToldDataNode:
 
     def __init__(self, **options: Any) -> None:
         groups = (("n0", "n1", "n2"), ("x",))
-        program = DataNode("me:1", namenodes=groups, node="d0", incarnation=7, data="me:2", host="h", heartbeat_s=3.0, **options)
+        program = DataNode("me:1", namenodes=groups, node="d0", incarnation=7, data="me:2", host="h", **{"heartbeat_s": 3.0} | options)
         self.program = lent(program, self)
         self.now, self.acks = 100.0, 0
         self.numbers: dict[tuple[Any, ...], int] = {}  # of the last report that said so of the chunk
