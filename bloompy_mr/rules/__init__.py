@@ -13,7 +13,7 @@ Begin with the small JobTracker in `boom`. For the full one, read the files in t
 `fair`, `capacity`, `delay` and `native` are further scheduling policies. `bloompy_mr.policies` builds a JobTracker from the chosen ones.
 `users` checks the permissions of users. `signatures` keeps jobs valid while the cluster changes its secret.
 `locations` and `task_bitmaps` tell reduces where the output of maps is.
-`outages` retries the tasks whose file system does not answer.
+`outages` retries the tasks whose file system does not answer. `cut_off_trackers` avoids TaskTrackers that can't reach the others.
 `receipts` recognizes the resent submissions of retired jobs. `cleanup` removes the hidden directories of ended jobs.
 `extensible` has the collections that a user's subclass reads and fills.
 

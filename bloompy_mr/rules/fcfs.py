@@ -96,7 +96,8 @@ class Fcfs(Queues, Windows, Scheduling):
     @rule
     def slots(self) -> None:
         # Commit tasks have slots of their own, so that a finished job never waits for the tasks of other jobs.
-        self.capacity <= (row(tracker=t.name, kind=kind, slots=slots) for t in self.tracker
+        self.capacity <= (row(tracker=t.name, kind=kind, slots=0 if kind != "commit" and t.name in self._cut_off_tracker else slots)
+                          for t in self.tracker
                           for kind, slots in [("map", t.map_slots), ("reduce", t.reduce_slots), ("commit", self.commit_slots)])
         self.load <= (row(a, attempts=agg.count()) for a in self.live)
         self.usage <= (row(c, excess=self.load[c].attempts - c.slots) for c in self.capacity)

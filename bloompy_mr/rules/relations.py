@@ -27,6 +27,8 @@ class Relations(Tables):
     # The JobTracker restarted at this time, or came back from a long stall. It is still waiting for the trackers that it knew before to
     # report again (see `trackers.py`).
     recovering = table("-> since: float")
+    # A tracker that gets no maps and no reduces, because it can't exchange map output with the others (see `cut_off_trackers.py`).
+    _cut_off_tracker = table("tracker: str")
     # An attempt of an active job has ended at this `time`, because its file system did not answer (see `outages.py`).
     _unserved_attempt = table("jobid: int, taskid: int, n: int -> time: float")
 

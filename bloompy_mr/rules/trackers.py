@@ -61,6 +61,8 @@ class Trackers(Relations):
     __own_stall = scratch("-> seconds", default=0.0)
     # The heartbeat that `latest` refers to has come from the tracker's known incarnation, after a stall of this length.
     __stalled = scratch("tracker -> seconds")
+    # The timeout of a tracker after that heartbeat, if it changes.
+    __next_timeout = scratch("peer -> seconds")
     # That heartbeat has come from a new incarnation, which replaces this one.
     __restarted = scratch("tracker -> incarnation")
 
@@ -69,12 +71,11 @@ class Trackers(Relations):
         # The newest heartbeat of a tracker registers it or updates its row.
         # After a restart of the tracker, this replaces the old incarnation.
         self.latest <= (row(h, seq=agg.max(h.seq)) for h in self.heartbeat if h not in self._replaced_incarnation)
-        for h in self.heartbeat:
-            if h in self.latest and self.latest[h].seq == h.seq:
-                self.tracker <+- row(h, name=h.tracker)
-                self.last_seen <+- row(h, time=self.now)
-                self.__restarted <= (row(t, tracker=t.name) for t in self.tracker(name=h.tracker) if t.incarnation != h.incarnation)
-                self.__restarted <= (s for s in self._silent_incarnation(tracker=h.tracker) if s.incarnation != h.incarnation)
+        newest = (h for x in self.latest for h in self.heartbeat(tracker=x.tracker, seq=x.seq))
+        self.__restarted <= (row(t, tracker=t.name) for h in newest for t in self.tracker(name=h.tracker) if t.incarnation != h.incarnation)
+        self.__restarted <= (s for h in newest for s in self._silent_incarnation(tracker=h.tracker) if s.incarnation != h.incarnation)
+        self.tracker <+- (row(h, name=h.tracker) for h in newest)
+        self.last_seen <+- (row(x, time=self.now) for x in self.latest)
 
     @rule
     def __ignore_replaced_incarnations(self) -> None:
@@ -118,16 +119,12 @@ class Trackers(Relations):
                 silence_s = self.now - self.__own_stall.seconds - seen
                 if is_stall(silence_s, self.expiry_s):
                     self.__stalled <= row(x, seconds=silence_s)
-        for s in self.__stalled:
-            timeout_s = max(lengthened_timeout_s(self.expiry_s, s.seconds, LONGEST_EXPIRY_S), self.__timeout_s(s.tracker))
-            if timeout_s > self.expiry_s:
-                self._lengthened_timeout <+- (peer_name(s.tracker), timeout_s)
-        for x in self.latest:
-            for t in self._lengthened_timeout(peer=peer_name(x.tracker)):
-                if x in self.__restarted or (x not in self.__stalled and FADING * t.seconds <= self.expiry_s):
-                    self._lengthened_timeout <- t
-                elif x not in self.__stalled:
-                    self._lengthened_timeout <+- row(t, seconds=FADING * t.seconds)
+        self.__next_timeout <= (row(peer=peer_name(s.tracker), seconds=max(seconds, self.__timeout_s(s.tracker))) for s in self.__stalled
+                                for seconds in [lengthened_timeout_s(self.expiry_s, s.seconds, LONGEST_EXPIRY_S)])
+        self.__next_timeout <= (row(t, seconds=0.0 if x in self.__restarted else FADING * t.seconds) for x in self.latest
+                                if x not in self.__stalled for t in self._lengthened_timeout(peer=peer_name(x.tracker)))
+        self._lengthened_timeout <+- (t for t in self.__next_timeout if t.seconds > self.expiry_s)
+        self._lengthened_timeout <- (row(peer=t.peer) for t in self.__next_timeout if t.seconds <= self.expiry_s)
         self._lengthened_timeout <- (t for x in self.lost for t in self._lengthened_timeout(peer=peer_name(x.tracker)))
 
     @bootstrap
