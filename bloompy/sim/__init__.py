@@ -6,6 +6,7 @@ Begin with `simulation.py`, the public class, and with `core/`, which has most o
 - Coroutines: `coroutines/` is asyncio in virtual time, and `tasks.py` runs clients in it.
 - Whole servers: `machines/` gives them threads, byte streams, files and processes.
 - Faults: `faults.py` sets their rates. `network.py` and `node_faults.py` draw them at random. `schedule.py` records them for replay.
+- Slow nodes: `slowdowns.py` starves a node or slows its disk, and `processor.py` lets its ticks take time.
 - Group commits: `node_variations.py` varies what shares a tick or an fsync.
 - Checks: `cluster_invariants.py` checks invariants across nodes, and `checks/` has parts of the other checks.
 - Looking at a run: `trace.py` holds its events, and `provenance.py` explains its rows. Both use `traces/`.

@@ -14,6 +14,9 @@ from bloompy.errors import UsageError
 from bloompy.program.class_cache import cached_per_class
 from bloompy.runtime.ticks.batch_option import Batching, check_batching, is_batching
 
+SHORTEST_STALL_S = 0.001
+"""The lower limit for the stalls of a starved node. Shorter ones would be too many to simulate."""
+
 
 def check_share(name: str, value: Any, otherwise: str = "") -> None:
     """Raise UsageError unless the value is a number from 0 to 1.
@@ -40,11 +43,6 @@ def check_finite_seconds(name: str, value: Any, least_s: float = 0.0) -> None:
     """Raise UsageError unless the value is a finite number of seconds, and at least `least_s`."""
     if not _is_number(value) or not least_s <= value < math.inf:
         raise UsageError(f"{name}={value!r:.80} must be a finite number of seconds, {least_s:g} or more")
-
-
-def check_stall(name: str, value: Any) -> None:
-    """Raise UsageError unless the value can be the length of a starved node's stalls. Very short ones would be too many to simulate."""
-    check_finite_seconds(name, value, least_s=0.001)
 
 
 def check_running_share(name: str, value: Any) -> None:

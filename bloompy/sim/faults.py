@@ -6,6 +6,7 @@ a run with all faults at once seldom reaches an interesting state. This is "swar
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterable
 from random import Random
 from typing import Any, TypeAlias
@@ -13,16 +14,27 @@ from typing import Any, TypeAlias
 from attrs import evolve, field, frozen, validators
 
 from bloompy.errors import UsageError
-from bloompy.sim.argument_checks import check_between, check_choice, check_count, check_seconds, check_share
+from bloompy.sim.argument_checks import (
+    SHORTEST_STALL_S,
+    check_between,
+    check_choice,
+    check_count,
+    check_running_share,
+    check_seconds,
+    check_share,
+)
 
 Range: TypeAlias = tuple[float, float]
 """The shortest and the longest duration, in seconds."""
 
 RANGES = ("delay_s", "partition_s", "down_s", "pause_s")
-"""The attributes of `Faults` that say how long a fault lasts."""
+"""The attributes of `Faults` that say how long a fault lasts, and that `long_tail` may name."""
 
 _SWARM_FACTORS = (0.0, 0.3, 1.0, 1.0, 3.0)
 """Each run multiplies each of the rates `drop`, `duplicate`, `delay` and `corrupt` by one of these factors, chosen at random."""
+
+_LATER_COUNTS = ("clock_jumps", "starvations", "slow_disks")
+"""The limits of faults that the first release lacked."""
 
 
 def _checked_field(check: Callable[[str, Any], None], default: Any) -> Any:
@@ -40,6 +52,18 @@ def _count_field() -> Any:
 
 def _range_field(low: float, high: float) -> Any:
     return _checked_field(check_between, (low, high))
+
+
+def _check_slowdown_range(name: str, value: Any) -> None:
+    """Raise UsageError unless the value is a finite range of seconds that leaves out 0, which would be no fault."""
+    check_between(name, value)
+    shortest_s, longest_s = value
+    if shortest_s < SHORTEST_STALL_S or longest_s == math.inf:
+        raise UsageError(f"{name}={value!r:.80} must be two finite numbers of seconds, {SHORTEST_STALL_S:g} or more")
+
+
+def _slowdown_range_field(low: float, high: float) -> Any:
+    return _checked_field(_check_slowdown_range, (low, high))
 
 
 def _addresses(spare: Any) -> frozenset[str]:
@@ -79,6 +103,13 @@ class Faults:
         wipe: the share of the crashes that also lose the disk.
         pauses: how many pauses a run has at most. Each stops one node for some time.
         pause_s: how long a pause lasts: the shortest and the longest time.
+        starvations: how often a node is starved in a run at most, as by `SimNode.starve`. Several nodes may be starved at once.
+        starvation_s: how long a node is starved: the shortest and the longest time.
+        starved_share: the share of the time in which a starved node runs.
+        stall_s: each starvation draws the average length of its stalls from this range. A single stall may last 1.5 times as long.
+        slow_disks: how often a disk becomes slow in a run at most, as by `SimNode.slow_disk`. Several disks may be slow at once.
+        slow_disk_s: how long a disk is slow: the shortest and the longest time.
+        fsync_s: each slow disk draws the duration of its fsyncs from this range.
         skew_s: the largest error of a clock, in seconds.
         drift: the largest error of a clock's speed. 0.01 means that a clock may gain or lose one second in a hundred.
         clock_jumps: how often a clock is set in a run at most, forwards or backwards. The clock gets another error within `skew_s`, and
@@ -86,7 +117,7 @@ class Faults:
         disk_errors: the maximum number of failing fsyncs in a run. Each stops its node, which restarts after `down_s`.
         rot: the share of the restarts that find a flipped bit on the disk. The node then cannot start.
         until_s: no new fault begins after this time.
-        spare: the addresses of nodes that never crash or pause, and whose clocks are right.
+        spare: the addresses of nodes that never crash, pause or slow down, and whose clocks are right.
         long_tail: the names of the ranges that are not strict limits. In a series of random runs, a few faults last longer than these
             ranges say. Give any of "delay_s", "partition_s", "down_s" and "pause_s". An overlong fault may outlast the timeouts of the
             program. It ends when the test calls `must` or `calm`. While the test waits in `settle`, `join` or `run_until`, faults exceed
@@ -109,6 +140,13 @@ class Faults:
     wipe: float = _share_field()
     pauses: int = _count_field()
     pause_s: Range = _range_field(0.01, 2.0)
+    starvations: int = _count_field()
+    starvation_s: Range = _slowdown_range_field(1.0, 20.0)
+    starved_share: float = _checked_field(check_running_share, 0.1)
+    stall_s: Range = _slowdown_range_field(0.1, 2.0)
+    slow_disks: int = _count_field()
+    slow_disk_s: Range = _slowdown_range_field(1.0, 20.0)
+    fsync_s: Range = _slowdown_range_field(0.05, 1.0)
     skew_s: float = _checked_field(check_seconds, 0.0)
     drift: float = field(default=0.0, validator=[validators.ge(0), validators.lt(1)])
     clock_jumps: int = _count_field()
@@ -122,6 +160,9 @@ class Faults:
         if self.clock_jumps and not self.skew_s:
             hint = "also give skew_s, the largest error of a clock, such as skew_s=60"
             raise UsageError(f"clock_jumps={self.clock_jumps}: a clock cannot jump if it must always be right", hint=hint)
+        if self.starvations and self.starved_share == 1:
+            hint = "pass a smaller share, such as starved_share=0.1 for a tenth of the time"
+            raise UsageError(f"starvations={self.starvations}: a node that runs all the time is not starved", hint=hint)
 
     @classmethod
     def mix(cls, **changes: Any) -> Faults:
@@ -156,6 +197,8 @@ class Faults:
             "partition": self.partitions,
             "crash": self.crashes,
             "pause": self.pauses,
+            "starve": self.starvations,
+            "slow_disk": self.slow_disks,
             "skew": self.skew_s,
             "drift": self.drift,
             "jump": self.clock_jumps,
@@ -178,9 +221,9 @@ class Faults:
         for name in ("drop", "duplicate", "delay", "corrupt"):
             factor = _SWARM_FACTORS[int(random.random() * len(_SWARM_FACTORS))]
             changes[name] = min(1.0, getattr(self, name) * factor)
-        for name in ("partitions", "crashes", "pauses", "disk_errors", "clock_jumps"):
+        for name in ("partitions", "crashes", "pauses", "disk_errors", *_LATER_COUNTS):
             limit = getattr(self, name)
-            if name == "clock_jumps" and not limit:
+            if name in _LATER_COUNTS and not limit:
                 continue  # A draw would change the runs that earlier releases gave for a seed.
             # Adding 0.5 favours faults. Compared with any other count, 0 is half as likely, and the limit is 1.5 times as likely.
             count = int(random.random() * (limit + 1) + 0.5)

@@ -1,4 +1,4 @@
-"""`NodeFaults`: decides the crashes, disk errors and pauses of simulated nodes, and when their clocks jump.
+"""`NodeFaults`: decides the crashes, disk errors and pauses of simulated nodes, when they are slow, and when their clocks jump.
 
 A random run draws these faults, and a replay reads them from its schedule. Both use the `DecisionLog`.
 A node can crash only at a *crash point*: after a tick, around an fsync, or before it sends a frame. A seed must always give the same run.
@@ -18,6 +18,7 @@ from bloompy.sim.clock import CallQueue, just_after
 from bloompy.sim.clock_faults import ClockFaults
 from bloompy.sim.faults import Faults, between
 from bloompy.sim.schedule import DecisionLog
+from bloompy.sim.slowdown_faults import SlowdownFaults
 
 if TYPE_CHECKING:
     from bloompy.sim.node_host import SimHost
@@ -25,7 +26,7 @@ if TYPE_CHECKING:
 _CRASH_CHANCES = (0.3, 0.1, 0.03)
 """The possible probabilities of a crash at a crash point. Each run picks one value, so some runs crash early, and others later."""
 _FAULT_CHANCE = 0.05
-"""The probability of a pause or a jump of the clock after a tick, and of an error in an fsync.
+"""The probability of a pause, a slowdown or a jump of the clock after a tick, and of an error in an fsync.
 
 It applies until the run has had its maximum number of such faults.
 """
@@ -44,6 +45,7 @@ class NodeFaults:
         crashes: whether any node can still crash. If not, callers can skip the crash points.
         draws_after_ticks: whether `after_tick` can begin any fault in this run. If not, callers can skip it.
         clocks: sets the clocks wrong.
+        slowdowns: starves nodes, and makes their disks slow.
     """
 
     def __init__(self, agenda: CallQueue, decisions: DecisionLog, mix: Faults, counts: Counter[str]) -> None:
@@ -53,16 +55,18 @@ class NodeFaults:
         self._counts = counts
         # How many more random faults of each kind this run may have.
         self._faults_left = Counter(crash=mix.crashes, pause=mix.pauses, disk=mix.disk_errors, jump=mix.clock_jumps)
+        self._faults_left.update(starve=mix.starvations, slow_disk=mix.slow_disks)
         self.clocks = ClockFaults(agenda, decisions, mix, counts)
+        self.slowdowns = SlowdownFaults(agenda, decisions, mix, counts)
         draws = decisions.draws
         self._crash_chance = _CRASH_CHANCES[int(draws.random() * len(_CRASH_CHANCES))] if draws is not None else 0.0
         self.crashes = decisions.may("crash") and (draws is None or mix.crashes > 0)
-        self.draws_after_ticks = bool(mix.pauses or mix.clock_jumps)
+        self.draws_after_ticks = bool(mix.pauses or mix.clock_jumps or mix.starvations or mix.slow_disks)
         self._armed: dict[str, Callable[[str, int], Any]] = {}  # by address, the function that `arm` got
         self._pause_places: dict[str, int] = {}  # by address, the sequence number that `set_pauses` reserved in the agenda
 
     def calm(self) -> None:
-        """Allow no more random crashes, pauses, disk errors or jumps of clocks."""
+        """Allow no more random crashes, pauses, slowdowns, disk errors or jumps of clocks."""
         self._faults_left.clear()
         self.crashes = False
 
@@ -145,7 +149,7 @@ class NodeFaults:
                 self._add_pause(node, start=float(decision.value[0]), seconds=float(decision.value[1]))
 
     def after_tick(self, node: SimHost) -> None:
-        """With a small probability, pause a node that has just ticked, or let its clock jump."""
+        """With a small probability, pause a node that has just ticked, slow it down, or let its clock jump."""
         random = self._decisions.draws
         if self._faults_left["pause"] and random is not None and self._may_hit("pause", node) and random.random() < _FAULT_CHANCE:
             self._faults_left["pause"] -= 1
@@ -156,6 +160,10 @@ class NodeFaults:
         if self._faults_left["jump"] and random is not None and self._may_jump(node) and random.random() < _FAULT_CHANCE:
             self._faults_left["jump"] -= 1
             self.clocks.begin_jump(node.address, just_after(self._agenda.now), random)
+        for kind, range_s in (("starve", self._mix.starvation_s), ("slow_disk", self._mix.slow_disk_s)):
+            if self._faults_left[kind] and random is not None and self._may_slow_down(kind, node) and random.random() < _FAULT_CHANCE:
+                self._faults_left[kind] -= 1
+                self.slowdowns.begin(kind, node, between(random, range_s), random)
 
     def begin_pause(self, node: SimHost, number: int, start: float, seconds: float) -> None:
         """Add a random pause, and record it in the schedule as the node's pause with this number."""
@@ -186,6 +194,9 @@ class NodeFaults:
 
     def _may_jump(self, node: SimHost) -> bool:
         return self._may_hit("jump", node) and not self.clocks.is_about_to_jump(node.address)
+
+    def _may_slow_down(self, kind: str, node: SimHost) -> bool:
+        return self._may_hit(kind, node) and self.slowdowns.can_hit(kind, node)
 
     def _is_before_end(self) -> bool:
         """Return whether random faults may still happen: they stop at `Faults.until_s`."""

@@ -13,8 +13,8 @@ import math
 from collections.abc import Callable
 from random import Random
 
-from bloompy.sim.clock import CallQueue, just_after
-from bloompy.sim.network import SimFrame
+from bloompy.sim.clock import just_after
+from bloompy.sim.network import Network, SimFrame
 from bloompy.sim.tasks import Answer
 
 _STALL_FACTORS = (0.5, 1.5)
@@ -49,7 +49,7 @@ class Slowdowns:
     """The starvation and the slow disk of one node. They belong to its computer, so they outlast a restart.
 
     Args:
-        agenda: the queue of future calls, which has the virtual time.
+        network: the network, which has the agenda.
         owner: the host of the node, which owns its calls.
         seed: determines the lengths of the stalls, and what comes first after each.
         work_ends_s: returns the time at which the node's ticks so far end.
@@ -57,9 +57,10 @@ class Slowdowns:
     """
 
     def __init__(
-        self, agenda: CallQueue, owner: object, seed: str, work_ends_s: Callable[[], float], read: Callable[[SimFrame], None]
+        self, network: Network, owner: object, seed: str, work_ends_s: Callable[[], float], read: Callable[[SimFrame], None]
     ) -> None:
-        self._agenda = agenda
+        self._network = network
+        self._agenda = agenda = network.agenda
         self._owner = owner
         self._seed = seed
         self._work_ends_s = work_ends_s
@@ -112,6 +113,15 @@ class Slowdowns:
     def fsync_s(self) -> float:
         """How long an fsync takes if it begins now."""
         return self._fsync_s if self._agenda.now < self._slow_disk_end_s else 0.0
+
+    def active_faults(self, name: str) -> dict[str, bool]:
+        """Describe each fault that is active now at the node with this name, and say whether it would end by itself."""
+        faults = {}
+        if self._starvation is not None and self.is_starved:
+            faults[f"{name} was starved"] = self._starvation.end_s < math.inf
+        if self.fsync_s:
+            faults[f"the disk of {name} was slow"] = self._slow_disk_end_s < math.inf
+        return faults
 
     # -- stalls
 
@@ -169,4 +179,8 @@ class Slowdowns:
     def _read_all(self) -> None:
         frames, self._unread = self._unread, []
         for frame in frames:
-            self._read(frame)
+            # As in `NodeVariations`, a node hears nothing from the other side once a partition has begun.
+            if self._network.is_cut(frame.source, frame.destination, self._agenda.now):
+                self._network.lose(frame, "partition")
+            else:
+                self._read(frame)

@@ -291,7 +291,8 @@ def schedules(*, nodes: Sequence[str] = NODES, kinds: Sequence[str] = USUAL, mos
 
     Args:
         nodes: the addresses of the nodes.
-        kinds: the kinds of faults: "drop", "delay", "duplicate", "corrupt", "partition", "crash", "pause", "skew" or "jump".
+        kinds: the kinds of faults: "drop", "delay", "duplicate", "corrupt", "partition", "crash", "pause", "skew", "jump", "starve"
+            or "slow_disk".
         most: the greatest number of faults.
     """
     unknown = [kind for kind in kinds if kind not in _FAULT_STRATEGIES]
@@ -343,6 +344,12 @@ def _crashes(nodes: list[str]) -> SearchStrategy[Decision]:
     return _decision("crash", at, value)
 
 
+def _slowdowns(kind: str, nodes: list[str], *details: SearchStrategy[float]) -> SearchStrategy[Decision]:
+    """Return a strategy for a starvation or a slow disk of up to 10 seconds. `details` draws the rest of its value."""
+    at = st.tuples(st.sampled_from(nodes), st.integers(0, 3))
+    return _decision(kind, at, st.tuples(_TIMES, st.integers(1, 10).map(float), *details).map(list))
+
+
 _FAULT_STRATEGIES: Mapping[str, Callable[[list[str]], SearchStrategy[Decision]]] = {
     "drop": lambda nodes: _decision("drop", _frames(nodes), st.just(True)),
     "delay": lambda nodes: _decision("delay", _frames(nodes), _DURATIONS),
@@ -353,11 +360,13 @@ _FAULT_STRATEGIES: Mapping[str, Callable[[list[str]], SearchStrategy[Decision]]]
     "pause": lambda nodes: _decision(
         "pause", st.tuples(st.sampled_from(nodes), st.integers(0, 3)), st.tuples(_TIMES, _DURATIONS).map(list)
     ),
+    "starve": lambda nodes: _slowdowns("starve", nodes, st.sampled_from([0.5, 0.1]), _DURATIONS),
+    "slow_disk": lambda nodes: _slowdowns("slow_disk", nodes, _DURATIONS),
     "skew": lambda nodes: _decision("skew", st.tuples(st.sampled_from(nodes)), _SKEWS),
     "jump": lambda nodes: _decision(
         "jump", st.tuples(st.sampled_from(nodes), st.integers(0, 3)), st.tuples(_TIMES, _SKEWS, st.none()).map(list)
     ),
 }
 """For each kind of fault, a function that takes the addresses and returns the strategy for such a fault."""
-_SINGLE_NODE_FAULTS = frozenset({"crash", "pause", "skew", "jump"})
+_SINGLE_NODE_FAULTS = frozenset({"crash", "pause", "skew", "jump", "starve", "slow_disk"})
 """The kinds of faults that need only one node."""

@@ -191,7 +191,10 @@ NOT_NARROWING = {
         Session.first_seed Session.twice Session.save Session.regressions Session.full_traceback
     """,
     "is set by the search itself": "Simulation.seed Simulation.faults Simulation.schedule Simulation.order Simulation.depth Simulation.frames",
-    "adds a kind of fault to the usual ones": "Faults.corrupt Faults.wipe Faults.rot Faults.disk_errors Faults.skew_s Faults.drift Faults.clock_jumps",
+    "adds a kind of fault to the usual ones": """
+        Faults.corrupt Faults.wipe Faults.rot Faults.disk_errors Faults.skew_s Faults.drift Faults.clock_jumps
+        Faults.starvations Faults.starvation_s Faults.starved_share Faults.stall_s Faults.slow_disks Faults.slow_disk_s Faults.fsync_s
+    """,
     "only silences a complaint about a check that is still made": """
         every_history.allow sometimes.allow eventually.allow eventually_always.allow lineage_driven.allow
     """,

@@ -15,14 +15,14 @@ from bloompy.base.human_readable_text import time_text
 from bloompy.inspection.pictures.mirror_payloads import MirrorPayloads
 from bloompy.runtime.recording.trace_events import Event
 from bloompy.sim.core.simulation import SimulationCore
-from bloompy.sim.schedule import Decision, Point, Schedule, is_change
+from bloompy.sim.schedule import TIMED_KINDS, Decision, Point, Schedule, is_change
 from bloompy.sim.traces.sent_frames import FRAME_FAULTS, SentFrames, message_texts
 
 NO_FAULTS = "none: the test fails without faults"
 ONLY_OWN_FAULTS = "only the faults that the test causes itself"
 
 _TIME_TOLERANCE_S = 1e-9
-_KINDS_BY_WORDS = {" crashes": "crash", " pauses for ": "pause", " jumps by ": "jump"}
+_KINDS_BY_WORDS = {" crashes": "crash", " pauses for ": "pause", " jumps by ": "jump", " is starved": "starve", " is slow": "slow_disk"}
 _NO_NEW_FAULTS = ("the faults end", "all partitions end", " restarts", " stops", " cannot start")
 
 
@@ -56,7 +56,7 @@ def actual_faults(schedule: Schedule, sim: SimulationCore) -> dict[Decision, str
 
     def describe(fault: Decision) -> str:
         match fault.kind:
-            case "partition" | "pause" | "jump" if fault.value[0] > calm_s:
+            case kind if kind in TIMED_KINDS and fault.value[0] > calm_s:
                 return f"{fault.words} (planned, but it never begins)"
             case "partition":
                 return _partition_text(fault, sim)

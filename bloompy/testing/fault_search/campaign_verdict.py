@@ -12,7 +12,14 @@ from bloompy.testing.fault_search.nemesis.timeout_lengths import names_of
 
 _NETWORK_FAULTS = frozenset({"partition", "drop", "delay", "duplicate"})
 
-_SPARED_FAULTS = {"crash": "crashes", "pause": "pauses", "disk": "disk errors", **dict.fromkeys(("skew", "drift", "jump"), "wrong clocks")}
+_SPARED_FAULTS = {
+    "crash": "crashes",
+    "pause": "pauses",
+    "starve": "starvation",
+    "slow_disk": "slow disks",
+    "disk": "disk errors",
+    **dict.fromkeys(("skew", "drift", "jump"), "wrong clocks"),
+}
 """The kinds of faults from which `Faults.spare` protects a node, with their nouns."""
 
 _RANGES = {"partition": "partition_s", "crash": "down_s", "pause": "pause_s", "delay": "delay_s"}

@@ -15,6 +15,8 @@ FAULT_NOUNS = {
     "crash": ("crash", "crashes"),
     "partition": ("partition", "partitions"),
     "pause": ("pause", "pauses"),
+    "starve": ("starved node", "starved nodes"),
+    "slow_disk": ("slow disk", "slow disks"),
     "drop": ("lost frame", "lost frames"),
     "delay": ("late frame", "late frames"),
     "duplicate": ("duplicate", "duplicates"),

@@ -263,7 +263,10 @@ def _active_faults(sim: Simulation) -> dict[str, bool]:
     hosts = sim.hosts.values()
     down = [host for host in hosts if not host.up]
     faults = {f"{host.address} was down": host.restart_plan.ends_fault for host in down}
-    faults |= {f"{host.address} was paused": True for host in hosts if host.paused_until(sim.now) is not None}
+    faults |= {f"{host.address} was paused": True for host in hosts if any(start <= sim.now < end for start, end in host.pauses)}
+    for host in hosts:
+        if host.slowdowns is not None:
+            faults |= host.slowdowns.active_faults(host.address)
     if ends := [cut.end for cut in sim.network.partitions if cut.start <= sim.now and (cut.end is None or sim.now < cut.end)]:
         faults["a partition had not ended"] = any(end is not None for end in ends)
     return faults

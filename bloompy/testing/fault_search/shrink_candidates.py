@@ -10,7 +10,7 @@ import math
 from collections.abc import Iterator
 from typing import Any
 
-from bloompy.sim.faults import Faults
+from bloompy.sim.faults import Faults, Range
 from bloompy.sim.schedule import Decision
 
 _DIGITS = (0, 1, 2, 3, 4)
@@ -53,6 +53,10 @@ def candidates(decision: Decision, faults: Faults | None = None) -> Iterator[Any
             start, length = value
             yield from ([new_start, length] for new_start in _rounder_times(start, math.inf, allow_zero=True))
             yield from ([start, new_length] for new_length in _rounder_times(length, max_pause_s))
+        case "starve":
+            yield from _simpler_slowdowns(value, mix.starvation_s, mix.stall_s)
+        case "slow_disk":
+            yield from _simpler_slowdowns(value, mix.slow_disk_s, mix.fsync_s)
         case "crash":
             down_s, mode = value
             yield from _simpler_crashes(down_s, mode, max_down_s)
@@ -98,6 +102,15 @@ def _rounder_times(value: float, limit: float, allow_zero: bool = False) -> Iter
     shortened = (float(math.floor(size * share)) for share in (0.5, 0.75))
     times = {time for time in (*_ROUND_TIMES_S, *rounded, *shortened) if 0 < time <= max(size, limit) and time != size}
     yield from (math.copysign(time, value) for time in sorted(times, key=complexity))
+
+
+def _simpler_slowdowns(value: list[float], lengths_s: Range, stalls_s: Range) -> Iterator[Any]:
+    """Yield rounder values for a starvation or a slow disk. The last item of each is the length of a stall or of an fsync."""
+    start_s, length_s, *share, stall_s = value
+    shortest_stall_s, longest_stall_s = stalls_s
+    yield from ([new_s, length_s, *share, stall_s] for new_s in _rounder_times(start_s, math.inf, allow_zero=True))
+    yield from ([start_s, new_s, *share, stall_s] for new_s in _rounder_times(length_s, lengths_s[1]))
+    yield from ([start_s, length_s, *share, new_s] for new_s in _rounder_times(stall_s, longest_stall_s) if new_s >= shortest_stall_s)
 
 
 def _simpler_crashes(down_s: float | None, mode: str, max_down_s: float) -> Iterator[Any]:

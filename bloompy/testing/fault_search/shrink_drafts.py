@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from attrs import evolve, field, frozen
 
-from bloompy.sim.schedule import Decision
+from bloompy.sim.schedule import TIMED_KINDS, Decision
 
 
 class Aim(NamedTuple):
@@ -46,7 +46,7 @@ class Fault:
     @property
     def start_s(self) -> float | None:
         """When the fault begins. None if that is unknown, or if the fault applies to the whole run."""
-        if self.kind in ("partition", "pause", "jump"):
+        if self.kind in TIMED_KINDS:
             return float(self.decision.value[0])
         return None if self.aim is None else self.aim.time_s
 
@@ -58,7 +58,7 @@ class Fault:
         match self.kind:
             case "partition":
                 length_s = None if value[1] is None else round(value[1] - value[0], 6)
-            case "pause" | "disk":
+            case "pause" | "starve" | "slow_disk" | "disk":
                 length_s = value[1]
             case "crash":
                 length_s = value[0]
@@ -78,8 +78,8 @@ class Fault:
         match self.kind:
             case "partition":
                 value = [start_s, None if length_s is None else round(start_s + length_s, 6), *value[2:]]
-            case "pause":
-                value = [start_s, length_s]
+            case "pause" | "starve" | "slow_disk":
+                value = [start_s, length_s, *value[2:]]
             case "jump":
                 value = [start_s, *value[1:]]
             case "crash":

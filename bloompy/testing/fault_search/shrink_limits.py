@@ -11,6 +11,7 @@ from collections.abc import Sequence
 
 from bloompy.errors import ClusterViolation, InvariantViolation
 from bloompy.sim.faults import Faults, Range
+from bloompy.sim.schedule import SLOWDOWNS
 from bloompy.testing.fault_search.nemesis.fault_durations import RANGE_OF
 from bloompy.testing.fault_search.nemesis.fault_plan import limits_of
 from bloompy.testing.fault_search.running import Outcome
@@ -88,7 +89,7 @@ class FaultLimits:
         originals = (original.decision.at for original in self._originals.get(fault.kind, ()))
         if fault.kind in ("drop", "duplicate"):
             return bool(getattr(mix, fault.kind)) or any(original[:2] == at[:2] for original in originals)
-        if fault.kind in ("crash", "disk", "pause", "jump"):
+        if fault.kind in ("crash", "disk", "pause", "jump", *SLOWDOWNS):
             return not self._original.sim.is_spared(str(at[0]), mix.spare) or any(original[0] == at[0] for original in originals)
         return True
 

@@ -14,7 +14,7 @@ from bloompy.sim.clock import CallQueue
 from bloompy.sim.core.replayable_test_randomness import PAUSE_STEPS
 from bloompy.sim.network import Link, SimFrame
 from bloompy.sim.node import SimNode
-from bloompy.sim.schedule import Decision, DecisionLog, Point, Schedule, is_change
+from bloompy.sim.schedule import TIMED_KINDS, Decision, DecisionLog, Point, Schedule, is_change
 from bloompy.sim.simulation import Simulation
 from bloompy.testing.fault_search.shrink_drafts import Aim, Draft, Draw, DrawPlace, Fault, Turn
 
@@ -38,7 +38,7 @@ _MAX_NAMED_OPTIONS = 1_000
 
 def is_numbered(decision: Decision) -> bool:
     """Return whether the point of a decision ends in the number of a frame, tick, fsync or restart."""
-    return decision.kind not in ("pause", "jump") and len(decision.at) > 1 and isinstance(decision.at[-1], int)
+    return decision.kind not in TIMED_KINDS and len(decision.at) > 1 and isinstance(decision.at[-1], int)
 
 
 class _AimingLog(DecisionLog):

@@ -12,7 +12,7 @@ from collections.abc import Callable, Hashable, Iterator, Sequence
 from itertools import groupby, pairwise
 from typing import NamedTuple
 
-from bloompy.sim.schedule import Decision
+from bloompy.sim.schedule import TIMED_KINDS, Decision
 from bloompy.sim.traces.sent_frames import FRAME_FAULTS
 from bloompy.testing.fault_search.shrink_drafts import Aim, Fault
 from bloompy.testing.fault_search.shrink_timeline import Event, RunTimeline
@@ -84,7 +84,7 @@ class _FailingRun:
         self._calls_with_users_rules = {bisect_right(self._calls, position) for position in timeline.positions_of("user")}
 
     def outages(self) -> Iterator[Suspect]:
-        """Yield each crash, disk error, pause, partition and jump of a clock. If several peers crash, also yield a restart of all."""
+        """Yield each crash, disk error and fault of the `TIMED_KINDS`. If several peers crash, also yield a restart of all."""
         timeline = self._timeline
         crashes: dict[Hashable, list[tuple[Fault, Event]]] = {}
         for fault in self._faults:
@@ -94,7 +94,7 @@ class _FailingRun:
                 yield Suspect(0.9 if node in timeline.extended else 0.7, [(fault, event)], is_outage=True)
                 if fault.kind == "crash":
                     crashes.setdefault(timeline.roles[node], []).append((fault, event))
-            elif fault.kind in ("pause", "partition", "jump"):
+            elif fault.kind in TIMED_KINDS:
                 is_noticed = not fault.length_s or fault.length_s >= _NOTICED_S
                 yield Suspect(0.55 if is_noticed else 0.2, [(fault, timeline.event_before(fault.start_s or 0.0))], is_outage=True)
         for *earlier, (last, event) in crashes.values():

@@ -46,7 +46,8 @@ T = TypeVar("T")
 
 ORDER = (
     *("inputs", "overtime", "must_overtime", "fsync", "split", "busy"),
-    *("link", "delay", "duplicate", "corrupt", "skew", "drift", "jump", "pause", "rot", "disk", "drop", "partition", "crash"),
+    *("link", "delay", "duplicate", "corrupt", "skew", "drift", "jump", "slow_disk", "starve"),
+    *("pause", "rot", "disk", "drop", "partition", "crash"),
 )
 """The order in which shrinking tries to leave out kinds of faults and choices."""
 

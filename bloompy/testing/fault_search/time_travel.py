@@ -20,7 +20,7 @@ from bloompy.program import machine_of
 from bloompy.sim.clock import Call
 from bloompy.sim.network import ArrivalCallback
 from bloompy.sim.provenance import cluster_of
-from bloompy.sim.schedule import Decision, Schedule
+from bloompy.sim.schedule import TIMED_KINDS, Decision, Schedule
 from bloompy.sim.simulation import Simulation
 from bloompy.sim.traces.cross_node_provenance import TracedIncarnation
 from bloompy.testing.fault_search.running import DECORATED, Outcome, Plan, Test, run_once
@@ -46,9 +46,6 @@ A time means the moment before anything happens at that time. A tick means the m
 
 _KINDS_ALWAYS_KEPT = frozenset({"draw", "skip", "link", "inputs", "play", "overtime", "must_overtime"})
 """The kinds of decisions that every fork keeps. They are not faults, but choices of the test and latencies of links."""
-
-_TIMED_KINDS = frozenset({"partition", "pause", "jump"})
-"""The kinds of decisions that begin at a given time, rather than at a frame or tick. The first item of their value is that time."""
 
 
 def at(sim: Simulation, node: str, step: int | None = None, incarnation: int | None = None, *, time: float | None = None) -> Tables:
@@ -194,8 +191,8 @@ def _decided_before(test: Test, plan: Plan, moment: Moment) -> tuple[Decision, .
         sim._overtime.added_to(unwrap(getattr(test, DECORATED, test)))(sim)
     except _MomentReached:
         now = moment if isinstance(moment, float | int) else sim.now
-        # A replay records all its partitions, pauses and jumps in advance, so keep only those that start before the moment.
-        return tuple(decision for decision in sim.schedule.decisions if decision.kind not in _TIMED_KINDS or _start_time(decision) < now)
+        # A replay records all its faults of the `TIMED_KINDS` in advance, so keep only those that start before the moment.
+        return tuple(decision for decision in sim.schedule.decisions if decision.kind not in TIMED_KINDS or _start_time(decision) < now)
     except Exception as error:
         hint = f"it ended at {time_text(sim.now)} by {type(error).__name__}"
         raise UsageError(f"the run did not reach {_moment_text(moment)}", hint=hint) from error
@@ -264,7 +261,7 @@ def _call_before_tick(sim: Simulation, moment: Before, callback: Callable[[], ob
 
 
 def _start_time(decision: Decision) -> float:
-    """Return the time at which a partition or pause begins."""
+    """Return the time at which a fault of the `TIMED_KINDS` begins."""
     return float(decision.value[0])
 
 

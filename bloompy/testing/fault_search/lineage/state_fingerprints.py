@@ -205,9 +205,12 @@ def _describe_frame(frame: SimFrame) -> Hashable:
 
 
 def _check_comparable(sim: BranchingSimulation) -> None:
-    """Raise StatesIncomparable if the run, or one of its links, has state that a fingerprint would miss."""
+    """Raise StatesIncomparable if the run, a node or a link has state that a fingerprint would miss."""
     if sim.incomparable_reason:
         raise StatesIncomparable(sim.incomparable_reason)
+    for host in sim.hosts.values():
+        if host.slowdowns is not None:
+            raise StatesIncomparable(f"{host.address} is starved or has a slow disk")
     for link in sim.network.links:
         if link.latency_s < 1e-6 or link.drop not in (0, 1) or link.duplicate or link.fifo or link.held:
             raise StatesIncomparable(

@@ -37,6 +37,7 @@ def lineage_verdict(bounds: FaultBounds, sim: Simulation, *, end_s: float, runs:
 
 
 def _chooses_at_random(sim: Simulation) -> bool:
-    """Return whether the test has drawn a random choice, or a rule reads `self.rand`."""
+    """Return whether the test has drawn a random choice or slowed a node down, or a rule reads `self.rand`."""
     rules = (rule for program in sim.trace.programs.values() for rule in program.rules)
-    return sim._draw_count > 0 or any(nodes.TickValue("rand") in expressions(rule.query) for rule in rules)
+    has_stalls = any(host.slowdowns is not None for host in sim.hosts.values())
+    return sim._draw_count > 0 or has_stalls or any(nodes.TickValue("rand") in expressions(rule.query) for rule in rules)

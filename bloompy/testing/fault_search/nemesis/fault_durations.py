@@ -18,6 +18,8 @@ RANGE_OF: dict[Kind, str] = {
     "crash": "down_s",
     "disk": "down_s",
     "pause": "pause_s",
+    "starve": "starvation_s",
+    "slow_disk": "slow_disk_s",
     "partition": "partition_s",
     "blackout": "partition_s",
     "cutoff": "partition_s",

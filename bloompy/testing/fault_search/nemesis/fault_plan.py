@@ -1,6 +1,7 @@
 """The plan of a run: which faults it has, and how they follow each other.
 
 An *outage* is a crash, a pause, a partition or a disk error. The test allows a number of each. A *jump* sets a node's clock.
+A *slowdown* starves a node, or makes its disk slow.
 All other faults hit *frames*, the packets that carry messages. The *mix* is the test's `Faults` object, which says which faults are
 allowed.
 
@@ -19,8 +20,10 @@ from bloompy.sim.faults import Faults
 from bloompy.testing.fault_search.nemesis.fault_timing_weights import Scale, TickWeights
 from bloompy.testing.fault_search.nemesis.tick_novelty import RecentScale
 
-Kind: TypeAlias = Literal["crash", "pause", "partition", "disk", "jump", "drop", "delay", "duplicate", "blackout", "stall", "cutoff"]
-"""The kinds of faults. The first four are outages, a jump sets a clock, and the others hit frames.
+Kind: TypeAlias = Literal[
+    "crash", "pause", "partition", "disk", "jump", "starve", "slow_disk", "drop", "delay", "duplicate", "blackout", "stall", "cutoff"
+]
+"""The kinds of faults. The first four are outages, a jump sets a clock, the next two are slowdowns, and the others hit frames.
 
 A drop, a delay or a duplicate hits the frames of one tick. A blackout loses all frames of one link or channel for a while.
 A stall delays all frames of one link or channel for a while. A cutoff acts like a partition, but consists of lost and late frames.
@@ -177,7 +180,7 @@ class FaultPlan:
 
 
 def limits_of(mix: Faults) -> dict[Kind, int]:
-    """Return how many outages of each kind a run may have, and how many jumps."""
+    """Return how many outages of each kind a run may have, and how many jumps and slowdowns."""
     counts: dict[Kind, int] = {"crash": mix.crashes, "pause": mix.pauses, "partition": mix.partitions, "disk": mix.disk_errors}
-    counts["jump"] = mix.clock_jumps
+    counts |= {"jump": mix.clock_jumps, "starve": mix.starvations, "slow_disk": mix.slow_disks}
     return {kind: int(count) for kind, count in counts.items()}

@@ -330,8 +330,9 @@ class FaultPlanner:
             elif spread != "none":
                 factor = pick(random, {0.3: 1, 1.0: 2, 3.0: 1})
                 even_rates[kind] = min(1.0, rate * factor)
-        # All outages and jumps are planned, so the background has none.
-        background = evolve(mix, crashes=0, pauses=0, partitions=0, disk_errors=0, clock_jumps=0, **even_rates)  # type: ignore[arg-type]
+        # All outages, jumps and slowdowns are planned, so the background has none.
+        planned = dict.fromkeys(("crashes", "pauses", "partitions", "disk_errors", "clock_jumps", "starvations", "slow_disks"), 0)
+        background = evolve(mix, **planned, **even_rates)  # type: ignore[arg-type]
         return background, focus
 
     def _draw_focus(self, rate: float) -> dict[str, float]:

@@ -37,7 +37,7 @@ Shape: TypeAlias = Literal["scattered", "lagging", "absent", "chasing", "rolling
 
 SCALE_OF: dict[Kind, Scale] = {"crash": "crash", "disk": "crash", "pause": "outage", "partition": "outage", "jump": "outage"}
 SCALE_OF |= dict.fromkeys(("drop", "delay", "duplicate", "blackout", "stall"), "frame")
-SCALE_OF |= {"cutoff": "outage"}
+SCALE_OF |= {"cutoff": "outage", "starve": "outage", "slow_disk": "outage"}
 """For each kind of fault, its usual scale."""
 
 _LEAVE_OUT_CHANCE = 0.07
@@ -49,6 +49,9 @@ _FOLLOW_CHANCE = 0.5
 _SHARED_FATE_CHANCE = 0.25
 """The chance that all crashes of a scattered run come at once, as when a rack loses power."""
 
+_OVERLOAD_CHANCE = 0.5
+"""The chance that all slowdowns of one kind begin at once, as when the nodes share a busy machine."""
+
 _SPANS = (0.5, 0.75, 1.0)
 """The fraction of a scattered run in which its independent faults begin. Each run picks one of these values.
 
@@ -57,6 +60,7 @@ With 0.5, the faults begin in the first half of the run. An early fault leaves t
 
 # These are the shares with which `pick` chooses the properties of a fault.
 _STARTS: dict[Start, float] = {"together": 2, "soon": 4, "during": 1.5, "after": 2.5}
+_SLOWDOWN_LENGTHS: dict[Length, float] = {"any": 1, "long": 2}
 _ROLES: dict[Role, float] = {"actor": 6, "sender": 1.5, "receiver": 0.5, "busiest": 1.5, "previous": 0.5, "other": 0.5}
 _ENDS: dict[End, float] = {"on time": 5, "reaction": 2, "handover": 3}
 _LENGTHS: dict[Length, float] = {"short": 0.3, "any": 2, "long": 4.5, "tail": 3}
@@ -193,7 +197,7 @@ class ShapePlanner:
             faults = []
         else:
             faults = self._plan_scattered(outages)
-        return self._with_jumps(faults, "alone")
+        return [*self._with_jumps(faults, "alone"), *self._plan_slowdowns("alone")]
 
     def plan_rest(self, shape: Shape, outages: list[Kind]) -> list[PlannedFault]:
         """Plan the rest of a run that branches from an earlier run. `outages` are those that the earlier run has left over."""
@@ -203,7 +207,7 @@ class ShapePlanner:
             faults.append(self._plan_relay(_RELAYS[shape], outages, "soon"))
         elif outages:
             faults.append(self._plan_chain(outages, "soon", _STARTS, 1.0, []))
-        return self._with_jumps(faults, "soon")
+        return [*self._with_jumps(faults, "soon"), *self._plan_slowdowns("soon")]
 
     def plan_one_of_each(self, kinds: list[Kind], span: float) -> list[PlannedFault]:
         """Plan one fault of each of these kinds, within the first `span` of the run, which is a fraction from 0 to 1."""
@@ -421,6 +425,22 @@ class ShapePlanner:
     def _draw_jump(self, start: Start) -> PlannedFault:
         # A short fault never ends the outage that it follows.
         return evolve(self._draw_fault("jump", start), length="short", end="on time")
+
+    def _plan_slowdowns(self, start: Start) -> list[PlannedFault]:
+        """Return the starvations and slow disks that the mix allows. They begin in the first half of the run, since they act slowly."""
+        random = self._random
+        limits = limits_of(self._mix)
+        planned: list[PlannedFault] = []
+        for kind in ("starve", "slow_disk"):
+            count = sum(random.random() >= _LEAVE_OUT_CHANCE for _ in range(limits[kind]))
+            faults = [
+                evolve(self._draw_fault(kind, start, 0.5), length=pick(random, _SLOWDOWN_LENGTHS), end="on time") for _ in range(count)
+            ]
+            if count > 1 and random.random() < _OVERLOAD_CHANCE:
+                first, *others = faults
+                faults = [evolve(first, followers=tuple(evolve(fault, start="together", threshold=0.0) for fault in others))]
+            planned += faults
+        return planned
 
     def _draw_frame_faults(self) -> list[Kind]:
         """Return the kinds of a few frame faults, in a random order. Each allowed kind occurs up to twice."""

@@ -42,8 +42,8 @@ class LateFrame(InjectedFault):
     The fault begins when the frame would normally arrive, and ends when it does arrive. If the fault ends early, the frame arrives earlier.
     """
 
-    def __init__(self, agenda: CallQueue, decisions: DecisionLog, kind: str, frame: SimFrame, link: Link, length_s: float) -> None:
-        super().__init__(agenda.now + link.latency_s, length_s)
+    def __init__(self, agenda: CallQueue, decisions: DecisionLog, kind: str, frame: SimFrame, start_s: float, length_s: float) -> None:
+        super().__init__(start_s, length_s)
         self._agenda = agenda
         self._decisions = decisions
         self._kind = kind
@@ -110,6 +110,7 @@ class FrameFaults:
         random: the source of random numbers.
         plan: the plan of the run.
         has_room: says whether the run may have another "drop" or "delay", or has had all that the mix allows.
+        leaves_s: returns the time at which a frame that is being sent leaves its node.
 
     Attributes:
         active: the planned frame faults that have begun. `on_send` removes those that have ended.
@@ -125,6 +126,7 @@ class FrameFaults:
         random: Random,
         plan: FaultPlan,
         has_room: Callable[[str], bool],
+        leaves_s: Callable[[SimFrame], float],
     ) -> None:
         self._agenda = agenda
         self._decisions = decisions
@@ -139,6 +141,7 @@ class FrameFaults:
         self.late_frames: list[LateFrame] = []
         self.cutoffs: list[Cutoff] = []
         self._has_room = has_room
+        self._leaves_s = leaves_s
         self._overtaking_wait_s = plan.overtaking_wait_s
         self._hold_s = plan.hold_s
         self._outlast_s = plan.outlast_s
@@ -225,6 +228,6 @@ class FrameFaults:
         self._decisions.prescribe("duplicate", point, length_s if kind == "duplicate" else None)
         if link.fifo:
             return []
-        late_frame = LateFrame(self._agenda, self._decisions, kind, frame, link, length_s)
+        late_frame = LateFrame(self._agenda, self._decisions, kind, frame, self._leaves_s(frame) + link.latency_s, length_s)
         self.late_frames.append(late_frame)
         return [late_frame]

@@ -15,7 +15,7 @@ from bloompy.runtime.recording.trace_events import Partition
 from bloompy.sim.clock import just_after
 from bloompy.sim.core.simulation import SimulationCore
 from bloompy.sim.node_host import SimHost
-from bloompy.sim.schedule import DecisionLog
+from bloompy.sim.schedule import SLOWDOWNS, DecisionLog
 from bloompy.testing.fault_search.nemesis.fault_plan import FaultPlan, PlannedFault
 from bloompy.testing.fault_search.nemesis.frame_delivery_faults import Cutoff, FrameFault, FrameFaults
 from bloompy.testing.fault_search.nemesis.outages import InjectedCrash, InjectedDiskError, InjectedFault, InjectedPartition, InjectedPause
@@ -48,7 +48,7 @@ class FaultHit:
 
 @frozen(kw_only=True)
 class FaultInjector:
-    """Turns the planned faults of one run into real crashes, pauses, disk errors, partitions, jumps of clocks and frame faults.
+    """Turns the planned faults of one run into real crashes, pauses, slowdowns, disk errors, partitions, jumps and frame faults.
 
     Attributes:
         sim: the simulation.
@@ -57,7 +57,7 @@ class FaultInjector:
         targets: chooses the nodes and links.
         frame_faults: applies the frame faults.
         random: the source of random numbers.
-        happened: a callback that gets the kind of each crash, pause, partition, disk error and jump when it happens.
+        happened: a callback that gets the kind of each crash, pause, slowdown, partition, disk error and jump when it happens.
     """
 
     sim: SimulationCore
@@ -129,7 +129,7 @@ class FaultInjector:
         return crash
 
     def _can_hit(self, host: SimHost, kind: str) -> bool:
-        """Return whether a crash, pause, disk error, partition, cutoff or jump of the clock can hit a node now."""
+        """Return whether a crash, pause, slowdown, disk error, partition, cutoff or jump of the clock can hit a node now."""
         sim = self.sim
         if kind in ("partition", "cutoff"):
             return host.up and len(sim.hosts) > 1
@@ -137,12 +137,14 @@ class FaultInjector:
         if kind == "jump":
             # A clock can also be set while its node is down or paused.
             return not is_spared and not sim.mishaps.clocks.is_about_to_jump(host.address)
+        if kind in SLOWDOWNS:
+            return not is_spared and host.up and sim.mishaps.slowdowns.can_hit(kind, host)
         # A node is "armed" if a crash has already been ordered for it, but has not happened yet.
         is_out = not host.up or sim.mishaps.is_armed(host.address) or host.paused_until(just_after(sim.now)) is not None
         return not is_spared and not is_out and (kind != "disk" or host.disk is not None)
 
     def _begin_node_fault(self, victim: SimHost, kind: str, number: int, length_s: float, point: InjectionPoint) -> InjectedFault:
-        """Begin a crash, a pause, a disk error or a jump of the clock."""
+        """Begin a crash, a pause, a slowdown, a disk error or a jump of the clock."""
         if kind == "crash":
             frame_count = len(self.targets.receivers(victim, point.tick)) if victim is point.actor else None
             # The node crashes later, at one of its crash points. So the crash itself calls `happened`.
@@ -154,6 +156,10 @@ class FaultInjector:
             time_s = just_after(self.sim.now)
             self.sim.mishaps.clocks.begin_jump(victim.address, time_s, self.random)
             return InjectedFault(time_s, 0.0)
+        if kind in SLOWDOWNS:
+            # Only `calm` ends a slowdown early, and a replay calls that at the same time.
+            self.sim.mishaps.slowdowns.begin(kind, victim, length_s, self.random)
+            return InjectedFault(just_after(self.sim.now), length_s)
         return InjectedDiskError(victim, self.decisions, self.random, length_s)
 
     def _draw_partition_start_s(self, point: InjectionPoint) -> float:

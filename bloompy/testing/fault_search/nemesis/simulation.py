@@ -59,7 +59,7 @@ class NemesisSimulation(Simulation):
         self._random = random = Random(f"{seed} nemesis")
         self._targets = TargetChooser(self.hosts, random)
         self._durations = FaultDurations(self.faults, random, self._start_s + plan.exposed_s, plan.outlast_s)
-        self._frame_faults = FrameFaults(self.agenda, self._decisions, self._durations, random, plan, self._has_room)
+        self._frame_faults = FrameFaults(self.agenda, self._decisions, self._durations, random, plan, self._has_room, self._leaves_s)
         self._clients = RestartedClients(self, self._decisions, plan, self._durations, self._frame_faults, self._run_statistics)
         injector = FaultInjector(
             sim=self,
@@ -112,6 +112,11 @@ class NemesisSimulation(Simulation):
         """Return whether a cutoff may add a "drop" or a "delay". Random faults hit up to three times the test's rate, and so may it."""
         rate: float = getattr(self.faults, kind)
         return self.counts[kind] + 1 <= 3 * rate * self._fault_plan.frames
+
+    def _leaves_s(self, frame: SimFrame) -> float:
+        """Return when a frame that is being sent leaves its node. It may have to wait for a slow fsync."""
+        sender = self.hosts.get(frame.source)
+        return self.now if sender is None or sender.slowdowns is None else sender.slowdowns.free_at_s()
 
     def _take_branch(self, branch: Branch) -> None:
         """Stop repeating the earlier run: draw other faults from now on, and other choices for the test."""

@@ -233,6 +233,18 @@ def test_no_state_is_skipped_where_each_message_has_a_tick():
     assert "because of" not in lineage_driven(lambda sim: test("all", sim), end_of_faults_s=0.5, max_runs=3, allow="local rows").left
 
 
+def test_no_state_is_skipped_where_a_node_is_slow():
+    """States do not record the stalls of a node, nor the frames that it has not read yet."""
+
+    def test(sim: Simulation) -> None:
+        three(sim, "hello")
+        sim["b"].starve(stall_s=0.1, for_s=0.3)
+        sim.run(until=1.0)
+        expect(sim, "a", "log", "hello")
+
+    assert "b is starved or has a slow disk" in lineage_driven(test, end_of_faults_s=0.5, max_runs=3, allow="local rows").left
+
+
 @pytest.mark.parametrize("counter", ["faults", "frames"])
 def test_runs_that_differ_only_in_a_counter_are_not_taken_for_equal(counter: str) -> None:
     values = set()
