@@ -76,6 +76,8 @@ class Fcfs(Queues, Windows, Scheduling):
 
     # A page to offer. Each slot may get `ahead` extra tasks, which wait at the tracker. The trackers in `shunned` must not get the tasks.
     on_offer = scratch("kind, host, rank, tasks -> jobid, held, ahead, shunned")
+    # A task that has failed fewer than `offer_to` times.
+    __choosy = scratch("jobid, taskid -> kind")
     # A failed task that can be retried on a different tracker.
     elsewhere = scratch("jobid, taskid")
     # For a task in `elsewhere`, the trackers on which it has failed.
@@ -141,10 +143,10 @@ class Fcfs(Queues, Windows, Scheduling):
         # A failed task avoids the trackers on which it has failed. But it may run anywhere once it has failed on all trackers that have
         # slots for it, or `offer_to` times. Otherwise no tracker might be left for it.
         # Each failed task avoids different trackers, so it is offered alone.
-        self.elsewhere <= (row(f) for f in self.failures
-                           if f.attempts + len(self._unserved_attempt(jobid=f.jobid, taskid=f.taskid)) < self.offer_to
-                           for t in self.task(f)
-                           if any(c.slots and (f.jobid, f.taskid, c.tracker) not in self.failed_on for c in self.capacity(kind=t.kind)))
+        self.__choosy <= (row(t) for f in self.failures for t in self.task(f)
+                          if f.attempts + len(self._unserved_attempt(jobid=f.jobid, taskid=f.taskid)) < self.offer_to)
+        self.elsewhere <= (row(t) for t in self.__choosy
+                           if any(c.slots and (t.jobid, t.taskid, c.tracker) not in self.failed_on for c in self.capacity(kind=t.kind)))
         self.shunned <= (row(x, trackers=agg.collect(x.tracker)) for x in self.failed_on if x in self.elsewhere)
         self.on_offer <= (row(f, tasks=(taskid,), ahead=0, shunned=self.shunned[f.jobid, taskid].trackers)
                           for f in self.front(failed=True) for taskid in f.tasks)

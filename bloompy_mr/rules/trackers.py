@@ -47,18 +47,20 @@ class Trackers(Relations):
     _replaced_incarnation = table("tracker: str, incarnation: str")
     # A live tracker that has stalled recently, and how long it may be silent.
     _lengthened_timeout = table("peer: str -> seconds: float")
-    # The last check that came after a whole period without heartbeats.
-    _quiet_check = table("-> time: float", default=0.0)
+    # The last time at which the JobTracker is known to have run.
+    _last_awake = table("-> time: float")
+    # The JobTracker itself has stalled for this long, up to the time `ended`. For a group, the time without a leader is a stall, too.
+    _own_stall = table("ended: float -> seconds: float")
     # The timer for finding lost trackers.
     check = periodic(check_s)
     # A tracker that has sent heartbeats in this tick, and the highest `seq` of these heartbeats.
     latest = scratch("tracker -> seq")
     # A tracker that the JobTracker declares lost in this tick.
     lost = scratch("tracker")
-    # At a check, the last time at which the JobTracker is known to have run.
-    __awake = scratch("-> time")
-    # At a check, for how long the JobTracker itself has just stalled.
-    __own_stall = scratch("-> seconds", default=0.0)
+    # The row of `_own_stall` for a stall that ends with this tick.
+    __new_stall = scratch("ended -> seconds")
+    # At a check, a tracker whose last heartbeat came more than `expiry_s` ago.
+    __overdue = scratch("tracker -> time")
     # The heartbeat that `latest` refers to has come from the tracker's known incarnation, after a stall of this length.
     __stalled = scratch("tracker -> seconds")
     # The timeout of a tracker after that heartbeat, if it changes.
@@ -87,8 +89,8 @@ class Trackers(Relations):
     @rule
     def expiry(self) -> None:
         # Remove the trackers that have been silent for too long. Such a tracker registers again with its next heartbeat.
-        self.lost <= (row(s) for c in self.check for s in self.last_seen
-                      if self.now - self.__own_stall.seconds - s.time > self.__timeout_s(s.tracker) and s not in self.latest)
+        self.__overdue <= (s for c in self.check for s in self.last_seen if self.now - s.time > self.expiry_s)
+        self.lost <= (row(s) for s in self.__overdue if s not in self.latest and self.__silence_s(s.time) > self.__timeout_s(s.tracker))
         self.tracker <- self.lost
         self.last_seen <- self.lost
 
@@ -97,28 +99,37 @@ class Trackers(Relations):
         peer = peer_name(tracker)
         return float(self._lengthened_timeout[peer].seconds if peer in self._lengthened_timeout else self.expiry_s)
 
+    def __previous_heartbeat(self, tracker: str) -> float:
+        """Return when a live or lost tracker was last heard before this tick. For an unknown tracker, return the present time."""
+        if tracker in self.last_seen:
+            return float(self.last_seen[tracker].time)
+        return float(self.silent[tracker].seen if tracker in self.silent else self.now)
+
+    def __silence_s(self, seen: float) -> float:
+        """Return the time since `seen`, without the JobTracker's own stalls."""
+        earlier_s = sum(min(s.seconds, s.ended - seen) for s in self._own_stall if s.ended > seen)
+        return float(self.now - seen - earlier_s - sum(s.seconds for s in self.__new_stall))
+
     @rule
-    def __excuse_own_stalls(self) -> None:
-        # Heartbeats show that the JobTracker has run. So most checks needn't record that, which would cost a group an entry in its log.
-        self.__awake <= (agg.max(max(s.time, min(self._quiet_check.time, self.now))) for c in self.check for s in self.last_seen)
-        self._quiet_check <+- ((self.now,) for a in self.__awake if self.now - a.time >= self.check_s)
-        # For a group, the time without a leader is a stall, too.
-        self.__own_stall <= ((seconds,) for a in self.__awake
+    def __notice_own_stalls(self) -> None:
+        # A check records the time only if no heartbeat has done so, because that costs a group an entry in its log.
+        self._last_awake <+- ((self.now,) for x in self.latest)
+        self._last_awake <+- ((self.now,) for c in self.check
+                              if self.last_seen and not any(0 <= self.now - a.time < self.check_s for a in self._last_awake))
+        self.__new_stall <= ((self.now, seconds) for c in self.check if self.last_seen for a in self._last_awake
                              for seconds in [self.now - judged_until(self.now, a.time, self.check_s)] if seconds > 0)
-        # The trackers may have to connect again, so the next check must not count the stall either.
-        self.last_seen <+- (row(s, time=s.time + o.seconds) for o in self.__own_stall for s in self.last_seen
-                            if s not in self.latest and s not in self.lost)
+        # The trackers may have to connect again, so later checks must not count the stall either.
+        self._own_stall <+- self.__new_stall
+        self._own_stall <- (s for c in self.check for s in self._own_stall if c.time - s.ended > self.expiry_s + LONGEST_EXPIRY_S)
         # After a long stall, the JobTracker knows as little about the attempts as after a restart.
-        self.recovering <+- ((self.now,) for o in self.__own_stall if o.seconds > self.expiry_s)
+        self.recovering <+- ((self.now,) for s in self.__new_stall if s.seconds > self.expiry_s)
 
     @rule
     def __lengthen_timeouts(self) -> None:
         for x in self.latest:
-            if x not in self.__restarted:
-                seen = self.last_seen[x].time if x in self.last_seen else self.silent[x].seen if x in self.silent else self.now
-                silence_s = self.now - self.__own_stall.seconds - seen
-                if is_stall(silence_s, self.expiry_s):
-                    self.__stalled <= row(x, seconds=silence_s)
+            seen = self.__previous_heartbeat(x.tracker)
+            if is_stall(self.now - seen, self.expiry_s) and x not in self.__restarted:
+                self.__stalled <= (row(x, seconds=seconds) for seconds in [self.__silence_s(seen)] if is_stall(seconds, self.expiry_s))
         self.__next_timeout <= (row(peer=peer_name(s.tracker), seconds=max(seconds, self.__timeout_s(s.tracker))) for s in self.__stalled
                                 for seconds in [lengthened_timeout_s(self.expiry_s, s.seconds, LONGEST_EXPIRY_S)])
         self.__next_timeout <= (row(t, seconds=0.0 if x in self.__restarted else FADING * t.seconds) for x in self.latest

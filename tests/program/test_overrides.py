@@ -101,8 +101,8 @@ def test_each_private_helper_and_rule_method_of_0_5_can_be_overridden():
         kept_apart |= taken_names(subclass, subclass.__mro__)
         overridden |= body.keys()
     assert len(overridden) > 150
-    # Overrides of newer names must say so: see `tests/compat/test_names_after_0_5.py`.
-    assert kept_apart == {"_offer"}
+    # Overrides of newer names must say so: see `tests/compat/test_names_after_0_5.py`. Mangled names are all newer.
+    assert {name for name in kept_apart if "__" not in name} == {"_offer"}
 
 
 class Office(Bloom):

@@ -206,7 +206,8 @@ class Stage:
 
     def tables(self) -> str:
         """Those that hold something of jobs."""
-        kept = {"last_job", "tracker", "last_seen", "silent", "receipt_horizon", "recovering", "_quiet_check"}
+        kept = {"last_job", "tracker", "last_seen", "silent", "receipt_horizon"}
+        kept |= {"recovering", "_last_awake", "_own_stall", "_silent_incarnation"}
         names = [one.name for one in type(self.jt).program_ir.collections if one.kind == "table" and one.name not in kept]
         return " ".join(name for name in names if len(getattr(self.jt, name))) or "nothing"
 
