@@ -44,7 +44,7 @@ class CutOffTrackers(Attempts, Trackers, Fcfs):
         self._failed_fetch <- (f for c in self.check for f in self._failed_fetch
                                if c.time - f.time > SUSPECTED_S or f.reader not in self.tracker or f.source not in self.tracker)
         # A tracker that has restarted gets a new chance at once.
-        for r in self._Trackers__restarted:
+        for r in self._Trackers__restarted:  # type: ignore[attr-defined]  # mypy does not know mangled names
             self._failed_fetch <- (f for f in self._failed_fetch if r.tracker in (f.reader, f.source))
 
     @rule
