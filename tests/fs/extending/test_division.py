@@ -221,6 +221,7 @@ def test_replicas_take_the_class_in_a_rolling_restart(sim: Simulation, monkeypat
         fs.create("/b/brief")
         fs.rm("/b/brief")
         sim.run(for_s=0.5)
+        fs.mkdir(f"/later{number}")  # The vote for this entry syncs the removal, which a kill could otherwise undo.
         assert not any(len(node.confirmed_division) for node in cluster.namenodes.values()), number
         cluster.kill_namenode(address)
         cluster.start_namenode(address, program=Mounts, mounts="/b=1")
