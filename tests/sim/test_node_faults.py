@@ -200,7 +200,7 @@ DOCUMENTED = {
 @pytest.mark.slow
 def test_a_program_may_have_a_collection_of_any_name_that_a_node_has() -> None:
     """Only documented names of a node hide it; the others yield to it."""
-    yielding = {"begin", "pauses", "sim", "send", "ask", "ask_sync", "call_sync", "why", "why_not"}
+    yielding = {"begin", "pauses", "sim", "send", "ask", "ask_sync", "call_sync", "why", "why_not", "starve", "slow_disk"}
     assert {name for name in dir(SimNode) if not name.startswith("_")} - yielding == DOCUMENTED
     plain = Simulation().add(Journal, "a", peer="b")
     host = vars(plain)["_host"]
