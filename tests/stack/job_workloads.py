@@ -252,7 +252,7 @@ def a_job_on_the_file_system(sim: Simulation) -> None:
 
 SEARCHES = [
     Search(a_job_on_local_files, FAULTS, 60),
-    Search(a_job_with_outages_in_its_commit, FAULTS, 30),
+    Search(a_job_with_outages_in_its_commit, FAULTS, 120),
     Search(a_job_on_the_file_system, FAULTS, 20),
     Search(a_job_whose_replies_are_lost, FAULTS, 10),
     Search(a_job_that_is_killed_during_a_crash, FAULTS, 10),
