@@ -15,6 +15,7 @@ from bloompy.errors import NodeStopped, NotDeterministic, StoreError, WireError
 from bloompy.runtime.interfaces import StoreFull
 from bloompy.sim import Faults
 from bloompy.sim.disk import DiskStore
+from bloompy_paxos.quorums import LOWEST
 from bloompy_paxos.replication import replica as replica_module
 from bloompy_paxos.replication.leading import ticks
 from bloompy_paxos.replication.leading.inputs import Arrival, input_from
@@ -291,9 +292,9 @@ def test_a_new_leader_sends_the_standing_rows_of_a_snapshot_that_it_gets(snapsho
     group.news.insert(("a",))
     sim.run(for_s=0.6)
     old_leader.crash()
-    current._host.machine.timetable.timers["replica_log.pulse"].due = 1e9  # Without pulses, this replica never runs for election.
-    log_machine = current._host.machine
-    log_machine.timetable.shorten_timers = lambda now: log_machine.timetable.next_timer() <= now
+    sim.run(for_s=0.1)
+    # While a pre-vote seems to be running, this replica begins no other one.
+    current._host.program.replica_log.candidacy.upsert((LOWEST, 0, 0.0, 1e9))
     sim.run(for_s=6)
     assert (group.leader, snapshots) == (lagging, [lagging.address])
     assert set(listener.heard) == {("a", 1)}
