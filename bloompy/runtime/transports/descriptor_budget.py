@@ -35,6 +35,12 @@ from bloompy.errors import TooFewOpenFiles
 MAX_UNAUTHENTICATED = 256
 """The maximum number of unauthenticated connections at one port, however high the limit of open files is."""
 
+LONGEST_ACCEPT_QUEUE = max(socket.SOMAXCONN, 4_096)
+"""The argument for `listen`, which the kernel lowers to its own limit.
+
+Some builds of Python define `SOMAXCONN` as 128. A slow server with a hundred peers overflows such a queue, and then looks unreachable.
+"""
+
 NODE_DESCRIPTORS = 8
 """About this many descriptors belong to a node without connections: for its port, its store and its recording."""
 LOOP_DESCRIPTORS = 3
@@ -170,4 +176,4 @@ def lengthen_queue(server: asyncio.Server) -> None:
     for listener in server.sockets:
         # asyncio's socket wrapper has no `listen`, so this goes through a duplicate of the descriptor.
         with socket.socket(fileno=socket.dup(listener.fileno())) as duplicate:
-            duplicate.listen(socket.SOMAXCONN)
+            duplicate.listen(LONGEST_ACCEPT_QUEUE)

@@ -35,6 +35,7 @@ class Greeting:
         program_hashes: at one of several NameNodes, hashes of the user's classes and params, and of how they divide the files.
         empty_start: a random name for a start with an empty store. Only the node's first connection to each address has it.
         global_params: for each param of the rules over several nodes, a checksum of its name and one of its value.
+        relays_requests: whether it may pass a client's request on to another server. Only such a peer gets invitations (`return_paths.py`).
     """
 
     version: str = version()
@@ -52,6 +53,7 @@ class Greeting:
     program_hashes: tuple[int, int] | None = None
     empty_start: str = ""
     global_params: tuple[tuple[int, int], ...] = ()
+    relays_requests: bool = True
 
 
 def version_fault(own: Greeting, peer: Greeting) -> str:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import AsyncExitStack
+from itertools import permutations
+from types import SimpleNamespace
 
 import msgspec
 import pytest
@@ -12,7 +14,10 @@ from bloompy import Bloom, Node, channel, interface, param, rule, table
 from bloompy.base.limits import Limits
 from bloompy.errors import AuthenticationError
 from bloompy.runtime.transports.client_transport import ClientTransport, _with_value_replaced
+from bloompy.runtime.transports.connections import return_paths
 from bloompy.runtime.transports.connections.authentication_handshake import FrameAuthenticator
+from bloompy.runtime.transports.connections.return_paths import MAX_HOPS, Invitation, ReturnPaths
+from bloompy.runtime.transports.greeting import Greeting
 
 pytestmark = pytest.mark.anyio
 
@@ -174,3 +179,48 @@ async def test_calls_that_share_a_timer_each_get_their_whole_time():
 
     async with Node(Messages()) as node:
         assert min(await asyncio.gather(*map(waited_s, range(6)))) >= 0.049
+
+
+class Wire:
+    """A way back that only queues its invitations, as the socket of a slow peer does."""
+
+    def __init__(self, queue, receiver):
+        self._queue = queue
+        self._receiver = receiver
+
+    def send_back(self, number, frame):
+        self._queue.append((self._receiver, Invitation.decode(frame)))
+
+
+@pytest.mark.parametrize("delay_s", [0.0, 0.3, 3.0])
+@pytest.mark.parametrize(("hubs", "leaves"), [(1, 20), (3, 20), (5, 0)])
+def test_an_invitation_for_a_client_that_has_gone_crosses_each_link_once(hubs, leaves, delay_s, monkeypatch):
+    now = 0.0
+    monkeypatch.setattr(return_paths, "time", SimpleNamespace(monotonic=lambda: now))
+    servers = [ReturnPaths(Limits(), drop=None) for _ in range(hubs + leaves)]
+    in_flight = []
+    links = [(one, other) for one, other in permutations(range(len(servers)), 2) if min(one, other) < hubs]
+    for one, other in links:
+        servers[one].servers[Wire(in_flight, servers[other])] = None
+
+    # The second invitation is no echo, so it must travel as far as the first.
+    for _ in range(2):
+        now += 1
+        servers[0].pass_on(Invitation("client:gone", "origin", MAX_HOPS))
+        delivered = 0
+        while in_flight:
+            now += delay_s
+            arriving = in_flight.copy()
+            in_flight.clear()
+            delivered += len(arriving)
+            for receiver, invitation in arriving:
+                receiver.pass_on(invitation)
+        assert delivered == len(links)
+
+
+@pytest.mark.parametrize("relays_requests", [True, False])
+async def test_only_a_peer_that_relays_requests_gets_invitations(relays_requests):
+    async with Node(Echo(), "127.0.0.1:0") as server, Node(Messages(), "127.0.0.1:0") as peer:
+        peer.transport.greeting = Greeting(relays_requests=relays_requests)
+        await echoed(peer, server)
+        assert len(server.transport.return_paths.servers) == relays_requests

@@ -82,8 +82,8 @@ class Hello(msgspec.Struct, frozen=True, array_like=True):
         is_two_way: whether the sender knows frames from the listener to the caller (`return_paths.py`). Earlier releases omit this field.
         return_key: the key of the caller's return address, if it has one.
         knows_link_reports: whether the sender knows the messages of `link_reports.py`. Releases before 0.3.0 omit this field.
-        custom_quorum, split_at, failed_commands, takes_busy, settings, witnessed, stores, program_hashes, empty_start, global_params:
-            further parts of the `Greeting`. Earlier releases omit these fields.
+        custom_quorum, split_at, failed_commands, takes_busy, settings, witnessed, stores, program_hashes, empty_start, global_params,
+            relays_requests: further parts of the `Greeting`. Earlier releases omit these fields.
     """
 
     protocol: Literal["bloompy"]
@@ -109,6 +109,7 @@ class Hello(msgspec.Struct, frozen=True, array_like=True):
     program_hashes: tuple[int, int] | None = None
     empty_start: _Word = ""
     global_params: tuple[tuple[int, int], ...] = ()
+    relays_requests: bool = True
 
     def greeting(self) -> Greeting:
         """Return the sender's greeting."""
@@ -128,6 +129,7 @@ class Hello(msgspec.Struct, frozen=True, array_like=True):
             self.program_hashes,
             self.empty_start,
             self.global_params,
+            self.relays_requests,
         )
 
 
@@ -379,6 +381,7 @@ def _hello(address: str, greeting: Greeting, knows_link_reports: bool, line: byt
         program_hashes=greeting.program_hashes,
         empty_start=greeting.empty_start,
         global_params=greeting.global_params,
+        relays_requests=greeting.relays_requests,
     )
     return ENCODER.encode(hello)
 

@@ -232,10 +232,16 @@ class InboundConnection(asyncio.Protocol):
         self._way_back = authenticator.for_way_back()
         if is_return_address(self.address):
             self._owner.return_paths.add_client(self.address, self)
-        elif self._handshake.is_two_way and self._user is None and self._owner.is_server(self.address, self._handshake.peer):
+        elif self._may_relay_requests():
             self._owner.return_paths.servers[self] = None
         if (outgoing := self._owner.outgoing.get(self.address)) is not None:
             outgoing.peer_is_back.set()
+
+    def _may_relay_requests(self) -> bool:
+        """Return whether the peer is a server that may pass on a client's request, and can carry an invitation back to that client."""
+        greeting = self._handshake.peer
+        is_server = self._user is None and self._owner.is_server(self.address, greeting)
+        return is_server and greeting.relays_requests and self._handshake.is_two_way
 
     def _check_user(self, user: Subject) -> None:
         """Raise CertificateError if users may not connect here, or if this user claims somebody else's address."""

@@ -27,7 +27,9 @@ NUMBER_BYTES = 8
 MAX_HOPS = 8
 """An invitation passes through at most this many servers."""
 _REPEAT_S = 0.2
-"""A server passes on the same invitation at most once in this time. That also ends its way around a circle of servers."""
+"""A server passes on the same invitation at most once in this time."""
+_REMEMBERED_S = 10.0
+"""A server recognizes the echoes of an invitation for this long."""
 
 
 class Invitation(NamedTuple):
@@ -60,6 +62,13 @@ class _Held(NamedTuple):
     timer: asyncio.TimerHandle
 
 
+class _Passed(NamedTuple):
+    """When a server last passed on an invitation, and how many hops that had left."""
+
+    time: float
+    hops: int
+
+
 class ReturnPaths:
     """The ways back of one transport, and the frames that wait for one.
 
@@ -80,7 +89,7 @@ class ReturnPaths:
         self._number = int.from_bytes(os.urandom(LINE_BYTES))
         self._held: dict[str, _Held] = {}
         self._held_bytes = 0
-        self._passed_at: dict[tuple[str, str], float] = {}  # when we passed on each recent invitation, oldest first
+        self._passed: dict[tuple[str, str], _Passed] = {}  # the recent invitations, by client and server, oldest first
 
     def next_number(self) -> int:
         """Return the number for a new frame."""
@@ -113,11 +122,15 @@ class ReturnPaths:
         """Hand an invitation to its client, or else to the servers from which that client's request may have come."""
         client, server, hops = invitation
         now = time.monotonic()
-        while self._passed_at and self._passed_at[oldest := next(iter(self._passed_at))] < now - _REPEAT_S:
-            del self._passed_at[oldest]
-        if (client, server) in self._passed_at:
-            return
-        self._passed_at[client, server] = now
+        while self._passed and self._passed[oldest := next(iter(self._passed))].time < now - _REMEMBERED_S:
+            del self._passed[oldest]
+        if (earlier := self._passed.get((client, server))) is not None:
+            # A copy with fewer hops has only taken a detour. If a slow server passed such echoes on, they would multiply with each hop.
+            is_echo = hops < earlier.hops and client not in self.clients
+            if is_echo or now - earlier.time < _REPEAT_S:
+                return
+            del self._passed[client, server]
+        self._passed[client, server] = _Passed(now, hops)
         frame = msgspec.msgpack.encode((client, server, min(hops, MAX_HOPS) - 1))
         if client in self.clients:
             self.clients[client].send_back(0, frame)

@@ -140,7 +140,8 @@ class TcpTransportBase:
 
     def invited(self, invitation: Invitation) -> None:
         """Take an invitation from a server to which this node has connected."""
-        self.return_paths.pass_on(invitation)
+        if self.greeting.relays_requests:  # A server of an earlier release sends invitations to all its peers.
+            self.return_paths.pass_on(invitation)
 
     def met_earlier_release(self, own_host: str) -> None:
         """Take note that a server cannot answer over our connection, which leaves this machine at `own_host`."""
