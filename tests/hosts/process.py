@@ -70,6 +70,10 @@ class Process:
 
         return wait_until(search, f"{self.description} prints {pattern!r}", timeout_s, interval_s=0.1)
 
+    def resume(self):
+        """Let the command run again after SIGSTOP. `nsenter` stops itself along with its child, and would never notice the child's end."""
+        self._nsenter.send_signal(signal.SIGCONT)
+
     def kill(self):
         """Send SIGKILL, and wait for the end. Unlike after a power cut, the host's kernel then closes the connections."""
 

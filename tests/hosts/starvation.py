@@ -32,3 +32,5 @@ def starved(processes, share, stall_s, seed=0):
         is_over.set()
         for thread in threads:
             thread.join()
+        for process in processes:
+            process.resume()
