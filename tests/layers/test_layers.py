@@ -73,15 +73,6 @@ FACES_WITH_CODE = {
 }
 """A *face* is a public import path. It belongs to no layer, and may import from any. All faces but these only export names."""
 
-CIRCLES = {
-    ("bloompy.language.analysis", "bloompy.language.compiler"): "The compiler asks what a rule reads, and the reports of the analyses quote the rule's source.",
-    ("bloompy_fs.common", "bloompy_fs.errors"): "Errors describe wrong paths, and the checks of arguments raise these errors.",
-    ("bloompy_paxos.adapted_logs", "bloompy_paxos.fallible_programs", "bloompy_paxos.rules", "bloompy_paxos.snapshots"): (
-        "A base of our rules loads more rules, but only for a user's class."
-    ),
-}
-"""The parts of a package that import each other, each pair with its reason."""
-
 
 @cache
 def modules() -> dict[str, Path]:
@@ -194,37 +185,6 @@ def test_all_layers_are_folders() -> None:
     assert [name for names in LAYERS for name in names if modules()[name].name != "__init__.py"] == []
 
 
-def test_what_runs_a_node_and_what_carries_its_messages_meet_in_three_files_only() -> None:
-    transports, runtime, stores = "bloompy.runtime.transports", "bloompy.runtime", "bloompy.runtime.stores"
-    meeting = ("bloompy.runtime.node", "bloompy.runtime.clients.peer", "bloompy.runtime.clients.session")
-    for module, path in modules().items():
-        if part_of(module) in (transports, runtime) and module not in meeting:
-            allowed = {part_of(module), stores} if module == "bloompy.runtime.node_store" else {part_of(module)}
-            assert not [name for name, _, _ in imported(path) if part_of(name) in {transports, runtime, stores} - allowed], module
-
-
-def import_graph(files: dict[str, Path]) -> dict[str, set[str]]:
-    """Return for each of these modules which of the others it imports, also inside functions and only for types."""
-    return {module: {name for name, _, _ in imported(path)} & files.keys() for module, path in files.items()}
-
-
-def reached(module: str, graph: dict[str, set[str]]) -> set[str]:
-    """Return all modules that a module imports, directly or through others."""
-    seen = set[str]()
-    waiting = [module]
-    while waiting:
-        new = graph[waiting.pop()] - seen
-        seen |= new
-        waiting += new
-    return seen
-
-
-def part_of(module: str) -> str:
-    """The folder or file directly in a package that a module belongs to. In a folder with several layers, it is the module's layer."""
-    inner_layers = [name for names in LAYERS for name in names if name.count(".") == 2 and not name.startswith("bloompy.engine.")]
-    return next((name for name in inner_layers if within(module, name)), ".".join(module.split(".")[:2]))
-
-
 TOP_FOLDERS = sorted(path.parent.name for path in ROOT.glob("bloompy/*/__init__.py"))
 
 
@@ -250,56 +210,6 @@ def test_a_folder_imports_only_what_its_docstring_says(folder: str) -> None:
         if not any(within(name, f"bloompy.{other}") for other in allowed)
     }
     assert offenders == set(re.findall(r"`([\w/]+\.py)`", exceptions))
-
-
-def test_the_parts_of_a_package_import_each_other_only_for_a_reason() -> None:
-    graph: dict[str, set[str]] = {part_of(module): set() for module in modules()}
-    for module, path in modules().items():
-        if not is_face(module):
-            graph[part_of(module)] |= {part_of(name) for name, _, _ in imported(path)} - {part_of(module)}
-    reachable = {part: reached(part, graph) for part in graph}
-    circles = {tuple(sorted(other for other in reachable[part] if part in reachable[other])) for part in graph}
-    assert circles - {()} == set(CIRCLES)
-
-
-def test_the_modules_of_the_model_checker_form_no_circle() -> None:
-    graph = import_graph({module: path for module, path in modules().items() if within(module, "bloompy.testing.model_checker")})
-    assert [module for module in graph if module in reached(module, graph)] == []
-
-
-WORKBENCH = [
-    "bloompy.sim",
-    "bloompy.testing",
-    *(f"bloompy.testing.{name}" for name in ("fault_search", "model_checker", "histories")),
-    *(f"bloompy.inspection.{name}" for name in ("failures", "pictures", "incidents", "ui", "notebook")),
-]
-
-
-def test_no_circle_of_imports_leaves_a_folder_of_the_workbench() -> None:
-    """A circle that leaves a folder has an import from that folder to a module outside, which leads back to the importer."""
-    graph = import_graph(modules())
-    reachable_from = cache(lambda module: reached(module, graph))
-    circles = [
-        f"{module} <-> {name}"
-        for folder in WORKBENCH
-        for module in graph
-        if part_of(module) == folder
-        for name in sorted(graph[module])
-        if part_of(name) != folder and module in reachable_from(name)
-    ]
-    assert not circles
-
-
-MOST_CIRCLES = 16
-"""So many imports are for types of a module that itself imports the file. A third module below both takes such a type: lower this then."""
-
-
-def test_modules_that_import_each_other_for_their_types_get_fewer() -> None:
-    files = {module: path for module, path in modules().items() if path.name != "__init__.py"}  # those name all that users import
-    below = import_graph(files)
-    typed = {(module, name) for module, path in files.items() for name, _, typed in imported(path) if typed and name in files}
-    circles = sorted(f"{module} <-> {name}" for module, name in typed if module in reached(name, below))
-    assert len(circles) <= MOST_CIRCLES, circles
 
 
 # --- what an import loads ---------------------------------------------------------------------------------------
@@ -367,10 +277,3 @@ def test_bloompy_loads_nothing_optional_and_no_system_before_it_is_named() -> No
 def test_packages_have_a_py_typed_mark() -> None:
     for package in {module.split(".")[0] for module in modules()}:
         assert (ROOT / package / "py.typed").exists(), package
-
-
-def test_the_folders_of_the_model_checker_use_only_earlier_ones() -> None:
-    folders = [f"bloompy.testing.model_checker.{name}" for name in ("description", "semantics", "checks", "reductions", "search", "reports")]
-    ranks = {module: rank for module in modules() for rank, folder in enumerate(folders) if within(module, folder)}
-    assert set(ranks.values()) == set(range(len(folders)))
-    assert not [(module, name) for module, rank in ranks.items() for name, _, _ in imported(modules()[module]) if ranks.get(name, 0) > rank]

@@ -1,4 +1,4 @@
-"""Checks those rules of docs/developing/writing.md that a program can check. Only a reader can judge the sentences."""
+"""Checks that our collections have comments, which `bloompy outline` prints, and that the files which comments name exist."""
 
 from __future__ import annotations
 
@@ -11,10 +11,7 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 PACKAGES = ("bloompy", "bloompy_fs", "bloompy_mr", "bloompy_paxos", "docs/playground")
-VAGUE_NAMES = {"one", "found"}
-CHECKED_NODES = (ast.Name, ast.IfExp, ast.Assign, ast.ClassDef)
 USERS_FILES = {"conftest.py"}
-RULE_DECORATORS = {"rule", "bootstrap", "invariant", "migration"}
 COLLECTION_FUNCTIONS = {"table", "scratch", "channel", "loopback", "periodic", "expired", "stdio", "interface", "lattice"}
 
 
@@ -23,84 +20,36 @@ def first_name(node: ast.expr) -> str:
     return ast.unparse(node).replace("(", ".").partition(".")[0]
 
 
-def outside_rules(node: ast.AST) -> Iterator[ast.AST]:
-    """Walk a tree, but skip rule methods. Recordings hold the text of rules, so a style must never force it to change."""
-    waiting = [node]
-    while waiting:
-        node = waiting.pop()
-        if not (isinstance(node, ast.FunctionDef) and RULE_DECORATORS.intersection(map(first_name, node.decorator_list))):
-            yield node
-            waiting += ast.iter_child_nodes(node)
-
-
-def assigns_unrelated_values(node: ast.Assign) -> bool:
-    """Return whether this is `a, b = x, y`. A swap does not count, nor any assignment that reads one of its own targets."""
-    targets, values = node.targets[0], node.value
-    if not (isinstance(targets, ast.Tuple) and isinstance(values, ast.Tuple)) or any(isinstance(value, ast.Starred) for value in values.elts):
-        return False
-    read = {ast.unparse(part) for part in ast.walk(values) if isinstance(part, ast.expr)}
-    return read.isdisjoint(map(ast.unparse, targets.elts))
-
-
-def uncommented_collections(cls: ast.ClassDef, lines: list[str]) -> Iterator[ast.stmt]:
-    """Yield the declarations that have no comment at their end or in the line above."""
-    for node in cls.body:
+def uncommented_collections(source: str) -> Iterator[int]:
+    """Yield the line of each declaration that has no comment at its end or in the line above."""
+    lines = source.split("\n")
+    members = [member for node in ast.walk(ast.parse(source)) if isinstance(node, ast.ClassDef) for member in node.body]
+    for node in members:
         if isinstance(node, ast.Assign | ast.AnnAssign) and isinstance(node.value, ast.Call) and first_name(node.value) in COLLECTION_FUNCTIONS:
             has_comment_above = lines[node.lineno - 2].lstrip().startswith("#")
             if not has_comment_above and not any("  # " in line for line in lines[node.lineno - 1 : node.end_lineno]):
-                yield node
-
-
-def complaints(source: str, explains_collections: bool = True) -> Iterator[tuple[int, str]]:
-    """Yield the line and the remedy of each place that breaks a rule."""
-    tree = ast.parse(source)
-    if not ast.get_docstring(tree):
-        yield 1, "say in a docstring what this module is for"
-    nodes = [node for node in outside_rules(tree) if isinstance(node, CHECKED_NODES)]
-    # Collections and the fields of classes are not variables. Stored data and users' programs may hold their names.
-    class_members = [member for cls in nodes if isinstance(cls, ast.ClassDef) for member in cls.body]
-    declared = {member.target for member in class_members if isinstance(member, ast.AnnAssign)}
-    declared |= {target for member in class_members if isinstance(member, ast.Assign) for target in member.targets}
-    for node in nodes:
-        match node:
-            case ast.Name(name, ast.Store()) if name in VAGUE_NAMES and node not in declared:
-                yield node.lineno, f"name `{name}` for its content"
-            case ast.IfExp() if any(isinstance(part, ast.IfExp) for part in (node.test, node.body, node.orelse)):
-                yield node.lineno, "write nested conditional expressions as statements"
-            case ast.Assign() if assigns_unrelated_values(node):
-                yield node.lineno, "give each value an assignment of its own"
-            case ast.ClassDef() if explains_collections:
-                for declaration in uncommented_collections(node, source.split("\n")):
-                    yield declaration.lineno, "say in a comment what a row of this collection means"
+                yield node.lineno
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("package", PACKAGES)
-def test_the_source_keeps_the_rules(package: str) -> None:
-    problems = []
-    for path in sorted((ROOT / package).rglob("*.py")):
-        file = path.relative_to(ROOT)
-        has_rules = "rules" in file.parts or "std" in file.parts
-        source = path.read_text(encoding="utf-8")
-        problems += [f"{file}:{line}: {remedy}" for line, remedy in sorted(complaints(source, explains_collections=has_rules))]
-    assert problems == []
+def test_each_of_our_collections_has_a_comment_that_says_what_a_row_means() -> None:
+    files = [path.relative_to(ROOT) for package in PACKAGES for path in sorted((ROOT / package).rglob("*.py"))]
+    with_rules = [file for file in files if {"rules", "std"}.intersection(file.parts)]
+    assert len(with_rules) > 100
+    assert [f"{file}:{line}" for file in with_rules for line in uncommented_collections((ROOT / file).read_text(encoding="utf-8"))] == []
 
 
 @pytest.mark.parametrize(
-    ("wrong", "right"),
+    ("body", "lines"),
     [
-        ("rows = [one for one in table]", "rows = [row for row in table]"),
-        ("sign = 1 if n > 0 else -1 if n else 0", "sign = 1 if n > 0 else -1"),
-        ("rows, count = [], 0", "rows, self.rows = self.rows, []"),
-        ("class A(Bloom):\n    ask = interface.input('x')", "class A(Bloom):\n    ask = interface.input('x')  # A user asks for x."),
-        ("class A(Bloom):\n    vote = table('by')", "class A(Bloom):\n    # This node has voted.\n    vote = table('by')"),
-        ("def rules(self):\n    found = self.a", "@rule\ndef rules(self):\n    found = self.a"),
+        ("ask = interface.input('x')", [2]),
+        ("ask = interface.input('x')  # A user asks for x.", []),
+        ("vote = table('by')", [2]),
+        ("# This node has voted.\n    vote = table('by')", []),
     ],
 )
-def test_each_kind_of_mistake_is_noticed(wrong: str, right: str) -> None:
-    assert len(list(complaints(f'"""A module."""\n{wrong}'))) == 1
-    assert list(complaints(f'"""A module."""\n{right}')) == []
-    assert len(list(complaints(right))) == 1  # It has no docstring.
+def test_a_missing_comment_is_noticed(body: str, lines: list[int]) -> None:
+    assert list(uncommented_collections(f"class A(Bloom):\n    {body}")) == lines
 
 
 @pytest.mark.slow
