@@ -20,6 +20,7 @@ from attrs import field, frozen
 
 from bloompy.engine.planning.rule_lowering import DeclaredRelation, LoweredProgram, LoweredRule
 from bloompy.engine.rows.relation import RelationKind
+from bloompy.language.ir.aggregate_kinds import PICKING
 from bloompy.language.ir.ast_templates import hole, parsed
 from bloompy.language.ir.nodes import (
     Aggregate,
@@ -39,7 +40,7 @@ from bloompy.language.ir.nodes import (
     TickValue,
     Variable,
 )
-from bloompy.language.ir.value_types import ANY, OF_AGGREGATES, OF_TICK, PICKING, Types, declared_types, join
+from bloompy.language.ir.value_types import ANY, OF_AGGREGATES, OF_TICK, Types, declared_types, join
 from bloompy.language.ir.walk import target_names
 from bloompy.lattices import is_lattice
 

@@ -11,6 +11,7 @@ from typing import TypeAlias
 
 from bloompy.engine.provenance.answers import Fact
 from bloompy.engine.rows.tick_types import PlainRow
+from bloompy.language.ir.aggregate_kinds import CHOOSING
 from bloompy.language.ir.nodes import Aggregate, Const, Expression, Field, Global, Program, Python, TickValue
 
 Column: TypeAlias = tuple[str, str]
@@ -85,7 +86,7 @@ def _writes(program: Program) -> Iterator[tuple[Column, Expression]]:
 def _choices(value: Expression) -> tuple[Expression, ...]:
     """Return the expressions from which a minimum, a maximum or a conditional picks its result. Any other expression has none."""
     match value:
-        case Aggregate("min" | "max" | "argmin" | "argmax", arguments):
+        case Aggregate(function, arguments) if function in CHOOSING:
             return arguments[:1]
         case Python(template, (Global("min" | "max"), *operands)) if _PLAIN_CALL.fullmatch(template):
             return tuple(operands)

@@ -17,7 +17,7 @@ from bloompy.language.analysis.collection_behavior import CONSTANT, TRANSIENT_TR
 from bloompy.language.analysis.dependencies import Reference, references
 from bloompy.language.analysis.generated_collections import MIRROR
 from bloompy.language.analysis.interfaces import abstract_modules, fed_inputs
-from bloompy.language.analysis.lost_duplicates import OF_SETS, LostDuplicates, find_lost_duplicates
+from bloompy.language.analysis.lost_duplicates import LostDuplicates, find_lost_duplicates
 from bloompy.language.analysis.missing_timers import REMEDY, describe_unwoken, unwoken_timeouts
 from bloompy.language.analysis.nonmonotone_reasons import clocks
 from bloompy.language.analysis.null_joins import find_null_joins
@@ -27,6 +27,7 @@ from bloompy.language.analysis.stratification import closure_of
 from bloompy.language.analysis.transient_collections import derives_persistent_rows, persistent_collections, transient
 from bloompy.language.analysis.unbounded_recursion import endless
 from bloompy.language.compiler.symbol_table import shown
+from bloompy.language.ir.aggregate_kinds import OF_SETS
 from bloompy.language.ir.nodes import Aggregate, Collection, Condition, Const, Program, Rule, Scan
 from bloompy.language.ir.walk import walk
 

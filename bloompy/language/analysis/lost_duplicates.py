@@ -13,9 +13,6 @@ from bloompy.base.strongly_connected_components import strongly_connected
 from bloompy.language.analysis.dependencies import aggregates, ranks_rows, references
 from bloompy.language.ir.nodes import Collection, Field, Program, RowVariable, Rule, Scan
 
-OF_SETS = frozenset({"min", "max", "any", "all", "choose", "argmin", "argmax", "count_distinct", "collect_set", "approx_distinct", "rank"})
-"""The aggregates whose result does not depend on how often a value occurs."""
-
 
 @frozen
 class LostDuplicates:

@@ -25,6 +25,7 @@ from bloompy.base.user_code.variables import looks_up_computed_names
 from bloompy.base.user_code.walk import QUICK_ITEMS, Walk
 from bloompy.language.declarations import ModuleDeclaration, Param
 from bloompy.language.ir import nodes
+from bloompy.language.ir.aggregate_kinds import PICKING
 from bloompy.language.ir.walk import free_names
 from bloompy.lattices import lset
 
@@ -332,7 +333,7 @@ class PrivacyAnalysis:
                 return result
             case "collect" | "top" | "sample":
                 result.part(EACH).join(arguments[0])
-            case "min" | "max" | "choose" | "argmin" | "argmax" | "percentile":
+            case function if function in PICKING:
                 result.join(arguments[0])
             case "rank":
                 pass

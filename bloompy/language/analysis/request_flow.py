@@ -13,6 +13,7 @@ from operator import or_
 
 from bloompy.language.analysis.dependencies import expressions, references
 from bloompy.language.ir import nodes
+from bloompy.language.ir.aggregate_kinds import CHOOSING_ONE_OR_MORE
 from bloompy.language.ir.equality_condition_classes import column_of
 from bloompy.language.ir.nodes import Clause, Expression, Program, Rule, Scan
 from bloompy.language.ir.walk import expressions_of_clauses, free_names, has_aggregate, parts, target_names, walk
@@ -53,7 +54,6 @@ class Need(Flag):
     REQUEST = FRESH | KEPT
 
 
-_PICKING = ("min", "max", "choose", "argmin", "argmax", "top", "sample")
 _SYMMETRIC = ("_0 + _1", "_0 * _1", "_0 and _1", "_0 or _1", "_0 | _1", "_0 & _1")
 _LEFT_IS_GREATER = ("_0 >= _1", "_0 > _1")
 _RIGHT_IS_GREATER = ("_0 <= _1", "_0 < _1", "_0 in _1")
@@ -229,7 +229,7 @@ class RequestFlow:
         origin = arguments & (Origin.FOREIGN | Origin.SINGLE)
         if aggregate.function == "rank":
             return origin | Origin.OWN
-        if aggregate.function in _PICKING:
+        if aggregate.function in CHOOSING_ONE_OR_MORE:
             # A choice among the requests of one tick usually has a single candidate.
             has_waited = any(way & Need.KEPT for scan in _scans(rule.query.body) for way in self.ways(scan.collection))
             return origin | Origin.PICKED if has_waited else arguments
@@ -274,7 +274,7 @@ class RequestFlow:
         for node in expressions(rule.query):
             if isinstance(node, nodes.Lookup):
                 ways = _joined(ways, self.ways(node.collection))
-        if any(isinstance(node, nodes.Aggregate) and node.function not in _PICKING for node in expressions(rule.query)):
+        if any(isinstance(node, nodes.Aggregate) and node.function not in CHOOSING_ONE_OR_MORE for node in expressions(rule.query)):
             return {way & ~Need.FILTER for way in ways}  # The count of the yes votes is also about those who voted no.
         return ways
 

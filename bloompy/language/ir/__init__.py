@@ -10,5 +10,6 @@ Where to begin:
 - `nodes` re-exports the classes of `program` and `rules`.
 - `walk` visits expressions, and `rewrite` makes changed copies of nodes.
 - `inlined_subqueries` has the form that a subquery takes inside a recursion.
+- `aggregate_kinds` groups the aggregates by their properties.
 - `printer` turns a rule back into source text.
 """

@@ -23,9 +23,6 @@ OF_TICK: Mapping[str, type] = {"me": str, "now": float, "step": int, "rand": flo
 A caller may pass an int as `now`. It is still safe to infer float, because an int below 2**1024 works wherever a float does.
 """
 
-PICKING = frozenset({"min", "max", "choose", "argmin", "argmax", "percentile"})
-"""The aggregates that return one of their input values, and so keep its type."""
-
 OF_AGGREGATES: Mapping[str, type] = {
     **dict.fromkeys(("count", "count_distinct", "approx_distinct", "rank"), int),
     **dict.fromkeys(("any", "all"), bool),

@@ -8,6 +8,7 @@ from __future__ import annotations
 from functools import cache
 from typing import Any, TypeAlias
 
+from bloompy.language.ir.aggregate_kinds import CHOOSING
 from bloompy.language.ir.lookup_key_expressions import parts_of
 from bloompy.language.ir.nodes import Aggregate, Const, Expression, Get, Global, Lookup, Program, Python, RowVariable
 from bloompy.schema import Column, Schema, schema_of
@@ -27,7 +28,7 @@ def _shape_of(expression: Expression, program: Program) -> Shape:
     match expression:
         case RowVariable(_, collection) | Lookup(collection) | Get(collection):
             return "row", program.schemas[collection].names
-        case Aggregate("min" | "max" | "argmin" | "argmax", (item, *_)):
+        case Aggregate(function, (item, *_)) if function in CHOOSING:
             return _shape_of(item, program)
         case Aggregate("collect" | "collect_set", (item,)):
             shape = _shape_of(item, program)

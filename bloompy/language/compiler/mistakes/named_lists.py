@@ -10,12 +10,12 @@ import ast
 from collections.abc import Sequence
 
 from bloompy.language.analysis.dependencies import aggregates, expressions
-from bloompy.language.analysis.lost_duplicates import OF_SETS
 from bloompy.language.compiler.mistakes.determined_rows import Determined
 from bloompy.language.compiler.mistakes.suspicious_code import warn_at
 from bloompy.language.compiler.symbol_table import MethodNames, shown
 from bloompy.language.compiler.value_or_rows_disambiguation import has_distinct_constants
 from bloompy.language.ir import nodes
+from bloompy.language.ir.aggregate_kinds import OF_SETS
 from bloompy.language.ir.lookup_key_expressions import parts_of
 
 

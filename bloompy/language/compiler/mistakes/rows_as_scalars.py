@@ -22,7 +22,7 @@ from bloompy.language.compiler.mistakes.wrong_types import elements_of, fits, mi
 from bloompy.language.compiler.query_compiler_base import QueryBindings
 from bloompy.language.compiler.symbol_table import MISSING, shown
 from bloompy.language.ir import nodes
-from bloompy.language.ir.value_types import PICKING
+from bloompy.language.ir.aggregate_kinds import PICKING
 from bloompy.schema import Column
 
 Row: TypeAlias = nodes.RowVariable | nodes.Lookup | nodes.Get

@@ -10,6 +10,7 @@ import typing
 from collections.abc import Mapping
 from typing import Any
 
+from bloompy.language.ir.aggregate_kinds import PICKING
 from bloompy.language.ir.nodes import (
     Aggregate,
     Collection,
@@ -25,7 +26,7 @@ from bloompy.language.ir.nodes import (
     TickValue,
     Variable,
 )
-from bloompy.language.ir.value_types import OF_AGGREGATES, OF_TICK, PICKING, Types, declared_types
+from bloompy.language.ir.value_types import OF_AGGREGATES, OF_TICK, Types, declared_types
 from bloompy.lattices import lbool
 from bloompy.schema import Column
 from bloompy.schema.type_checks import check_of

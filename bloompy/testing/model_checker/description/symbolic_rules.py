@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from bloompy.engine.machine import Machine
 from bloompy.language.ir import nodes
+from bloompy.language.ir.aggregate_kinds import CHOOSING
 from bloompy.language.ir.ast_templates import own_variables, parsed
 from bloompy.testing.model_checker.description.symbolic_python import Comparison, Known, Names, SymbolicPython, symbolic
 from bloompy.testing.model_checker.description.time_terms import (
@@ -30,8 +31,6 @@ from bloompy.testing.model_checker.description.time_terms import (
 
 LASTING_KINDS = ("table", "channel", "loopback")
 """The kinds of collections whose rows outlast the tick that derives them."""
-
-_CHOOSING_AGGREGATES = ("min", "max", "argmin", "argmax", "choose")
 
 
 class RuleSummary(NamedTuple):
@@ -126,7 +125,7 @@ class _Evaluation:
                 return UNKNOWN
             case nodes.Aggregate(function, arguments):
                 values = [self.value(argument, names) for argument in arguments]
-                if function in _CHOOSING_AGGREGATES:
+                if function in CHOOSING:
                     return values[0]
                 return blend(values, PACKED if values else OTHER)
         return symbolic(self._operand(node, names))
