@@ -194,3 +194,19 @@ def test_the_page_and_an_incident_follow_the_leader_of_each_partition(tmp_path):
     headline = IncidentPresenter(provers).story().headline.text
     assert "leader" in headline
     assert len({member in second_partition for member in members if member in headline}) == 1, headline
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("victim_leads", [True, False])
+def test_a_page_that_opens_after_a_restart_lists_the_death(tmp_path, victim_leads):
+    with LocalGroup("tests.groups.steady_shop:Shops", tmp_path / "group") as local:
+        partition = list(local.servers)[3:]
+        with closing(cluster_site([local.group.address])) as site:
+            leader = wait_for(lambda: site.cluster.ask(partition[0], "who", {})["leader"])
+            wait_for(lambda: all(site.cluster.ask(member, "who", {})["leader"] == leader for member in partition))
+        victim = leader if victim_leads else next(member for member in partition if member != leader)
+        local.servers[victim].kill()
+        local.launch(victim).wait_until_listening()
+        with closing(cluster_site([local.group.address])) as site:
+            [story] = wait_for(lambda: [story for story in site.cluster.stories() if "went down" in story["title"]])
+            assert story["nodes"][0] == victim

@@ -19,7 +19,7 @@ from bloompy.engine.machine import Machine
 from bloompy.engine.rows.tick_types import TickBatch
 from bloompy.errors import BloomError
 from bloompy.runtime.counters import Counters
-from bloompy.runtime.explainer.page_data import KnownNode, check_names, listed_nodes, removed_node_ids
+from bloompy.runtime.explainer.page_data import KnownNode, check_names, kind_of, listed_nodes, removed_node_ids
 from bloompy.runtime.interfaces import Clock, Timer
 from bloompy.runtime.observing.event_detection import EventDetector
 from bloompy.runtime.observing.event_log import EventLog, Note
@@ -168,10 +168,10 @@ class SelfMonitor:
     def hung_up(self, address: str) -> None:
         """Record that a peer has closed its connection.
 
-        Clients disconnect all the time, so the event log gets a note only for nodes that the program knows.
+        Clients disconnect all the time, so the event log gets a note only for the other replicas and for nodes that the program knows.
         """
         with suppress(BloomError):  # reading rows fails if the store has failed
-            if self._machine.step and (peer := self._known_nodes().get(address)) is not None:
+            if (peer := self._server_at(address)) is not None:
                 now = self._machine.clock()
                 was_leader = self.event_detector.leader == address
                 self.event_log.add("hung up", now, now, address=address, identity=peer.identity, of=peer.kind, led=was_leader)
@@ -184,6 +184,15 @@ class SelfMonitor:
         with suppress(BloomError):  # reading rows fails if the store has failed
             return bool(self._machine.step) and address in self._known_nodes()
         return False
+
+    def _server_at(self, address: str) -> KnownNode | None:
+        """Return the server at this address, if the program lists it or if it is a replica of this node's partition."""
+        if self._machine.step and (peer := self._known_nodes().get(address)) is not None:
+            return peer
+        # The program of a group doesn't list its replicas, and may never have ticked on a follower.
+        if address in self.server_info.replicas():
+            return KnownNode(address, kind_of(self._declaring)["kind"], "", None)
+        return None
 
     def _find_known(self) -> dict[str, KnownNode]:
         """Return the nodes in the program's `__known__` collections, by address."""

@@ -520,6 +520,11 @@ def test_the_page_says_what_is_wrong_and_goes_to_what_happened(page: Page) -> No
         gap = re.compile(r"^boss was not recorded from \d\d:\d\d:41 to \d\d:\d\d:43: too busy\.$")
         expect(page.locator(".remark")).to_have_text(["a-till-disk1 does not record: an older bloompy.", f"a-till-disk2 does not record: {EVIL}.", gap])
         with staged.lock:
+            stage.servers["a:1"] |= {"each": stage.servers["a:2"]["each"], "recording": stage.servers["a:2"]["recording"]}
+            stage.run(1)
+        both = f"a-till-disk1 and a-till-disk2 do not record. The reason is the same for each: {EVIL}."
+        expect(page.locator(".remark")).to_have_text([both, gap])
+        with staged.lock:
             boss["each"] = [*usual[:4], [1.5], {"s": 1.5, "text": f"stat {EVIL}"}]
             stage.run(0.5)
             boss["each"] = usual

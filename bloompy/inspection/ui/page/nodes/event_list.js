@@ -137,7 +137,9 @@ function unrecordedSection() {
   const reasons = [...new Set(servers.map(whyNotRecording))].filter(Boolean);
   const reasonRemarks = reasons.map((why) => {
     const affected = servers.filter((server) => whyNotRecording(server) === why);
-    return remark(strong(listServers(affected)), ` ${affected.length > 1 ? "do" : "does"} not record: ${why}.`);
+    // A reason speaks of one server, as in "it waits for a leader".
+    const text = affected.length > 1 ? ` do not record. The reason is the same for each: ${why}.` : ` does not record: ${why}.`;
+    return remark(strong(listServers(affected)), text);
   });
   const gaps = servers.flatMap((server) => recordingGapsOf(server).map((gap) => ({ server, gap })));
   gaps.sort((a, b) => b.gap.since - a.gap.since);
