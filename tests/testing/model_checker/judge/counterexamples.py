@@ -12,6 +12,7 @@ from bloompy.sim import EvaluatorPool
 from bloompy.testing.model_checker import Counterexample, Model
 from tests.testing.model_checker.judge.following import Follower
 from tests.testing.model_checker.judge.moves import Tables
+from tests.testing.model_checker.judge.random_programs import without_time
 from tests.testing.model_checker.judge.scenarios import Scenario
 from tests.testing.model_checker.judge.soundness import Disagreement, search_once
 from tests.testing.model_checker.judge.steered_runs import HeldMessage, SteeredSimulation
@@ -27,6 +28,9 @@ def judge_counterexample(scenario: Scenario, counts: Counter[str]) -> None:
         check_replay(scenario, scenario.model(), counterexample)
         if _has_free_timeout(scenario, counterexample):
             counts["counterexamples with a timeout"] += 1
+        elif scenario.timing_out and "dated" in scenario.programs.collections:
+            # The model's clock is not that of any simulation, and it lets such a message arrive before or after its time at will.
+            counts["counterexamples with a time in a message"] += 1
         else:
             counts[f"simulations that end with {repeat(scenario, counterexample)}"] += 1
     elif scenario.seed % (12 if scenario.timing_out else 3) == 0:  # The second searches take long.
@@ -223,7 +227,7 @@ class _Repetition:
             raise _Mismatch(f"after step {number}, these messages are in flight: {in_flight}")
 
     def _without_times(self, is_up: bool, tables: Tables) -> tuple[bool, Tables]:
-        """Leave out the second column if it may hold a time. Under `Model.timeouts`, the clock of a model is not that of any simulation."""
+        """Leave out the columns that hold a time. Under `Model.timeouts`, the clock of a model is not that of any simulation."""
         if not (self.scenario.timing_out and self.scenario.programs.reads_clock):
             return is_up, tables
-        return is_up, {name: frozenset(row[:1] for row in rows) for name, rows in tables.items()}
+        return is_up, {name: frozenset(without_time(name, row) for row in rows) for name, rows in tables.items()}

@@ -65,6 +65,15 @@ COLLECTIONS = {
 
 SOFT_TABLES = frozenset(name for name, declaration in COLLECTIONS.items() if "ttl_s" in declaration)
 
+TIME_COLUMNS = {"stamp": 0, "due": 1, "backup": 1, "latest": 1, "marks": 1}
+"""The position of the column `at` in each table that has one. Programs store times nowhere else."""
+
+
+def without_time(table: str, row: tuple) -> tuple:
+    """Return all columns of a row that hold no time."""
+    return tuple(value for position, value in enumerate(row) if position != TIME_COLUMNS.get(table))
+
+
 ALWAYS_DECLARED = ("put", "told", "seen", "last")
 
 # A theme is a list of statements that belong together. Values stay between 0 and 3, so most models are finite.
