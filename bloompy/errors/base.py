@@ -12,13 +12,13 @@ _PYTHON_DROPS_NOTES = sys.version_info < (3, 11, 6) or sys.version_info[:3] == (
 
 
 class BloomError(Exception):
-    """The base class of all errors of bloompy.
+    """The base class for all of bloompy's errors.
 
-    Catch it to handle any of them. Each cause has its own class and code.
+    Catch this class to handle any of them. Each kind of error has its own subclass and error code.
 
     Args:
-        message: says what is wrong, and names the collection, value or other thing concerned.
-        hint: the remedy, shown as a note below the message.
+        message: a description of the problem, which names the collection or value involved.
+        hint: a suggestion for fixing the problem, which is shown as a note below the message.
     """
 
     code: ClassVar[str] = "BLM000"

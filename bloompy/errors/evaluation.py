@@ -8,15 +8,15 @@ from bloompy.errors.base import BloomError
 
 
 class KeyConflict(BloomError):
-    """Two different rows have the same key, in one collection and one tick.
+    """A tick tried to put two different rows with the same key into one collection.
 
-    Add a column to the key, choose one row with an aggregate, or replace the old row with `<+-` or `upsert`.
+    To fix this, add a column to the key, use an aggregate to choose one of the rows, or replace the old row with `<+-` or `upsert`.
 
     Attributes:
         collection: the name of the collection.
-        rows: the two rows.
-        rules: the origin of each row, in the order of `rows`. An origin is a rule's label and source location, or a word such as
-            "inserted".
+        rows: the two conflicting rows.
+        rules: where each row came from, in the same order as `rows`. This is either the label and source location of a rule, or a
+            description such as "inserted".
 
     Example:
         class Shop(Bloom):

@@ -90,10 +90,10 @@ class IncompatibleVersion(BloomError):
 
 
 class CallTimeout(BloomError, TimeoutError):
-    """A `call` got no reply in time.
+    """A `call` didn't receive a reply before its timeout.
 
-    Check that the address is right and that the other node runs. That node or group may have done the work, or may still do it.
-    So call again only if its rules ignore a repeated request, and give the same row.
+    Check that the address is correct and that the other node is running. The receiver may already have processed the request, or may still
+    do so later, so it is only safe to retry if its rules ignore duplicate requests and you send exactly the same row again.
 
     Example:
         from bloompy.sim import Simulation

@@ -26,7 +26,18 @@ from bloompy.values.type_aliases import spelled_out
 
 
 class lmax(Lattice):
-    """A lattice that keeps the greatest value, starting at minus infinity. The values are numbers, or other values that can be ordered."""
+    """A lattice that keeps the largest value merged into it so far.
+
+        class Auction(Bloom):
+            bid = interface.input("amount: int")
+            highest = lattice.lmax()
+
+            @rule
+            def track(self):
+                self.highest <= (b.amount for b in self.bid)
+
+    It starts at negative infinity, and accepts numbers or any other totally ordered values.
+    """
 
     bottom = LEAST
     order = 1
@@ -117,7 +128,18 @@ class lbool(Lattice):
 
 
 class lset(Lattice):
-    """A frozenset that grows by union. If you insert something other than a set, it becomes an element."""
+    """A lattice that holds a grow-only set, and merges values by taking their union.
+
+        class Ballot(Bloom):
+            vote = interface.input("voter: str")
+            voters = lattice.lset()
+
+            @rule
+            def tally(self):
+                self.voters <= (v.voter for v in self.vote)
+
+    Its value is a frozenset. If you merge in a value that isn't a set, it is added as a single element.
+    """
 
     bottom = frozenset[Any]()
     order = 1
@@ -284,13 +306,24 @@ Map.unchecked = _Unchecked
 
 
 class lmap(Lattice):
-    """A `Map` that only grows: keys are never removed, and values with the same key merge. You can also insert a plain dict.
+    """A lattice that holds a grow-only map, and merges the values that have the same key.
+
+        class VectorClock(Bloom):
+            event = interface.input("node: str, count: int")
+            latest = lattice.lmap(lattice.lmax)
+
+            @rule
+            def advance(self):
+                self.latest <= ({e.node: e.count} for e in self.event)
+
+    Its value is a `Map`, but you can also merge in a plain dict. Keys are never removed.
 
     Args:
-        of: the lattice of the values. For the type of a column, write `lmap[lmin]`. Without `of`, values merge by their type: booleans as
-            lbool, sets as lset, maps as lmap, bags as lbag, everything else as lmax.
-        durable: whether the value survives a crash of the node, as for every lattice.
-        was: the earlier name of the collection, as for every lattice.
+        of: the lattice that is used to merge the values. In the type of a column, put it in brackets, as in `lmap[lmin]`. By default, it
+            depends on the type of each value: `lbool` for booleans, `lset` for sets, `lmap` for maps, `lbag` for bags, and `lmax` for
+            everything else.
+        durable: whether the value survives a crash of the node.
+        was: the collection's previous name, if you have renamed it.
     """
 
     bottom = Map.made({}, ByType)

@@ -168,13 +168,15 @@ class NodeLifecycle:
                 self._thread = None
 
     def run(self, started: Callable[[Self], object] = lambda node: None) -> None:
-        """Run until Ctrl-C, SIGTERM or `stop`. Call it from the main thread of a server.
+        """Run the node until the process receives Ctrl-C or SIGTERM, or until `stop` is called.
+
+        This method blocks, and is meant to be called from the main thread of a server.
 
         Args:
-            started: called with the node when it listens.
+            started: a function to call with the node once it is listening.
 
         Raises:
-            UsageError: in another thread, or if an event loop is already running, as in a notebook.
+            UsageError: you called this method outside the main thread, or while an event loop is already running, as it is in a notebook.
         """
         self._check_unused()
         self._begin_explainer(serves=True)
@@ -186,22 +188,24 @@ class NodeLifecycle:
     # -- start and stop
 
     def start(self) -> Self:
-        """Start the node in a thread of its own, and return it. It runs until `stop`, also between the cells of a notebook.
+        """Start the node in a background thread, and return the node.
 
             node = Node(program, listen="127.0.0.1:0").start()
             node.stop()
 
-        If you write `await node.start()`, the callbacks of `on_insert` run in your event loop, and otherwise in the node's thread.
-        A node that is running stays as it is. A node that you have stopped continues with its rows, at the same address.
+        The node keeps running until you call `stop`, even between the cells of a notebook. Starting a node that is already running has no
+        effect, and starting one that you have stopped resumes it with the same rows and address.
 
-        `start` and `stop` block your event loop until the node has opened or closed its store and connections. They cannot know whether
-        you will await them.
-        To keep the loop free, write `await asyncio.to_thread(node.start)`. Callbacks then run in the node's thread.
+        Callbacks that you register with `on_insert` normally run in the node's thread. If you write `await node.start()`, they run in your
+        event loop instead.
+
+        Even when you await them, `start` and `stop` block your event loop until the node has opened or closed its store and connections. To
+        avoid that, use `await asyncio.to_thread(node.start)`, in which case the callbacks run in the node's thread.
 
         Raises:
-            TransportError, AuthenticationError, StoreError, TooFewOpenFiles: the node cannot start.
-            UsageError: the node cannot continue, because an error has ended it, it is the member of a group, you gave it a transport,
-                or its store and its program no longer have the same rows.
+            TransportError, AuthenticationError, StoreError, TooFewOpenFiles: the node couldn't start.
+            UsageError: the node can't be restarted, because it was stopped by an error, belongs to a group, or uses a transport that you
+                passed in, or because its store and its program no longer hold the same rows.
         """
         if self._has_own_thread and (self._is_in_own_loop() or self._is_in_own_executor()):
             # We must not wait for the lock here, because its holder may be waiting for this thread.
@@ -221,16 +225,18 @@ class NodeLifecycle:
             return self.__enter__()
 
     def stop(self) -> Self:
-        """Stop the node as the end of `with` does, and return it. Any thread, task or cell may call this, at any time.
+        """Shut the node down, just as leaving its `with` block would, and return the node.
 
-        In the node's own event loop, as in a callback or under `async with`, the node stops soon afterwards.
-        To wait for that, write `await node.stop()`, which works everywhere.
+        You can call this method at any time and from any thread or task, and it is safe to call it more than once. If you call it from the
+        node's own event loop, for example in a callback or inside `async with`, it returns immediately and the node stops shortly
+        afterwards. To wait until the node has stopped, write `await node.stop()`, which works in any event loop.
 
-        The tasks of `async def` callbacks get one second, and then the node cancels them. If they run in your event loop, you must await
-        this method, or they keep running. Stopping a node twice does no harm.
+        Any `async def` callbacks that are still running get one second to finish before they are cancelled. If they run in your own event
+        loop, you must await this method, or they will keep running.
 
         Raises:
-            Exception: the error that had ended a node in its own thread. You get it only once.
+            Exception: the node was running in a background thread, and had already been stopped by this error. The error is raised only
+                once.
         """
         # The node's thread waits for its executor when it ends, so the executor must not wait for that thread.
         if not self._is_in_own_loop() and not self._is_in_own_executor():

@@ -53,13 +53,17 @@ def key(*, at: bool = False, private: bool = False) -> Any: ...
 @overload
 def key(*, at: bool = False, private: bool = False, default: T) -> T: ...
 def key(*, at: bool = False, private: bool = False, default: Any = _NO_DEFAULT) -> Any:
-    """Mark a field of a `Row` class as a key column: `src: str = key()`.
+    """Mark a field of a `Row` class as part of the key.
+
+        class Account(Row):
+            owner: str = key()
+            balance: int
 
     Args:
-        at: the column holds the address of a node: the receiver of a message, or the node that stores the row.
-            In a text schema, write `@src`.
-        private: the column is also private, as with `private()`.
-        default: the value of the column if a new row leaves it out.
+        at: whether this column holds the address of the node that receives the message or stores the row. This is equivalent to the `@`
+            prefix in a schema string.
+        private: whether to keep the column's values out of recordings, as `private()` does for other columns.
+        default: the value to use when a new row omits this column.
     """
     return _FieldFlags(True, at, private, default)
 

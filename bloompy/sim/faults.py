@@ -85,44 +85,53 @@ def _range_names(long_tail: Any) -> frozenset[str]:
 
 @frozen(kw_only=True)
 class Faults:
-    """The faults that a random run may have. `Faults(…)` has only those that you name; `Faults.mix()` has the usual ones.
+    """Describes which faults a simulation may inject at random, and how often.
+
+        lossy = Faults(drop=0.1)
+        unstable = Faults(crashes=2, down_s=(0.5, 3.0), spare="client")
+
+    `Faults(…)` enables only the faults that you specify, while `Faults.mix()` starts from a typical combination. Durations are given as
+    `(minimum, maximum)` ranges in seconds. Network faults apply to *frames*, which are batches of messages from one node to another.
 
     Attributes:
-        drop, duplicate, delay, corrupt: the share of the frames that are lost, arrive twice, arrive late, or arrive corrupted. The receiver
-            notices corruption, and drops the frame.
-        delay_s: the shortest and the longest delay. The same range applies to the time between two copies of a duplicated frame.
-        partitions: how many partitions a run has at most. Each separates the nodes into two groups.
-        partition_s: how long a partition lasts: the shortest and the longest time.
-        one_way: the share of the partitions that lose messages in one direction only. In a campaign, up to the same share of the other
-            partitions heals one direction at a time.
-        crashes: how many crashes a run has at most. A node may crash after a tick, before, during or after an fsync, or between two frames
-            that it sends.
-        down_s: how long a crashed node stays down: the shortest and the longest time.
-        forever: the share of the crashes after which the node stays down for good.
-        power_loss: the share of the crashes that also lose what was not fsynced.
-        wipe: the share of the crashes that also lose the disk.
-        pauses: how many pauses a run has at most. Each stops one node for some time.
-        pause_s: how long a pause lasts: the shortest and the longest time.
-        starvations: how often a node is starved in a run at most, as by `SimNode.starve`. Several nodes may be starved at once.
-        starvation_s: how long a node is starved: the shortest and the longest time.
-        starved_share: the share of the time in which a starved node runs.
-        stall_s: each starvation draws the average length of its stalls from this range. A single stall may last 1.5 times as long.
-        slow_disks: how often a disk becomes slow in a run at most, as by `SimNode.slow_disk`. Several disks may be slow at once.
-        slow_disk_s: how long a disk is slow: the shortest and the longest time.
-        fsync_s: each slow disk draws the duration of its fsyncs from this range.
-        skew_s: the largest error of a clock, in seconds.
-        drift: the largest error of a clock's speed. 0.01 means that a clock may gain or lose one second in a hundred.
-        clock_jumps: how often a clock is set in a run at most, forwards or backwards. The clock gets another error within `skew_s`, and
-            another speed within `drift`. With 0, each clock keeps the error and the speed that it has at the start.
-        disk_errors: the maximum number of failing fsyncs in a run. Each stops its node, which restarts after `down_s`.
-        rot: the share of the restarts that find a flipped bit on the disk. The node then cannot start.
-        until_s: no new fault begins after this time.
-        spare: the addresses of nodes that never crash, pause or slow down, and whose clocks are right.
-        long_tail: the names of the ranges that are not strict limits. In a series of random runs, a few faults last longer than these
-            ranges say. Give any of "delay_s", "partition_s", "down_s" and "pause_s". An overlong fault may outlast the timeouts of the
-            program. It ends when the test calls `must` or `calm`. While the test waits in `settle`, `join` or `run_until`, faults exceed
-            their range only in the first half of its time limit. If the program has long timeouts, some runs of a `model`, or
-            of a test with a long `must`, get overtime for them.
+        drop, duplicate, delay, corrupt: the fraction of frames that are lost, duplicated, delayed or corrupted. The receiver detects a
+            corrupted frame and discards it.
+        delay_s: how long a frame is delayed. This range also applies to the gap between the two copies of a duplicated frame.
+        partitions: the maximum number of network partitions in a run. Each one splits the nodes into two groups.
+        partition_s: how long a partition lasts.
+        one_way: the fraction of partitions that drop messages in only one direction. In a series of random runs, up to the same fraction of
+            the remaining partitions heal one direction at a time.
+        crashes: the maximum number of crashes in a run. A node may crash after a tick, between sending two frames, or before, during or
+            after an fsync.
+        down_s: how long a crashed node stays down.
+        forever: the fraction of crashes after which the node stays down permanently.
+        power_loss: the fraction of crashes that also lose any data that hasn't been fsynced.
+        wipe: the fraction of crashes that also erase the node's disk.
+        pauses: the maximum number of pauses in a run. Each one temporarily freezes a single node.
+        pause_s: how long a pause lasts.
+        starvations: the maximum number of times in a run that a node is starved of CPU time, as in `SimNode.starve`. Several nodes may be
+            starved at once.
+        starvation_s: how long a node is starved.
+        starved_share: the fraction of the time for which a starved node gets to run.
+        stall_s: the range from which the average length of a starved node's stalls is drawn. An individual stall may last up to 1.5 times
+            that average.
+        slow_disks: the maximum number of times in a run that a disk slows down, as in `SimNode.slow_disk`. Several disks may be slow at
+            once.
+        slow_disk_s: how long a disk stays slow.
+        fsync_s: the range from which each slow disk's fsync latency is drawn.
+        skew_s: the maximum offset of a node's clock from the true time, in seconds.
+        drift: the maximum error in a clock's rate. For example, 0.01 means that a clock may gain or lose one second every hundred seconds.
+        clock_jumps: the maximum number of times in a run that a clock jumps forwards or backwards. Each jump gives the clock a new offset
+            within `skew_s` and a new rate within `drift`. If this is 0, every clock keeps its initial offset and rate.
+        disk_errors: the maximum number of failed fsyncs in a run. Each one stops its node, which restarts after `down_s`.
+        rot: the fraction of restarts in which a bit on the disk has been flipped, which prevents the node from starting.
+        until_s: the virtual time after which no new faults begin.
+        spare: the addresses of nodes that never crash, pause or slow down, and whose clocks are always correct.
+        long_tail: the ranges that faults may occasionally exceed in a series of random runs, so that they can outlast the program's
+            timeouts. You can list any of "delay_s", "partition_s", "down_s" and "pause_s". These long faults end when the test calls `must`
+            or `calm`. While the test is waiting in `settle`, `join` or `run_until`, faults exceed their range only during the first half of
+            that call's time limit. If the program has long timeouts, some runs are extended so that a fault can outlast them, provided that
+            the test uses a `model` or calls `must` with a long time limit.
     """
 
     drop: float = _share_field()
@@ -166,13 +175,15 @@ class Faults:
 
     @classmethod
     def mix(cls, **changes: Any) -> Faults:
-        """Return the usual faults: some frames are lost, late or arrive twice, and there may be a partition, a crash and a pause.
+        """Return a typical mix of faults, with lost, delayed and duplicated messages, and at most one partition, crash and pause.
 
-        The values are `drop=0.05`, `duplicate=0.05`, `delay=0.2`, `partitions=1`, `crashes=1`, `pauses=1` and `power_loss=0.3`.
+            faults = Faults.mix(crashes=3, down_s=(0.1, 0.5))
+
+        The defaults are `drop=0.05`, `duplicate=0.05`, `delay=0.2`, `partitions=1`, `crashes=1`, `pauses=1` and `power_loss=0.3`.
 
         Args:
-            **changes: attribute values that replace the usual ones. If you give a range such as `down_s`, no fault exceeds it.
-                The other ranges are listed in `long_tail`, so a few faults last longer.
+            **changes: attributes of `Faults` that override these defaults. Any range that you pass, such as `down_s`, is treated as a
+                strict limit. The ranges that you don't pass are added to `long_tail`, which means that faults occasionally exceed them.
         """
         usual: dict[str, Any] = {
             "drop": 0.05,

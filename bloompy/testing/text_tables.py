@@ -90,20 +90,26 @@ def table_text(rows: Iterable[Any], columns: Sequence[str] | None = None) -> str
 
 
 def assert_rows(rows: Iterable[Any], text: str) -> None:
-    """Check that a collection has exactly the rows of a table.
+    '''Assert that a collection contains exactly the rows that are listed in a text table.
 
-    If the table has only some of the columns, only those columns are compared. Equal rows count once.
-    You get a warning if a row occurs more often in the table than in the collection.
+        assert_rows(graph.path, """
+            src | dst
+            a   | b
+            b   | c
+            a   | c
+        """)
+
+    The order of the rows doesn't matter, and if the table lists only some of the columns, the others are ignored. Duplicate rows count only
+    once, but you get a warning if a row appears more often in the table than in the collection.
 
     Args:
-        rows: a collection of an instance, or rows with named columns.
-        text: the table.
+        rows: a collection of a program instance, or any iterable of rows with named columns.
+        text: the expected rows, with the column names on the first line.
 
     Raises:
-        AssertionError: the rows differ. The message shows the expected and actual rows in one table: `-` marks missing rows, `+` unexpected
-            ones.
-        RowError: the table does not fit the collection.
-    """
+        AssertionError: the rows differ. The message shows a combined table, in which `-` marks missing rows and `+` marks unexpected ones.
+        RowError: the table doesn't match the collection's schema.
+    '''
     __tracebackhide__ = True
     row_list = list(rows)
     (names, lines) = _parse_table(text)

@@ -18,7 +18,13 @@ R = TypeVar("R")
 
 
 def count() -> int:
-    """Return the number of rows in the group. In a join, each combination of rows counts once."""
+    """Return the number of rows in each group, like `COUNT(*)` in SQL.
+
+        self.sales_per_shop <= ((s.shop, agg.count()) for s in self.sale)
+
+    The rows are grouped by the other columns of the result, which in this example is just the shop. In a join, each matching combination of
+    rows counts as one row.
+    """
     _raise_outside_rule("count()")
 
 
@@ -28,7 +34,13 @@ def count_distinct(x: object) -> int:
 
 
 def sum(x: T) -> T:
-    """Return the sum. Floats and `Decimal`s are added exactly (Shewchuk 1997), and only the result is rounded. None is an error."""
+    """Return the sum of the values in each group.
+
+        self.revenue <= ((s.shop, agg.sum(s.price)) for s in self.sale)
+
+    Floats and `Decimal` values are added exactly (Shewchuk 1997) and rounded only at the end, so the result doesn't depend on the order of
+    the rows. It is an error if any of the values is None.
+    """
     _raise_outside_rule("sum(x)")
 
 
@@ -38,12 +50,12 @@ def avg(x: float) -> float:
 
 
 def min(x: T) -> T:
-    """Return the least value."""
+    """Return the smallest value in each group."""
     _raise_outside_rule("min(x)")
 
 
 def max(x: T) -> T:
-    """Return the greatest value."""
+    """Return the largest value in each group."""
     _raise_outside_rule("max(x)")
 
 
@@ -58,27 +70,44 @@ def all(x: object) -> bool:
 
 
 def choose(x: T) -> T:
-    """Return one of the values. Use it where any value will do. It picks the least value, so that every run gives the same result."""
+    """Return a single value from each group, for cases where it doesn't matter which one you get.
+
+    It always picks the smallest value, so that the result is deterministic.
+    """
     _raise_outside_rule("choose(x)")
 
 
 def collect(x: T) -> tuple[T, ...]:
-    """Return all values as a sorted tuple, with duplicates."""
+    """Return the values in each group as a sorted tuple, including any duplicates."""
     _raise_outside_rule("collect(x)")
 
 
 def collect_set(x: T) -> frozenset[T]:
-    """Return all different values as a frozenset."""
+    """Return the distinct values in each group as a frozenset."""
     _raise_outside_rule("collect_set(x)")
 
 
 def argmin(what: T, by: object) -> T:
-    """Find the row with the least `by`, and return its `what`. If several rows tie, return the least `what`."""
+    """Return the value of `what` from the row with the smallest value of `by` in each group.
+
+    For example, this rule finds the cheapest shop for each item:
+
+        self.cheapest <= ((s.item, agg.argmin(s.shop, s.price)) for s in self.sale)
+
+    Ties are broken in favour of the smallest value of `what`.
+    """
     _raise_outside_rule("argmin(what, by)")
 
 
 def argmax(what: T, by: object) -> T:
-    """Find the row with the greatest `by`, and return its `what`. If several rows tie, return the least `what`."""
+    """Return the value of `what` from the row with the largest value of `by` in each group.
+
+    For example, this rule finds the most expensive item in each shop:
+
+        self.priciest <= ((s.shop, agg.argmax(s.item, s.price)) for s in self.sale)
+
+    Ties are broken in favour of the smallest value of `what`.
+    """
     _raise_outside_rule("argmax(what, by)")
 
 

@@ -10,7 +10,6 @@ class Shop(Bloom):
 _COMMIT = """
 from bloompy import Bloom, channel, interface, param, rule, row, table
 from bloompy.testing.model_checker import Model
-from bloompy.testing import exhaustive
 class Manager(Bloom):
     rms = param(())
     outcome = table("what")
@@ -84,7 +83,218 @@ jobs = [SimulatedJob(maps=4, map_s=10)]
 SAMPLE
 """
 
+_PATHS = """
+from bloompy import Bloom, Node, Row, channel, expired, interface, invariant, key, lattice, module, param, periodic, rule, scratch, table
+from bloompy.testing import assert_rows
+class Graph(Bloom):
+    link = table("src, dst")
+    path = scratch("src, dst")
+    @rule
+    def paths(self):
+        self.path <= self.link
+        self.path <= ((l.src, p.dst) for l in self.link for p in self.path(src=l.dst))
+graph = Graph()
+"""
+
+_DECLARATION = f"""{_PATHS}
+SAMPLE
+for program in [value for value in globals().values() if isinstance(value, type) and value.__module__ == __name__]:
+    if issubclass(program, Bloom):
+        program().tick()
+"""
+
+_SALES = """
+from bloompy import Bloom, agg, rule, scratch, table
+class Sales(Bloom):
+    sale = table("shop, item -> price: int")
+    {name} = scratch("group -> result")
+    @rule
+    def summarize(self):
+        SAMPLE
+sales = Sales()
+sales.sale.insert(("x", "tea", 3), ("x", "jam", 5), ("y", "tea", 2))
+sales.tick()
+assert dict(sales.{name}.rows()) == {expected}
+"""
+
+_GOSSIP = """
+from bloompy import Bloom, channel, interface, param, periodic, rule, table
+from bloompy.sim import Faults, Simulation
+from bloompy.std import KeyValueStore
+from bloompy.testing import exhaustive, lineage_driven, random_faults
+from bloompy.testing.model_checker import Model
+class Broadcast(Bloom):
+    peers = param(("a", "b", "c"))
+    post = interface.input("text")
+    share = channel("@to, text")
+    log = table("text")
+    @rule
+    def spread(self):
+        self.log <= self.post
+        self.log <= (s.text for s in self.share)
+        self.share <~ ((peer, p.text) for p in self.post for peer in self.peers if peer != self.me)
+class Gossip(Broadcast):
+    resend = periodic(1.0)
+    @rule
+    def repeat(self):
+        self.share <~ ((peer, l.text) for _ in self.resend for l in self.log for peer in self.peers if peer != self.me)
+"""
+
+_EMPTY_SIMULATION = f"{_GOSSIP}\nsim = Simulation()\nSAMPLE\n"
+
+_CLUSTER = f"""{_GOSSIP}
+sim = Simulation()
+a, b, c = (sim.add(Gossip, name) for name in "abc")
+SAMPLE
+sim.run(for_s=1)
+"""
+
+_TEST = f"""{_GOSSIP}
+SAMPLE
+(test,) = [value for name, value in globals().items() if name.startswith("test_")]
+test()
+"""
+
+_MODEL = f"""{_GOSSIP}
+model = Model(allow="no properties")
+for name in "ab":
+    model.add(Broadcast, name, peers=("a", "b"))
+model.input("a", "post", ("hello",))
+SAMPLE
+assert model.explore().ok
+"""
+
+_MODEL_WITH_TIMERS = f"""{_GOSSIP}
+model = Model(allow="no properties")
+model.add(Gossip, "a", peers=())
+model.input("a", "post", ("hello",))
+SAMPLE
+assert model.explore().ok
+"""
+
+_ELECTION = """
+from bloompy import Bloom, bootstrap, table
+from bloompy.testing.model_checker import Model
+class Alone(Bloom):
+    leader = table("name")
+    @bootstrap
+    def lead(self):
+        self.leader <+ [(self.me,)]
+model = Model()
+model.add(Alone, "a")
+SAMPLE
+"""
+
+_REGISTER = """
+from bloompy import Bloom, channel, interface, rule, table
+from bloompy.sim import Simulation
+from bloompy.testing.fault_search.random_clients import Ask, Clients
+from bloompy.testing.histories import Recorder, linearizable, models
+from bloompy.testing.model_checker import Model
+class Register(Bloom):
+    write = interface.input("no -> value")
+    read = interface.input("no -> value")
+    done = interface.output("no -> value")
+    cell = table("-> value", default=0)
+    @rule
+    def serve(self):
+        self.cell <+- (w.value for w in self.write)
+        self.done <= ((w.no, None) for w in self.write)
+        self.done <= ((r.no, self.cell.value) for r in self.read)
+class RegisterProtocol(Bloom):
+    request = channel("@server, client, no -> function, argument")
+    response = channel("@client, no -> value")
+class RegisterServer(RegisterProtocol):
+    __batch__ = "message"
+    cell = table("-> value", default=0)
+    @rule
+    def serve(self):
+        self.cell <+- (r.argument for r in self.request if r.function == "write")
+        self.response <~ ((r.client, r.no, self.cell.value) for r in self.request)
+def ask(client, number, function, argument):
+    return Ask(function, (number, argument), "done", lambda reply: reply.value)
+def is_linearizable(history):
+    return linearizable(history, models.register(0))
+sim = Simulation()
+model = Model()
+"""
+
+_REGISTER_CLIENT = """
+model.add(Register, "a")
+model.client("a", [("write", 1), ("read", None)], ask)
+"""
+
+
+def _each(around: str, prefix: str, names: str) -> dict[str, str]:
+    """Give several samples the same surroundings."""
+    return {f"{prefix}.{name}": around for name in names.split()}
+
+
+_DECLARATIONS = "bloompy.language.declarations"
+_DESCRIPTION = "bloompy.testing.model_checker.description"
+_MODEL_METHODS = f"{_DESCRIPTION}.model.ModelDescription"
+
+# The samples of the names on docs/reference/core.md.
+_CORE = {
+    **_each(f"{_PATHS}\nSAMPLE\n", "bloompy.program.bloom", "Bloom Bloom.tick Bloom.why Bloom.why_not Bloom.dataflow"),
+    **_each(_DECLARATION, f"{_DECLARATIONS}.collection_functions", "table expired scratch channel interface.input interface.output periodic"),
+    **_each(_DECLARATION, _DECLARATIONS, "params.param inner_programs.module collection_classes.Collection.insert"),
+    **_each(_DECLARATION, "bloompy.language.compiler.rule_decorators", "rule invariant"),
+    **_each(_DECLARATION, "bloompy.lattices.kinds", "lmax lset lmap"),
+    "bloompy.schema.row_class_columns.key": _DECLARATION,
+    "bloompy.values.aggregate_stubs.count": _SALES.format(name="sales_per_shop", expected={"x": 2, "y": 1}),
+    "bloompy.values.aggregate_stubs.sum": _SALES.format(name="revenue", expected={"x": 8, "y": 2}),
+    "bloompy.values.aggregate_stubs.argmin": _SALES.format(name="cheapest", expected={"tea": "y", "jam": "x"}),
+    "bloompy.values.aggregate_stubs.argmax": _SALES.format(name="priciest", expected={"x": "jam", "y": "tea"}),
+    **_each(_EMPTY_SIMULATION, "bloompy.sim", "simulation.Simulation core.node_creation.NodeCreation.add faults.Faults faults.Faults.mix"),
+    **_each(_EMPTY_SIMULATION, "bloompy.sim.node", "SimNode SimNode.call"),
+    **_each(_CLUSTER, "bloompy.sim", "simulation.Simulation.must simulation.Simulation.picture node.SimNode.crash"),
+    **_each(_CLUSTER, "bloompy.sim.core.event_loop.EventLoop", "run run_until at spawn"),
+    **_each(_CLUSTER, "bloompy.sim.core.manual_faults.ManualFaults", "partition hold"),
+    **_each(_CLUSTER, "bloompy.sim.core.assertions.Assertions", "always sometimes"),
+    **_each(_CLUSTER, "bloompy.sim.core.simulation.SimulationCore", "why why_not"),
+    **_each(_TEST, "bloompy.testing.decorators", "random_faults lineage_driven exhaustive"),
+    "bloompy.testing.text_tables.assert_rows": f"{_PATHS}\ngraph.link.insert(('a', 'b'), ('b', 'c'))\ngraph.tick()\nSAMPLE\n",
+    f"{_MODEL_METHODS}.add": f"{_GOSSIP}\nmodel = Model()\nSAMPLE\n",
+    **_each(_MODEL, _MODEL_METHODS, "input crash always sometimes leads_to"),
+    **_each(_MODEL_WITH_TIMERS, _MODEL_METHODS, "timer timeouts"),
+    **_each(f"{_ELECTION}\nassert model.explore().ok\n", _MODEL_METHODS, "eventually eventually_always"),
+    f"{_MODEL_METHODS}.client": f"{_REGISTER}\nSAMPLE\nmodel.every_history('correct', is_linearizable)\nassert model.explore().ok\n",
+    f"{_MODEL_METHODS}.every_history": f"{_REGISTER}{_REGISTER_CLIENT}\nSAMPLE\nassert model.explore().ok\n",
+    f"{_DESCRIPTION}.view.View": _MODEL.replace("SAMPLE", "SAMPLE\nmodel.sometimes('arrives', everyone_who_is_up_has_the_post)"),
+    f"{_DESCRIPTION}.view.View.all": f"{_ELECTION}\nmodel.always('safe', at_most_one_leader)\nassert model.explore().ok\n",
+    "bloompy.testing.fault_search.random_clients.Ask": f"{_REGISTER}\nSAMPLE\n{_REGISTER_CLIENT}",
+    "bloompy.testing.fault_search.random_clients.Clients": f"{_REGISTER}\nSAMPLE\n",
+    "bloompy.testing.histories.linearizability.linearizable": f"""{_REGISTER}
+recorder = Recorder()
+with recorder.operation("c1", "write", 1) as operation:
+    operation.ok()
+with recorder.operation("c2", "read") as operation:
+    operation.ok(1)
+SAMPLE
+""",
+    "bloompy.runtime.node.Node.call": """
+import asyncio
+from bloompy import Node
+from bloompy.std import KeyValueStore
+async def main():
+    SAMPLE
+asyncio.run(main())
+""",
+    "bloompy.runtime.node.Node.ask": f"""{_PATHS}
+import asyncio
+graph.link.insert(("a", "b"), ("b", "c"))
+graph.tick()
+async def main():
+    async with Node(graph) as node:
+        SAMPLE
+    assert len(rows) == 2
+asyncio.run(main())
+""",
+}
+
 AROUND = {
+    **_CORE,
     "bloompy.testing.networks": _NETWORKS,
     "bloompy.testing.networks.Network": _NETWORKS,
     "bloompy.testing.networks.check_global": _NETWORKS,
@@ -109,7 +319,6 @@ class Written(Bloom):
     def distances(self):
         SAMPLE
 """,
-    "bloompy.language.declarations.collection_functions.expired": "from bloompy import Bloom, expired, table\nclass Near(Bloom):\n    SAMPLE\n",
     "bloompy.values.aggregate_stubs.aggregate": """
 import statistics
 from bloompy import Bloom, aggregate, rule, scratch, table
@@ -224,28 +433,7 @@ asyncio.run(main())
 """,
     "bloompy.runtime.stores.embedded.EmbeddedStore": f"{_SHOP}\n    item = table('name', durable=True)\nfrom bloompy.runtime.stores import EmbeddedStore\nprogram = Shop()\nSAMPLE\n",
     "bloompy.testing.model_checker.model.Model": f"{_COMMIT}\nSAMPLE\n",
-    "bloompy.testing.model_checker.description.model.ModelDescription.eventually_always": """
-from bloompy import Bloom, bootstrap, table
-from bloompy.testing.model_checker import Model
-class Alone(Bloom):
-    leader = table("name")
-    @bootstrap
-    def lead(self):
-        self.leader <+ [(self.me,)]
-model = Model()
-model.add(Alone, "a")
-SAMPLE
-assert model.explore().ok
-""",
-    "bloompy.testing.decorators.exhaustive": f"{_COMMIT}\nSAMPLE\n",
     "bloompy.testing.decorators": "from bloompy.sim import Faults\nfrom bloompy.testing import random_faults\nSAMPLE\n",
-    "bloompy.sim.simulation.Simulation": """
-from bloompy import Bloom, interface
-from bloompy.sim import Faults, Simulation
-class Store(Bloom):
-    put = interface.input("key -> value")
-SAMPLE
-""",
     "bloompy.testing.fault_search.random_clients": f"""{_STORE}
 sim = Simulation()
 sim.add(KeyValueServer, "server")

@@ -85,16 +85,25 @@ def rule(*, override: bool) -> Callable[[Any], RuleMethod]: ...
 
 
 def rule(function: Any = None, *, override: bool = False) -> RuleMethod | Callable[[Any], RuleMethod]:
-    """Mark a method whose statements are rules. Every tick evaluates them.
+    """Mark a method as containing rules, which are evaluated in every tick.
 
-    The method replaces an inherited method of the same name. With the statement `super().name()`, it keeps the inherited rules, too.
+        class Inbox(Bloom):
+            mail = channel("@to, sender, text")
+            received = table("sender, text")
+
+            @rule
+            def keep_mail(self):
+                self.received <= ((m.sender, m.text) for m in self.mail)
+
+    bloompy compiles the method from its source code, so you never call it yourself. If a subclass defines a method with the same name, its
+    rules replace the inherited ones. To keep those as well, call the inherited method through `super()`, as in `super().keep_mail()`.
 
     Args:
-        override: you replace an inherited method on purpose. Without it, you get a warning if you replace a method of one of bloompy's
-            classes by other rules.
+        override: set this to True to confirm that you mean to override an inherited method. Otherwise, you get a warning if you replace the
+            rules of a method from one of bloompy's own classes.
 
     Raises:
-        DeclarationError: this is not a plain method, or it has `override=True` and overrides nothing.
+        DeclarationError: the decorated object is not a plain method, or `override` is True but there is no inherited method to override.
     """
     if function is None:
         return lambda method: _decorated(method, "rule", overrides=override)
@@ -110,16 +119,19 @@ def bootstrap(*, once: bool = False, override: bool = False) -> Callable[[Any], 
 
 
 def bootstrap(function: Any = None, *, once: bool = False, override: bool = False) -> RuleMethod | Callable[[Any], RuleMethod]:
-    """Mark a method whose rules run only in the first tick after each start. They can use `<=` and `<+`.
+    """Mark a method whose rules run only in the first tick after the program starts or restarts.
 
         @bootstrap(once=True)
         def first_user(self):
             self.user <= ("admin", "all")
 
+    These rules can insert rows with `<=` and `<+`.
+
     Args:
-        once: run the rules only in the first tick of a new store. Use it for the first rows of durable tables: if you delete them, a
-            restart does not bring them back. In all other respects, `@bootstrap(once=True)` works like `@migration`.
-        override: you replace an inherited method on purpose, as with `@rule`.
+        once: whether to run the rules only once in the lifetime of the node's store, instead of after every restart. Use this for the
+            initial rows of durable tables, so that a restart doesn't bring back rows that you have since deleted. In all other respects,
+            `@bootstrap(once=True)` behaves like `@migration`.
+        override: set this to True to confirm that you mean to override an inherited method, as with `@rule`.
     """
     kind: MethodKind = "migration" if once else "bootstrap"
     if function is None:
@@ -152,17 +164,27 @@ def invariant(*, scope: InvariantScope = "node", subclasses: bool = False, overr
 def invariant(
     function: Any = None, /, *, scope: InvariantScope = "node", subclasses: bool = False, override: bool = False
 ) -> RuleMethod | Callable[[Any], RuleMethod]:
-    """Mark a method whose queries must find nothing. If one finds a row, the tick fails with an InvariantViolation.
+    """Mark a method whose queries describe bad states, and so must never return a row.
+
+        class Bank(Bloom):
+            account = table("owner -> balance: int")
+
+            @invariant
+            def no_overdrafts(self):
+                (a for a in self.account if a.balance < 0)
+
+    If one of the queries returns a row, the tick fails with an `InvariantViolation`.
 
     Args:
-        scope: "node" checks the rows of each node in every tick. "cluster" checks the rows of all nodes together, after every tick of any
-            node, and only in simulations. With "cluster", each row has an extra key column in front: `at_node`, the address of its node.
-        subclasses: let a cluster invariant see the nodes of all subclasses of the class that declares it, and the nodes that have one of
-            these classes as a module. Without it, the nodes of each class are checked on their own.
-        override: you replace an inherited method on purpose, as with `@rule`.
+        scope: with "node", each node checks its own rows in every tick. With "cluster", the rows of all nodes are checked together whenever
+            any node completes a tick, but only in simulations. Each row then starts with an extra key column, `at_node`, which holds the
+            address of its node.
+        subclasses: whether a cluster invariant also covers the nodes that run a subclass of the declaring class, or that embed one of these
+            classes as a module. By default, the nodes of each class are checked separately.
+        override: set this to True to confirm that you mean to override an inherited method, as with `@rule`.
 
     Raises:
-        DeclarationError: there is no such scope, or `subclasses=True` lacks `scope="cluster"`.
+        DeclarationError: `scope` is invalid, or you passed `subclasses=True` without `scope="cluster"`.
     """
     if scope not in ("node", "cluster"):
         raise DeclarationError(f"@invariant has no scope {scope!r}", Span.of_caller(1), hint='write "node" or "cluster"')

@@ -173,7 +173,15 @@ class Collection(ReadLikeRows, Generic[R, *Ts]):
     # -- outside rules: inserting and listening
 
     def insert(self, *rows: R | tuple[*Ts]) -> None:
-        """Insert rows in the next tick. If one of them does not fit the schema, you get a RowError, and none is inserted."""
+        """Queue rows to be inserted in the next tick.
+
+            graph.link.insert(("a", "b"), ("b", "c"))
+            graph.tick()
+            assert len(graph.link) == 2
+
+        Raises:
+            RowError: a row doesn't match the schema, in which case none of the rows is inserted.
+        """
         self._require_host().stage(self._name, "insert", rows)
 
     def on_insert(self, callback: Callable[[R], object]) -> None:
@@ -188,7 +196,7 @@ class Collection(ReadLikeRows, Generic[R, *Ts]):
     # -- outside rules: reading
 
     def rows(self) -> frozenset[R]:
-        """Return all rows as a set."""
+        """Return a frozenset of all the rows that the collection held at the end of the last tick."""
         return frozenset(self)
 
     def ask(self, /, **columns: Any) -> frozenset[R]:
@@ -319,7 +327,7 @@ class Collection(ReadLikeRows, Generic[R, *Ts]):
     @overload
     def get(self, key: Any, default: R | tuple[*Ts]) -> R: ...
     def get(self, key: Any, default: Any = None) -> Any:
-        """Return the row with this key, or the argument `default` if there is none."""
+        """Return the row with the given key, or `default` if there is no such row."""
         row = self._require_host().row(self._name, self._normal_key(key))
         return default if row is None else self.schema.row.make(row)
 
@@ -454,7 +462,10 @@ class Table(Collection[R, *Ts]):
     """Rows that persist until they are deleted."""
 
     def delete(self, *rows: Any) -> None:
-        """Delete rows in the next tick. Give whole rows, or just their keys."""
+        """Queue rows to be deleted in the next tick.
+
+        You can pass either whole rows or just their keys.
+        """
         self._require_host().stage(self._name, "delete", rows)
 
     def upsert(self, *rows: R | tuple[*Ts]) -> None:

@@ -84,30 +84,36 @@ def table(
     packed: bool = False,
     ttl_s: float | None = None,
 ) -> Any:
-    """Declare a table: its rows stay until a rule or your program deletes them.
+    """Declare a table, which keeps its rows from one tick to the next until they are deleted.
+
+        class Bank(Bloom):
+            account = table("owner: str -> balance: int", durable=True)
+            session = table("token: str -> owner: str", ttl_s=600)
+
+    The columns before the arrow form the key. If a key column holds the address of the node that should store the row, prefix its name with
+    `@`.
 
     Args:
-        schema: the columns, as text, as a `Row` class, or as `other.schema`.
-        durable: with True, the rows survive a crash: the node fsyncs each change before it sends the tick's messages. With "delayed", the
-            node sends the messages at once and fsyncs later, so a crash can lose the latest changes. Use "delayed" for rows that the node
-            can derive again.
-        was: the former name of the table, or a tuple of former names with the latest first. The table takes over the rows that were saved
-            under a former name.
-        added: the values for new columns. A row that was stored before a column existed gets this value: `added={"currency": "EUR"}`.
-        default: what `self.c[key]` returns if there is no row with this key: a value, or a tuple if there are several value columns.
-            `in`, `for`, `len`, `get` and selections such as `self.c(x=1)` ignore the default.
-            For a `KeylessRow` class, you can give a row. If all its fields have defaults, you can leave the option out.
-        packed: store the rows in a fifth of the memory. Reading a row then takes a few microseconds. Use it for very many rows that are
-            seldom read.
-        ttl_s: delete a row if nobody inserts, upserts or derives it again for this many seconds (a number or a `param`).
-            A table with this option is called a *soft table*. A rule may fill such a table only in response to an event, such as a message
-            or a timer. See `expired`.
-
-    If a key column names the node that stores the row, mark that column with `@`.
+        schema: the columns, given as a string, a `Row` class or another collection's `.schema`.
+        durable: whether the rows survive a crash. With True, the node fsyncs each tick's changes before it sends that tick's messages. With
+            "delayed", it sends the messages immediately and fsyncs later, so a crash can lose the most recent changes. Use "delayed" for
+            rows that the node is able to derive again.
+        was: the table's previous name, or a tuple of previous names with the most recent first. Rows that were stored under one of these
+            names are loaded into this table.
+        added: the values to use for new columns in rows that were stored before those columns existed, such as `added={"currency": "EUR"}`.
+        default: the value that a lookup such as `self.account[key]` falls back on when the key is missing, or a tuple of values if there
+            are several non-key columns. It doesn't affect `in`, `for`, `len`, `get` or selections such as `self.account(balance=0)`. If the
+            schema is a `KeylessRow` class, you can pass an instance of that class, or omit this argument if all of its fields have
+            defaults.
+        packed: whether to store the rows in a compact form, which needs about a fifth of the memory but takes a few microseconds per row to
+            read. This is useful for very large tables that are rarely read.
+        ttl_s: a time to live in seconds, given as a number or a `param`. A row is deleted unless it is inserted, upserted or derived again
+            within that time, and you can use `expired` to react when this happens. Such a table is called a *soft table*, and rules may
+            only add rows to it in response to an event, such as a message or a timer.
 
     Raises:
         DeclarationError: an argument is invalid.
-        SchemaError: the schema has a mistake.
+        SchemaError: the schema is invalid.
     """
     parsed_schema, span = read_schema_argument(schema, more)
     check_address_in_key(parsed_schema, span)
@@ -122,17 +128,23 @@ def expired(table: Table[R, *Ts]) -> Expired[R, *Ts]: ...
 @overload
 def expired(table: K) -> Expired[K, *tuple[Any, ...]]: ...
 def expired(table: Any) -> Any:
-    """Declare a collection that holds the expired rows of a soft table, each for one tick.
+    """Declare a collection in which each row of a table with `ttl_s` appears for one tick when it expires.
 
-        neighbour = table("node", ttl_s=10)
-        lost = expired(neighbour)
+        class Monitor(Bloom):
+            alive = table("node", ttl_s=10)
+            timed_out = expired(alive)
+            suspect = table("node")
+
+            @rule
+            def detect_failures(self):
+                self.suspect <= self.timed_out
 
     Args:
-        table: a table of the same class, or of a base class, that was declared with `ttl_s=`. A row expires if nobody refreshes it
-            for that many seconds.
+        table: a table that this class or one of its base classes declares with `ttl_s`. Its rows expire if they aren't refreshed within
+            that many seconds.
 
     Raises:
-        DeclarationError: the argument is not a table with `ttl_s=`.
+        DeclarationError: the argument is not a table with `ttl_s`.
     """
     span = Span.of_caller()
     if not isinstance(table, Table) or table.said.get("ttl_s") is None:
@@ -147,11 +159,21 @@ def scratch(schema: type[K], *, default: Any = ...) -> K: ...  # type: ignore[ov
 @overload
 def scratch(schema: Callable[[*Ts], R], *, default: Any = ...) -> Scratch[R, *Ts]: ...
 def scratch(schema: Any, *more: Any, default: Any = NONE) -> Any:
-    """Declare a scratch: it is empty at the start of each tick, and rules fill it.
+    """Declare a scratch, a temporary collection that starts each tick empty and is filled by rules.
+
+    A scratch that is derived from tables behaves like a view in SQL:
+
+        class Bank(Bloom):
+            account = table("owner -> balance: int")
+            overdrawn = scratch("owner")
+
+            @rule
+            def find_overdrafts(self):
+                self.overdrawn <= (a.owner for a in self.account if a.balance < 0)
 
     Args:
-        schema: the columns, as text, as a `Row` class, or as `other.schema`.
-        default: what `self.c[key]` returns if there is no row with this key, as for a table.
+        schema: the columns, given as a string, a `Row` class or another collection's `.schema`.
+        default: the value that a lookup by key falls back on when the key is missing, as in `table`.
     """
     parsed_schema, span = read_schema_argument(schema, more)
     check_address_in_key(parsed_schema, span)
@@ -163,16 +185,25 @@ def channel(schema: str | Schema, *, early: bool = False) -> Channel[Any, *tuple
 @overload
 def channel(schema: Callable[[*Ts], R], *, early: bool = False) -> Channel[R, *Ts]: ...
 def channel(schema: Any, *more: Any, early: bool = False) -> Any:
-    """Declare a channel: its rows are messages to other nodes. Mark the column that holds the receiver's address with `@`.
+    """Declare a channel, whose rows are messages that nodes send to each other.
 
-    In a `Row` class, the first column is the address, unless you mark another one with `key(at=True)`.
-    In the schema of another collection, it is the first column, too, unless one has the `@`.
+        class Server(Bloom):
+            ping = channel("@server, client")
+            pong = channel("@client, server")
+
+            @rule
+            def answer(self):
+                self.pong <~ ((p.client, self.me) for p in self.ping)
+
+    Rules send messages with `<~`, and each message appears in the receiver's channel for one tick. The column that is marked with `@` holds
+    the receiver's address. If the schema is a `Row` class or comes from another collection, the first column is the address by default,
+    unless another column is marked with `key(at=True)` or `@`.
 
     Args:
-        schema: the columns, as text, as a `Row` class, or as `other.schema`.
-        early: send the messages before the node fsyncs the changes of their tick, so that the receivers can work in the meantime.
-            The messages still wait until all earlier ticks are on disk. Use this option only for messages that remain valid if a crash
-            undoes their tick.
+        schema: the columns, given as a string, a `Row` class or another collection's `.schema`.
+        early: whether to send messages without waiting for the current tick's changes to be fsynced, so that the receivers can start
+            working sooner. The messages still wait until all earlier ticks are on disk. Only use this for messages that remain valid even
+            if a crash undoes the tick that sent them.
     """
     parsed_schema, span = read_schema_argument(schema, more, "channel")
     if not isinstance(schema, str) and len(parsed_schema.lattices) < parsed_schema.width:
@@ -204,7 +235,18 @@ class interface:
     def input(schema: Callable[[*Ts], R]) -> Scratch[R, *Ts]: ...
     @staticmethod
     def input(schema: Any, *more: Any) -> Any:
-        """Declare an input: a scratch that your Python code or an outer program fills. The program's own rules can fill it, too."""
+        """Declare an input, through which your Python code or an enclosing program passes rows to this program.
+
+            class Log(Bloom):
+                append = interface.input("no: int -> text: str")
+                entry = table("no: int -> text: str")
+
+                @rule
+                def store(self):
+                    self.entry <= self.append
+
+        Like any scratch, an input holds its rows for only one tick. The program's own rules may also write to it.
+        """
         parsed_schema, span = read_schema_argument(schema, more, "input")
         forbid_address(parsed_schema, span, "input")
         return Scratch("input", parsed_schema, span)
@@ -217,18 +259,41 @@ class interface:
     def output(schema: Callable[[*Ts], R]) -> Scratch[R, *Ts]: ...
     @staticmethod
     def output(schema: Any, *more: Any) -> Any:
-        """Declare an output: a scratch that the program's rules fill, for others to read. Its own rules can read it, too."""
+        """Declare an output, through which this program passes results to your Python code or to an enclosing program.
+
+            class Squarer(Bloom):
+                request = interface.input("n: int")
+                result = interface.output("n: int -> square: int")
+
+                @rule
+                def compute(self):
+                    self.result <= ((r.n, r.n * r.n) for r in self.request)
+
+        Like any scratch, an output starts each tick empty and is filled by rules. The program's own rules may also read it.
+        """
         parsed_schema, span = read_schema_argument(schema, more)
         check_address_in_key(parsed_schema, span)
         return Scratch("output", parsed_schema, span)
 
 
 def periodic(seconds: float, *, optional: bool = False) -> Periodic[Any, int, float]:
-    """Declare a timer. Each time it fires, it has the row (no, time) for one tick.
+    """Declare a timer that fires at a regular interval.
+
+        class Member(Bloom):
+            timer = periodic(0.5)
+            peer = table("address")
+            heartbeat = channel("@to, sender")
+
+            @rule
+            def send_heartbeats(self):
+                self.heartbeat <~ ((p.address, self.me) for _ in self.timer for p in self.peer)
+
+    The collection is normally empty. Each time the timer fires, it holds a single row for one tick, with a sequence number in the column
+    `no` and a timestamp in the column `time`.
 
     Args:
-        seconds: the interval of the timer: a number, or a `param` of the class.
-        optional: allow the param in `seconds` to be 0, which switches the timer off. Without this option, 0 is an error.
+        seconds: the interval, given as a number or as a `param` of the class.
+        optional: whether the timer can be disabled by setting that parameter to 0. Otherwise, an interval of 0 is an error.
     """
     span = Span.of_caller()
     schema = parse_schema("no: int -> time: float", resolver(sys._getframe()), span)

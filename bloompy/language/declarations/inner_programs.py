@@ -57,18 +57,28 @@ class ModuleDeclaration:
 
 
 def module(program: type[T], *, was: Was = (), **parameters: Any) -> T:
-    """Use another program inside this one.
+    """Embed another program in this one, so that your rules can write to its inputs and read its outputs.
 
-    After `kvs = module(Store)`, rules refer to the inner program's inputs and outputs with names such as `self.kvs.put`.
+        from bloompy.std import KeyValueStore
 
-    A subclass can declare `kvs` again, with a subclass of `Store`. The module keeps its stored rows, and the params that you leave out.
-    If `Store` names one of its bases as `__interface__`, any subclass of that base will do. Every `Log` does so.
+        class Profiles(Bloom):
+            kvs = module(KeyValueStore)
+            rename = interface.input("request -> user, name")
+
+            @rule
+            def save(self):
+                self.kvs.put <= ((r.request, r.user, r.name) for r in self.rename)
+
+    A subclass can swap in a different implementation by redeclaring `kvs` with a subclass of the original program. The module keeps its
+    stored rows, along with any parameter values that you don't override. If the original program names one of its base classes in
+    `__interface__`, as every `Log` implementation does, you can use any subclass of that base class instead.
 
     Args:
-        program: a Bloom class. Each module has its own copy of that program's collections.
-        was: the former name of the module, or a tuple of former names with the latest first. The module takes over the durable rows that
-            were saved under a former name. But if the inner program has a param called `was`, this argument sets that param instead.
-        parameters: values for the params of the inner program. A value can also be a param of the outer class.
+        program: the `Bloom` class to embed. Each module gets its own copy of that program's collections.
+        was: the module's previous name, or a tuple of previous names with the most recent first. Durable rows that were stored under one of
+            these names are loaded into this module. If the embedded program has its own parameter called `was`, this argument sets that
+            parameter instead.
+        **parameters: values for the embedded program's parameters. You can also pass a `param` of the enclosing class as a value.
     """
     span = Span.of_caller()
     # `program` may be anything here. Whether it is a Bloom class is checked later, with the rest of the class body.

@@ -40,14 +40,26 @@ class Param:
 
 
 def param(default: T, *, private: bool = False, override: bool = False) -> T:
-    """Declare a constant that each instance can set: `Program(name=value)`. Rules read it as `self.name`.
+    """Declare a parameter, which is a constant that you can set separately for each instance of a program.
+
+        class Election(Bloom):
+            quorum = param(2)
+            vote = table("voter")
+            won = scratch("node")
+
+            @rule
+            def count_votes(self):
+                if len(self.vote) >= self.quorum:
+                    self.won <= [(self.me,)]
+
+        election = Election(quorum=3)
 
     Args:
-        default: the value for instances that do not set the param.
-        private: hide the value when a node records its ticks for replay. The recording then has only a keyed hash, as for a `private`
-            column.
-        override: you mean the param of this name in one of bloompy's classes. Without it, you get a warning if your class declares such
-            a param again, and also reads it.
+        default: the value to use if none is passed to the constructor.
+        private: whether to keep the value out of the recordings that a node makes for replay. They then contain only a keyed hash of it, as
+            they do for `private` columns.
+        override: set this to True to confirm that you mean to redeclare a parameter from one of bloompy's own classes. Otherwise, you get a
+            warning if your class both redeclares and reads such a parameter.
     """
     declaration = Param(default, Span.of_caller(), private)
     declaration.overrides = override

@@ -8,14 +8,18 @@ from bloompy.errors import UsageError
 
 
 def row(*rows: Any, **columns: Any) -> Any:
-    """Build a row in the head of a rule, and fill its columns by name.
+    """Build a row in a rule, filling in its columns by name rather than by position.
 
-        self.fault <= (row(a, order=3, code="ENOENT") for a in self.attempt if a.path not in self.fqpath)
+    For example, this rule copies the matching columns from `a`, and sets `order` and `code` explicitly:
+
+        self.fault <= (row(a, order=3, code="ENOENT")
+                       for a in self.attempt if a.path not in self.fqpath)
+
+    Except in deletions with `<-`, any column that you leave out gets its default value from the target collection's `Row` class. Calling
+    `row` outside a rule raises `UsageError`.
 
     Args:
-        rows: rows from which to copy. Each column of the new row gets the value of the column with the same name.
-        columns: values for single columns. They take precedence over the values in `rows`.
-
-    Any other column gets its default from the collection's `Row` class, except after `<-`.
+        *rows: the rows to copy from. Each column of the new row takes its value from the column with the same name.
+        **columns: values for individual columns, which take precedence over the copied values.
     """
     raise UsageError("row(…) works only in the head of a rule", hint="outside rules, write the whole row as a tuple")

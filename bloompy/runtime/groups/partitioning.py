@@ -35,26 +35,29 @@ PLACE = "group_partition"
 
 
 def partitioned(program: type[P], by: str | Iterable[str] = (), *, partitions: int = 2, everywhere: str | Iterable[str] = ()) -> type[P]:
-    """Return a subclass of a program whose rows are spread over several nodes. Together, the nodes do what one node could have done.
+    """Return a partitioned version of a program, which shards its rows across several nodes that together behave like one.
 
         from bloompy.stages import partitioned
         from bloompy.std import LeaseServer
 
         Locks = partitioned(LeaseServer, by="request.resource")
 
-    Each row lives at the partition that one of its values hashes to. bloompy finds such a column for each collection.
-    `bloompy check` prints the choices. The guide is docs/groups.md.
+    The result is a subclass of `program`. Each row is assigned to a partition by hashing one of its columns. bloompy works out which column
+    to use for each collection, and `bloompy check` shows what it chose. See docs/groups.md for a guide.
 
     Args:
-        program: a class, or the result of `replicated`.
-        by: the column that decides, as "collection.column", or "collection.column[0]" for an item of a tuple. You need it only if there
-            are several choices. Give a list if the program has independent parts.
-        partitions: how many partitions a simulation and `bloompy run --local` start. Elsewhere, the group's address decides.
-        everywhere: inputs or tables with settings that all partitions need. You must insert their rows at each partition.
+        program: a `Bloom` class, which may be the result of `replicated`.
+        by: the column to partition by, written as "collection.column", or as "collection.column[0]" for one element of a tuple. You only
+            need this if the program can be partitioned in more than one way. If the program consists of independent parts, pass a list of
+            columns.
+        partitions: the number of partitions to start in a simulation or with `bloompy run --local`. In other deployments, the number is
+            determined by the group's address, which lists its members.
+        everywhere: the names of inputs or tables that hold settings which every partition needs. You have to insert their rows on each
+            partition yourself.
 
     Raises:
-        NotPartitionable: a statement needs the rows of several partitions, or `by` leaves several choices.
-        UsageError: `program` is not a class, or is partitioned already.
+        NotPartitionable: a rule needs rows from more than one partition, or `by` doesn't narrow the choice down to a single partitioning.
+        UsageError: `program` is not a class or is already partitioned.
     """
     shape = shape_to_extend("partitioned", program)
     if shape.is_partitioned:

@@ -14,20 +14,25 @@ class Assertions(VirtualCluster):
     """The methods `always` and `sometimes` of a simulation. `VirtualCluster.ticked` runs the checks that `always` adds."""
 
     def always(self, check: Callable[[], object], name: str | None = None) -> Callable[[], object]:
-        """Check a condition after every tick of any node.
+        """Register a check that must pass after every tick of every node.
 
-        Ticks that share an fsync are checked after that fsync, one by one. The function sees the rows that the node had after each.
+            @sim.always
+            def logs_contain_only_greetings():
+                return all(row.text == "hello" for node in sim.up for row in node.log)
+
+        If several ticks share one fsync, the check runs once for each of them after that fsync, and sees the rows that the node had at the
+        end of that tick.
 
         Args:
-            check: a function without arguments. The run fails if the function returns False or rows, or raises an error.
-                The run continues if the function returns True, None or no rows.
-            name: the name in the report. By default, the name of the function.
+            check: a function that takes no arguments. The run fails if it raises an exception, or returns False or a non-empty collection
+                of offending rows. The check passes if it returns True, None or an empty collection.
+            name: the name of the check in failure reports. Defaults to the name of the function.
 
         Returns:
-            `check`, so that you can use this method as a decorator.
+            `check` itself, so that you can use this method as a decorator.
 
         Raises:
-            UsageError: the function ends in a comparison without `return`, or returns a value of another type.
+            UsageError: the function ends with a comparison but doesn't return it, or returns a value of an unsupported type.
         """
         check_returns_condition(check)
         name = name or str(getattr(check, "__name__", "the check"))
@@ -37,14 +42,19 @@ class Assertions(VirtualCluster):
 
     @calls_predicate
     def sometimes(self, name: str, condition: object = True) -> bool:
-        """Note that a run reached an interesting state. A test with `random_faults` fails if none of its runs reached the state.
+        """Record whether this run has reached a state that at least one run of the test should reach.
+
+            sim.sometimes("a node is down", not all(node.up for node in sim))
+
+        A test that uses `@random_faults` fails if the condition is never true in any of its runs, which tells you that the test doesn't
+        exercise the case that you care about.
 
         Args:
-            name: the name of the state.
-            condition: whether the run is in this state now. You can also give a function that returns this truth value.
+            name: a name for the state.
+            condition: whether the run is currently in that state, or a function that returns this.
 
         Returns:
-            whether the run is in this state.
+            whether the condition is true.
 
         Raises:
             UsageError: the name is missing, or the condition is a generator.

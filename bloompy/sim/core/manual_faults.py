@@ -67,13 +67,18 @@ class ManualFaults(RandomChoices):
         one_way: bool = False,
         for_s: float | None = None,
     ) -> Partition:
-        """Separate two groups of nodes. Messages between them are lost.
+        """Partition the network, so that all messages between two groups of nodes are lost.
+
+            sim.partition(a, [b, c], for_s=5)
+            a.post.insert("hello")
+            sim.run(for_s=4)
+            assert "hello" not in b.log
 
         Args:
-            group: a node or address, or several.
-            other: the second group. By default, all other nodes.
-            one_way: lose only messages from the first group to the second.
-            for_s: how many seconds the partition lasts. By default, it lasts until `heal`.
+            group: the first group, given as a node, an address, or a collection of either.
+            other: the second group. Defaults to all the other nodes.
+            one_way: whether to drop only the messages from the first group to the second.
+            for_s: how many seconds the partition lasts. By default, it lasts until you call `heal`.
         """
         first = self._group(group)
         second = set(self.members) - first if other is None else self._group(other)
@@ -84,17 +89,18 @@ class ManualFaults(RandomChoices):
 
     @uninterrupted
     def heal(self, source: Collection[Where] | Where | None = None, destination: Collection[Where] | Where | None = None) -> None:
-        """End all partitions and holds, or only those in one direction.
+        """Restore connectivity by ending all partitions and holds, or only those in one direction.
 
-        After a real partition, each TCP connection resumes when its own retransmission timer fires, so one node may hear the other long
-        before it is heard. For example, `sim.heal("a", "b")` lets messages from a reach b again, while those from b to a are still lost.
+        When a real partition ends, each TCP connection resumes only once its own retransmission timer fires, so traffic may flow in one
+        direction long before it flows in the other. To simulate this, call `sim.heal("a", "b")`, which lets messages from "a" reach "b"
+        again while those from "b" to "a" are still lost.
 
         Args:
-            source: the senders: a node or address, or several. By default, all nodes.
-            destination: the receivers. By default, all nodes.
+            source: the senders, given as a node, an address, or a collection of either. Defaults to all nodes.
+            destination: the receivers, given in the same way. Defaults to all nodes.
 
         Raises:
-            UsageError: there is no such node.
+            UsageError: one of the nodes doesn't exist.
         """
         if source is None and destination is None:
             self.network.heal()
@@ -107,7 +113,19 @@ class ManualFaults(RandomChoices):
 
     @uninterrupted
     def hold(self, source: Where | None = None, destination: Where | None = None) -> Hold:
-        """Hold back the frames from one node to another. If you leave out `source` or `destination`, it means all current nodes."""
+        """Hold back the messages from one node to another, so that your test can decide when they arrive.
+
+            held = sim.hold(destination=b)
+            a.post.insert("hello")
+            sim.run(for_s=1)
+            assert "hello" not in b.log
+            held.release()
+
+        If you omit `source` or `destination`, it defaults to all the nodes that are currently in the simulation.
+
+        Returns:
+            a `Hold`, which lets you inspect, deliver or drop the held messages.
+        """
         names = list(self.members)
         sources = names if source is None else self.member_addresses(source)
         destinations = names if destination is None else self.member_addresses(destination)

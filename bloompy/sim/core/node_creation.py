@@ -30,26 +30,37 @@ class NodeCreation(VirtualCluster):
         setup: Callable[[SimNode], object] | None = None,
         **parameters: Any,
     ) -> SimNode:
-        """Start a node.
+        """Add a node to the simulation and start it.
+
+            sim = Simulation()
+            node = sim.add(Gossip, "a", peers=("a", "b"))
 
         Args:
-            program: a class, or a function that creates an instance from `me`, `seed` and `clock`. Every restart creates a new instance.
-            address: the address that rules use. Each node needs its own.
-            store: whether the node has a disk. By default, it has one if the class has durable tables.
-            setup: a function that is called with the node at each start. Use it for input that is not durable.
-            **parameters: params of the class, and options such as evaluator="naive". With batch="message", each tick takes only one
-                message. If `program` has a param or argument named `batch`, the value goes to `program` instead.
-                With main=work, the node runs `await work(node)` at each start, where `node` is a `RunningNode`. The coroutine can use
-                asyncio, in the time of the node's clock, and it pauses and crashes with the node. Its error fails the run.
-                For a replicated class, show_log=True puts each replica into the trace, with the ticks and messages of its log.
+            program: a `Bloom` class, or a function that creates an instance from the arguments `me`, `seed` and `clock`. A new instance is
+                created every time the node restarts.
+            address: the node's address, which must be unique within the simulation.
+            store: whether the node has a disk. By default, it has one if the class declares any durable tables.
+            setup: a function that is called with the node every time it starts. Use this to supply input that doesn't survive a crash.
+            **parameters: values for the program's parameters, along with constructor options such as `evaluator="naive"` and the options
+                below.
+
+        Pass `batch="message"` to process only one message per tick. If `program` has its own parameter or argument called `batch`, the
+        value is passed to `program` instead.
+
+        Pass a coroutine function as `main` to run it every time the node starts. It receives a `RunningNode` and can use asyncio, whose
+        timers then follow the node's clock. The coroutine pauses and crashes along with the node, and if it raises an exception, the run
+        fails.
+
+        For a replicated class, pass `show_log=True` to include the individual replicas in the trace, along with the ticks and messages of
+        their replicated log.
 
         Returns:
-            the node. For a class from `replicated` or `partitioned`, this starts all members, and returns an object that stands for the
-            group. It is a `SimReplicas` or a `SimPartitions`. You can use it as a single node.
+            the new node. If the class comes from `replicated` or `partitioned`, all members of the group are started, and the result is a
+                `SimReplicas` or `SimPartitions` object that you can use like a single node.
 
         Raises:
-            UsageError: another node has this address, `program` is an instance, `batch` is neither "all" nor "message", or `main` is not
-                a coroutine function of the node.
+            UsageError: the address is already in use, `program` is an instance rather than a class, `batch` is neither "all" nor "message",
+                or `main` is not a coroutine function that accepts the node.
         """
         if not isinstance(address, str) or not address or not address.isprintable():
             raise UsageError(f"{address!r:.80} is not an address", hint="give a str of printable characters")

@@ -27,11 +27,19 @@ class RandomChoices(VirtualCluster):
         return low + max(0, min(int(offset), high - low))
 
     def chance(self, share: float) -> bool:
-        """Return True with the probability `share`. Shrinking tries False."""
+        """Return True with probability `share`, and False otherwise.
+
+        The outcome is recorded, so it is the same when you replay the run. When bloompy shrinks a failing run, it tries changing the
+        outcome to False.
+        """
         return bool(self._draw(lambda random: int(random.random() < share)))
 
     def choose(self, options: Sequence[T]) -> T:
-        """Choose one of several options at random. Shrinking tries the first."""
+        """Return a random element of `options`.
+
+        The choice is recorded, so it is the same when you replay the run. When bloompy shrinks a failing run, it tries the first element
+        instead, so put the simplest option first.
+        """
         return options[self.integer(0, len(options) - 1)]
 
     def operations(self, count: int, make: Callable[[int], T]) -> Iterator[T]:

@@ -49,13 +49,18 @@ def _no_result(row: Any) -> Any:
 
 @frozen
 class Ask:
-    """The request message for an operation, and the collection in which its reply arrives.
+    """Describes how a test client sends the request for an operation, and how it interprets the reply.
+
+        def ask(client, number, function, argument):
+            return Ask(function, (number, argument), "done", lambda reply: reply.value)
 
     Attributes:
-        request: the channel for the request, or an input of the client's own program.
+        request: the name of the channel on which to send the request, or of an input in the client's own program.
         row: the row to send.
-        reply: the collection in which the reply arrives. The reply must have the same key columns as the request, as for `node.call`.
-        result: takes the row of the reply, and returns the result of the operation, or `Refused(…)`. By default, there is no result.
+        reply: the name of the collection in which the reply arrives. As with `Node.call`, the reply is matched to the request by its key
+            columns.
+        result: a function that takes the reply row and returns the result of the operation, or `Refused(…)` if the operation was rejected.
+            By default, the result is None.
     """
 
     request: str
@@ -72,17 +77,30 @@ Asking: TypeAlias = "Callable[[str, int, str, Any], Ask]"
 
 
 class Clients:
-    """Clients in a simulation. Each client is a node, and all their operations are recorded.
+    """A set of simulated client nodes that run random operations, and record them so that you can check their consistency.
+
+        def draw(number):
+            return ("write", number + 1) if sim.chance(0.5) else ("read", None)
+
+        def ask(client, number, function, argument):
+            request = ("server", client, number, function, argument)
+            return Ask("request", request, "response", lambda reply: reply.value)
+
+        sim.add(RegisterServer, "server")
+        clients = Clients(sim, RegisterProtocol, 3)
+        clients.work(30, draw, ask)
+        sim.join()
+        assert linearizable(clients.history(), models.register(0))
 
     Args:
-        sim: the simulation.
-        program: the program of the clients, with the collections for requests and replies.
+        sim: the simulation to add the clients to.
+        program: the `Bloom` class that each client runs, which must declare the collections for the requests and replies.
         count: the number of clients. Their addresses are "client1", "client2" and so on.
-        **parameters: params of the program.
+        **parameters: values for the program's parameters.
 
     Attributes:
-        names: the addresses of the clients. Pass them to `Faults(spare=…)` if clients must not crash.
-        recorder: records the operations. Your own clients can use it, too.
+        names: the addresses of the clients. Pass them to `Faults(spare=…)` if the clients shouldn't crash.
+        recorder: the `Recorder` that holds the operations. You can also use it to record the operations of your own clients.
     """
 
     def __init__(self, sim: Simulation, program: type[Bloom], count: int, **parameters: Any) -> None:

@@ -72,18 +72,24 @@ class Linearizability(Result):
 def linearizable(
     history: History, model: Model, *, configurations: int = CONFIGURATIONS, limit_s: float | None = None, partition: bool = True
 ) -> Linearizability:
-    """Check that each operation seems to happen at one moment between its beginning and its end.
+    """Check that a history is linearizable, meaning that each operation appears to take effect atomically between its start and its end.
 
-    Failed operations do not count. An operation of unknown outcome may have happened at any moment after its beginning, or never. The
-    problem is NP-complete, so some histories take very long. If the search reaches a limit, the verdict is "unknown".
-    The check never gives a wrong verdict.
+        assert linearizable(recorder.history(), models.register(0))
+
+    Failed operations are ignored, and an operation with an unknown outcome may have taken effect at any time after it started, or not at
+    all. The problem is NP-complete, so some histories take a very long time to check. If the search hits one of its limits, it reports the
+    verdict "unknown" rather than guessing.
 
     Args:
-        history: the operations.
-        model: what a correct system does.
-        configurations: how many combinations of finished operations and state the search may try.
-        limit_s: how many seconds the search may take.
-        partition: whether to check each key separately, which is much faster. The verdict is the same either way.
+        history: the recorded operations.
+        model: a specification of how a correct system behaves, such as `models.register()`.
+        configurations: the maximum number of configurations to try, where a configuration is a set of completed operations together with
+            the resulting state.
+        limit_s: the maximum number of seconds to search.
+        partition: whether to check each key separately, which is much faster and leads to the same verdict.
+
+    Returns:
+        a result that is truthy only if the history was shown to be linearizable. If there is a violation, printing the result explains it.
     """
     if isinstance(history, SealedHistory) and configurations >= CONFIGURATIONS and limit_s is None:
         return cast("Linearizability", history.assume_correct(Question(model, keeps_real_time=True, partition=partition)))

@@ -136,7 +136,11 @@ def _unknown_operation(name: str, operation: Operation, functions: str) -> Usage
 
 
 def register(initial: Hashable = None) -> Model:
-    """Return the model of a register. Operations: `read`, `write value`."""
+    """Return the specification of a read/write register, for use with checkers such as `linearizable`.
+
+    The register starts with the value `initial` and supports two operations: `write` stores its argument, and `read` returns the current
+    value.
+    """
 
     def perform(state: Any, operation: Operation) -> tuple[Any, Any]:
         match operation.function:
@@ -188,9 +192,14 @@ def _is_write(operation: Operation) -> bool:
 
 
 def key_value() -> Model:
-    """Return the model of a map. Operations: `get key`, `put (key, value)`, `delete key`, `cas (key, old, new)`.
+    """Return the specification of a key-value store, for use with checkers such as `linearizable`.
 
-    `get` returns None if the key has no value. `cas` returns False if the value was not `old`.
+    The store starts out empty and supports four operations:
+
+    - `get` takes a key and returns its value, or None if the key is missing.
+    - `put` takes a `(key, value)` pair and stores the value.
+    - `delete` takes a key and removes it.
+    - `cas` takes `(key, old, new)` and performs a compare-and-set, returning False if the current value is not `old`.
     """
 
     def step(state: Any, operation: Operation) -> Any:

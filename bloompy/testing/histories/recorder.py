@@ -45,7 +45,7 @@ def _current_task() -> asyncio.Task[Any] | None:
 
 
 class Recorder:
-    """Records what clients ask for, and what they get. Several threads can use it at once.
+    """Records the operations that clients perform, along with their results, so that you can check the history afterwards.
 
         recorder = Recorder(lambda: sim.now)
         with recorder.operation("c1", "put", ("x", 1)) as operation:
@@ -56,10 +56,12 @@ class Recorder:
             operation.ok(reply.value)
         assert linearizable(recorder.history(), models.key_value())
 
-    If a client's node crashes, or its task is cancelled, its open operation is `info`. The client can go on under the same name.
+    A recorder is thread-safe. If a client's node crashes or its task is cancelled, the operation in progress gets the status `info`, which
+    means that its outcome is unknown. The client can then continue under the same name.
 
     Args:
-        now: a clock, in seconds. The clock does not affect the order of events. Events are ordered by your calls to the recorder.
+        now: a function that returns the current time in seconds. It is only used for timestamps, since events are ordered by when you call
+            the recorder.
     """
 
     def __init__(self, now: Callable[[], float] = time.monotonic) -> None:

@@ -290,10 +290,13 @@ class StateSource(Protocol):
 
 
 class View(Mapping[str, NodeView]):
-    """One state, as properties see it. `view["ann"]` is a node.
+    """A read-only snapshot of the cluster, which the model checker passes to your properties.
 
-    Iterate over the view to get the addresses. Each also has the attributes of its node, so `all(node.up for node in view)` works as it
-    does for a simulation.
+        def everyone_who_is_up_has_the_post(view):
+            return all("hello" in node.log for node in view if node.up)
+
+    Index the view by address to get a node, as in `view["a"]`. Iterating over it yields the addresses, but each address also has the
+    attributes of its node, so you can loop over a view in the same way as over a simulation.
     """
 
     __slots__ = ("_addresses", "_allowed", "_state", "_source")
@@ -344,7 +347,7 @@ class View(Mapping[str, NodeView]):
 
     @property
     def up(self) -> list[NodeView]:
-        """The running nodes."""
+        """A list of the nodes that are running in this state."""
         return [node for node in self.values() if node.up]
 
     @property
@@ -357,7 +360,14 @@ class View(Mapping[str, NodeView]):
         return len(self._source.addresses)
 
     def all(self, collection: str) -> list[tuple[str, Any]]:
-        """Return the rows of a collection at all nodes, each as a pair `(address, row)`."""
+        """Return the rows of a collection from all nodes, as a list of `(address, row)` pairs.
+
+            def at_most_one_leader(view):
+                return len({row.name for address, row in view.all("leader")}) <= 1
+
+        Raises:
+            UsageError: no node has a collection with that name.
+        """
         nodes = self._source.nodes_with(collection)
         if not nodes:
             raise UsageError(f"no node has a collection {collection!r}", hint="look at the classes of the model")
@@ -382,12 +392,13 @@ class View(Mapping[str, NodeView]):
         return nodes, frozenset(copies.items())
 
     def sent(self, channel: str) -> list[Any]:
-        """Return the messages of a channel that are in flight.
+        """Return the messages that are currently in flight on a channel.
 
-        With `network="set"`, these are all messages that were ever sent and not lost.
+        If the model uses `network="set"`, the result includes every message that has ever been sent on the channel, except those that were
+        lost.
 
         Raises:
-            UsageError: no node has such a channel.
+            UsageError: no node has a channel with that name.
         """
         if self._allowed is not None and channel not in self._allowed:
             raise UsageError(f"the property reads {channel!r}, which is not among its reads", hint=f"reads=(…, {channel!r})")
