@@ -75,6 +75,7 @@ class Counter(Bloom):
         [RULES.replace("add(self):", 'add(self):\n        """Count."""\n        import math')],
         [RULES.replace('count")', 'count")\n    """The count so far."""')],
         [RULES.replace("((t.count", "(\n(t.count").replace('"-> count"', "'-> count'")],
+        [RULES + '    __parts__ = {"Counting": ("Counter", "Counts to nine.")}\n'],
         ['"""A new folder."""', RULES],
     ],
 )

@@ -43,7 +43,7 @@ def warn_if_servers_changed(sim: Simulation, recorded: Mapping[str, int] | None)
 def _checksum_of(package: str) -> int:
     """Return a checksum of the code in a system's `rules` folder, which is the same under every version of Python.
 
-    Comments, docstrings, imports, layout and the division into files do not count, because none of them changes a run.
+    Comments, docstrings, imports, `__parts__`, layout and the division into files do not count, because none of them changes a run.
     """
     sources = (path.read_text(encoding="utf-8") for path in Path(str(files(package)), "rules").rglob("*.py"))
     return checksum_of_code(sources)
@@ -56,7 +56,7 @@ def checksum_of_code(sources: Iterable[str]) -> int:
 
 
 def _effective_statements(block: list[ast.stmt]) -> list[ast.stmt]:
-    """Return a block without its imports and docstrings. The blocks inside its statements are changed in place."""
+    """Return a block without its imports, docstrings and `__parts__`. The blocks inside its statements are changed in place."""
     kept = []
     for statement in block:
         for field in ("body", "orelse", "finalbody"):
@@ -64,6 +64,7 @@ def _effective_statements(block: list[ast.stmt]) -> list[ast.stmt]:
                 setattr(statement, field, _effective_statements(inner_block))
         is_docstring = isinstance(statement, ast.Expr) and isinstance(statement.value, ast.Constant)
         is_emptied = isinstance(statement, ast.If) and not statement.body and not statement.orelse  # such as `if TYPE_CHECKING:`
-        if not (is_docstring or is_emptied or isinstance(statement, ast.Import | ast.ImportFrom)):
+        is_outline = isinstance(statement, ast.Assign) and getattr(statement.targets[0], "id", "") == "__parts__"
+        if not (is_docstring or is_emptied or is_outline or isinstance(statement, ast.Import | ast.ImportFrom)):
             kept.append(statement)
     return kept
