@@ -27,6 +27,7 @@ _COMMANDS = {
     "group": ("bloompy_paxos.operating.commands:group", "Inspect, change and back up any replicated system."),
     "incident": ("bloompy.commands.incident_command:incident", "Save the last seconds of a cluster as a file that bloompy ui opens."),
     "mr": ("bloompy_mr.commands:mr", "Run MapReduce jobs and servers."),
+    "outline": ("bloompy.commands.outline_command:outline", "List the parts of a program, or the rules that use a collection."),
     "paxos": ("bloompy_paxos.commands:paxos", "Use or run a replicated key-value store."),
     "plot": ("bloompy.commands.plot_command:plot", "Draw how data flows through a program."),
     "run": ("bloompy.commands.run_command:run", "Run a program as a server: alone, replicated or partitioned."),

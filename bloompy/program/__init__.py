@@ -22,6 +22,7 @@ Begin with `Bloom._compile` and `Bloom.__init__` in `bloom.py`, which call these
 - `impure_rules.py`: warns if these variables and methods lead to the clock or to random numbers.
 - `abstract_modules.py`: warns if an instance has a module without an implementation.
 - `help_texts.py`, `collection_overview.py`: what `help` and notebooks show of classes, collections and instances.
+- `outline/`: describes a program in parts, for `bloompy outline`.
 - `reloading/`: compiles classes again after an edit under IPython's `%autoreload`.
 
 `bloom.py` imports the steps, so they cannot import `Bloom`. Functions that need that class get it through an argument called `root`.

@@ -159,7 +159,7 @@ def jobs(sim, **options):
 
 
 # Each question has a collection, a row, and the words that its short answer must have. The last part is in the request behind the row.
-TAG = "tag", (..., "red"), ["Tags.tagging", "args=('red',)", "through "], "args=('red',)"
+TAG = "tag", (..., "red"), ["Tags.tagging", "args=('red',)", "through Requests"], "args=('red',)"
 SEEN = "seen", ("/b",), ["SmallNames.seeing", "through "], "op='mkdir', path='/b'"
 SUM = "to_put", ("x", 61), ["Counters.add", "('add', 'x', 30)"], "('add', 'x', 30)"
 CLUSTERS = [

@@ -107,6 +107,7 @@ class RuleText:
         made: the names of the program rewrites that generated the rule, or "" if the user wrote it.
         source: for a generated rule, the user's statement from which it was generated.
         is_ours: whether the rule belongs to one of bloompy's own classes.
+        part: the name under which the program's `__parts__` lists the rule's class, or "".
     """
 
     label: str
@@ -115,11 +116,12 @@ class RuleText:
     made: str = ""
     source: str = ""
     is_ours: bool = field(default=False, eq=False, repr=False)
+    part: str = field(default="", eq=False, repr=False)
 
     @property
     def as_written(self) -> RuleText:
         """The user's rule from which this rule was generated. If this rule was not generated, the result is the rule itself."""
-        return RuleText(self.label, self.place, self.source, is_ours=self.is_ours) if self.made else self
+        return RuleText(self.label, self.place, self.source, is_ours=self.is_ours, part=self.part) if self.made else self
 
     @property
     def short_place(self) -> str:

@@ -17,8 +17,11 @@ from attrs import evolve, field, frozen
 from bloompy.base.human_readable_text import counted
 from bloompy.engine.provenance.answers import Attempt, Derivation, Fact, RuleText, Why, WhyNot
 
-_MAX_NAMES = 3
-"""A folded line names at most this many classes, and as many collections."""
+_MAX_PARTS = 8
+"""A folded line names at most this many parts. A class that no `__parts__` lists is a part of its own."""
+
+_MAX_COLLECTIONS = 3
+"""A folded line names at most this many collections."""
 
 _MAX_LISTED_INPUTS = 3
 """If a chain depends on more inputs than this, its line counts them instead of listing them."""
@@ -38,7 +41,7 @@ class FoldedDerivation(Derivation):
 
     @property
     def summary(self) -> str:
-        """The classes of the chain, and a count of the inputs that are not listed as premises."""
+        """The parts of the chain, and a count of the inputs that are not listed as premises."""
         return self.line
 
 
@@ -50,7 +53,7 @@ class FoldedAttempt(Attempt):
 
     @property
     def title(self) -> str:
-        """The classes whose rules were tried."""
+        """The parts whose rules were tried."""
         return self.line
 
 
@@ -59,14 +62,14 @@ def _class_of(rule: RuleText) -> str:
 
 
 def _through(rules: Iterable[RuleText]) -> str:
-    """Return the start of a folded line, such as "through Sessions, Turns"."""
-    return f"through {_first_names(map(_class_of, rules))}"
+    """Return the start of a folded line, such as "through Requests, Files"."""
+    return f"through {_first_names((rule.part or _class_of(rule) for rule in rules), _MAX_PARTS)}"
 
 
-def _first_names(names: Iterable[str]) -> str:
+def _first_names(names: Iterable[str], limit: int) -> str:
     distinct = list(dict.fromkeys(names))
-    rest = f" and {len(distinct) - _MAX_NAMES} more" if len(distinct) > _MAX_NAMES else ""
-    return ", ".join(distinct[:_MAX_NAMES]) + rest
+    rest = f" and {len(distinct) - limit} more" if len(distinct) > limit else ""
+    return ", ".join(distinct[:limit]) + rest
 
 
 # --- why --------------------------------------------------------------------------------------------------------
@@ -175,7 +178,7 @@ class _WhyFolder:
         if not inputs:
             return (), " (not traced further)"
         count = f"{'' if is_complete else 'at least '}{counted(len(inputs), 'input')}"
-        return (), f", depending on {count} ({_first_names(fact.written_name or fact.collection for fact in inputs)})"
+        return (), f", depending on {count} ({_first_names((fact.written_name or fact.collection for fact in inputs), _MAX_COLLECTIONS)})"
 
     def _classes_text(self, inside: list[Fact]) -> str:
         return _through(rule for fact in inside for rule in self._own_rules(fact))

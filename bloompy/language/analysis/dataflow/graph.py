@@ -9,18 +9,19 @@ aggregation, and ? for a read that also gives a result if the row is missing.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from difflib import get_close_matches
 
 from attrs import evolve, field, frozen
 
 from bloompy.base.computed_docs import written_doc
+from bloompy.base.human_readable_text import counted
 from bloompy.base.markup import svg
 from bloompy.base.markup.html_markup import scrollable
 from bloompy.base.plain_text import fitted_to_stdout
 from bloompy.errors import UsageError
 from bloompy.language.analysis.dataflow import drawing, overview_drawing, text_formats, tree_drawing
-from bloompy.language.analysis.dataflow.graph_types import DataflowEdge, DataflowGraph, DataflowStatement, Vertex
+from bloompy.language.analysis.dataflow.graph_types import DataflowEdge, DataflowGraph, DataflowStatement, Outline, Vertex
 from bloompy.language.analysis.dataflow.statements import compiled_statements, merged_arrows, vertex_of, written_side, written_statements
 from bloompy.language.analysis.generated_collections import SourceProgram
 from bloompy.language.analysis.order import Point, order
@@ -43,6 +44,8 @@ class Dataflow(DataflowGraph):
 
     layout: str = field(default="", eq=False, repr=False)
     """The argument of `drawn_as`, or "" if the size decides."""
+    _outliner: Callable[[str | None], Outline] | None = field(default=None, eq=False, repr=False)
+    """Builds the result of `outline`. `Bloom.dataflow` supplies it, because an outline needs the class and not only its compiled rules."""
 
     @classmethod
     def of(cls, program: Program, points: Iterable[Point] | None = None, *, classes: Iterable[type] = ()) -> Dataflow:
@@ -121,6 +124,31 @@ class Dataflow(DataflowGraph):
             focus=name,
         )
 
+    def outline(self, name: str | type | None = None) -> Outline:
+        """List the parts of the program in reading order, or describe one of its parts, classes, collections or methods.
+
+        For a part or class, the outline shows the collections that it offers, its hooks (the collections that others write), and what it
+        uses from others. For a collection, it shows the comment and every rule that writes or reads it, and for a method, the source.
+        It always covers the whole program, even after `part` or `around`. In a shell, use `bloompy outline`.
+
+        By default, each class and each inner module is a part. A large program can group its classes with an attribute such as
+        `__parts__ = {"Orders": ("Cart Checkout", "Takes orders and payments.")}`, which gives the classes of each part and a sentence
+        about it. Subclasses inherit these parts and can add their own. The attribute doesn't change what the program does.
+
+        Args:
+            name: a class, or a name such as "Repair", "doomed", "log.decided" or "Replication.condemn". You may leave out the inner
+                module if only one has that name. If several things have the same full name, the outline shows them all.
+
+        Raises:
+            UsageError: if the name is unknown or ambiguous, or if `__parts__` is malformed.
+        """
+        if self._outliner is None:
+            raise UsageError("an outline needs the class of the program", hint=f"call {self.name}.dataflow().outline()")
+        name = name.__name__ if isinstance(name, type) else name
+        if name is not None:
+            _check_is_name(name, "outline", "a part, class, collection or method")
+        return self._outliner(name)
+
     def drawn_as(self, layout: str) -> Dataflow:
         """Return the same dataflow with a fixed kind of picture, whatever its size.
 
@@ -154,6 +182,9 @@ class Dataflow(DataflowGraph):
 
     @fitted_to_stdout
     def __str__(self) -> str:
+        if self.focus:
+            heading = f"dataflow of {self.subject}: {counted(len(self.statements), 'statement')}"
+            return "\n".join([heading, *map(_statement_line, self.statements)])
         lines = [f"{arrow.start} {arrow.operator}{arrow.marks and ' ' + arrow.marks} → {arrow.end}" for arrow in self.arrows]
         return "\n".join([f"dataflow of {self.name}: {len(self.vertices)} collections, {len(self.arrows)} arrows", *lines])
 
@@ -180,6 +211,12 @@ class Dataflow(DataflowGraph):
 
     def _collection_names(self) -> list[str]:
         return sorted({vertex.name for vertex in self.vertices}.union(*(statement.names for statement in self.statements)))
+
+
+def _statement_line(statement: DataflowStatement) -> str:
+    """Return a line such as "Cart.keep: held <= add, ¬remove"."""
+    sources = ", ".join(source.marks + source.vertex.label for source in statement.sources)
+    return f"{statement.dotted_class_name}.{statement.method}: {statement.target.label} {statement.operator} {sources or 'constant rows'}"
 
 
 def _first_sentence(docstring: str) -> str:

@@ -7,10 +7,13 @@ program's result can depend on the order in which messages arrive.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from html import escape
 
 from attrs import field, frozen
 
 from bloompy.base.markup import svg
+from bloompy.base.markup.html_markup import framed, scrollable
+from bloompy.base.plain_text import fitted_to_stdout
 from bloompy.language.ir.program import plain_name
 
 
@@ -175,3 +178,23 @@ class DataflowGraph:
     def title(self) -> str:
         """The title of a picture."""
         return f"Dataflow of {self.subject}"
+
+
+@frozen(repr=False)
+class Outline:
+    """The result of `Dataflow.outline`, which you can print or display in a notebook.
+
+    Attributes:
+        text: what `bloompy outline` prints.
+        picture: for the outline of a whole program, its parts as an SVG document. Otherwise it is empty.
+    """
+
+    text: str
+    picture: str
+
+    @fitted_to_stdout
+    def __repr__(self) -> str:
+        return self.text
+
+    def _repr_html_(self) -> str:
+        return scrollable(self.picture) if self.picture else framed(f"<pre>{escape(self.text)}</pre>")

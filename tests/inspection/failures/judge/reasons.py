@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from pkgutil import resolve_name
 from typing import NamedTuple
 
 from tests.inspection.failures.judge.final_rows import IDLE_NODE, idle_node
@@ -132,9 +133,16 @@ def restored(record, above):
 )
 def folded(record, above, is_earlier, classes):
     known = {rule.label.rpartition(".")[0] for program in record.programs.values() for rule in program.rules}
-    require(set(classes.split(", ")) <= known, "no node has such a class")
+    require(all(name in known or known & _classes_of_part(name) for name in classes.split(", ")), "no node has such a class or part")
     require(not is_earlier or record.collection(above.node, above.name).kind == "table", "it is not a table")
     return above
+
+
+def _classes_of_part(name):
+    """Return the classes that one of our servers lists under this name. Most judged programs need none of these slow imports."""
+    servers = map(resolve_name, ("bloompy_fs:NameNode", "bloompy_paxos:MultiPaxos", "bloompy_mr:JobTracker"))
+    entries = [vars(base).get("__parts__", {}).get(name) for server in servers for base in server.__mro__]
+    return {member for members, _ in filter(None, entries) for member in members.split()}
 
 
 # --- why a row is missing
