@@ -11,6 +11,8 @@ from bloompy.sim.faults import RANGES
 PAGE = Path(__file__).parents[2] / "docs" / "simulation.md"
 
 GENERAL_OPTIONS = {"until_s", "spare", "long_tail"}
+DETAILS = {*RANGES, "starvation_s", "starved_share", "stall_s", "slow_disk_s", "fsync_s"}
+"""These options describe a fault of another row, and appear in its last column."""
 
 
 def section() -> str:
@@ -19,7 +21,7 @@ def section() -> str:
 
 def test_each_fault_has_a_row_with_its_usual_amount():
     rows = re.findall(r"^\|[^|]+\| `(\w+)`[^|]*\| ([\d.]*) ?\|", section(), re.MULTILINE)
-    faults = fields_dict(Faults).keys() - GENERAL_OPTIONS - set(RANGES)
+    faults = fields_dict(Faults).keys() - GENERAL_OPTIONS - DETAILS
     assert {name: float(amount or 0) for name, amount in rows} == {name: getattr(Faults.mix(), name) for name in faults}
 
 
