@@ -12,7 +12,7 @@ from sphinx.application import Sphinx
 sys.path.insert(0, str(Path(__file__).parents[1]))
 
 from bloompy.base.markup import theme  # noqa: E402
-from docs.making import commands, docstrings, errors, names, playground_links, programs  # noqa: E402
+from docs.making import commands, core, docstrings, errors, members, names, playground_links, programs  # noqa: E402
 
 # The trees of all pages stay until the end. At its usual pace, the garbage collector would scan them again and again.
 gc.set_threshold(200_000)
@@ -38,7 +38,7 @@ myst_heading_anchors = 3
 myst_links_external_new_tab = False
 
 autodoc_class_signature = "mixed"
-autodoc_default_options = {"members": True, "show-inheritance": True, "exclude-members": "cluster_ir, global_ir, program_ir"}
+autodoc_default_options = {"members": True, "show-inheritance": True}  # making/members.toml says which members
 autodoc_member_order = "bysource"
 autodoc_typehints = "signature"
 autodoc_typehints_format = "short"
@@ -72,5 +72,5 @@ copybutton_selector = "div:not(.highlight-text) > div.highlight > pre"
 
 def setup(app: Sphinx) -> None:
     """Have the pages made that are made from the code."""
-    for part in (commands, docstrings, errors, names, playground_links, programs):
+    for part in (commands, core, docstrings, errors, members, names, playground_links, programs):
         part.setup(app)

@@ -16,6 +16,7 @@ _CODE = re.compile(r"(`+)(.+?)\1(?!`)")
 _SECTION = re.compile(r"[A-Z]\w+( \w+)*:$")
 SECTIONS = ("Params", "Inputs", "Outputs", "Interface", "Args", "Attributes", "Raises")
 """What sphinx.ext.napoleon makes of their entries; those below other lines are a list."""
+_WITHOUT_ENTRIES = ("Returns:", "Example:")
 _ENTRY = re.compile(r" *\*{0,2}\w+(, \*{0,2}\w+)*: ")
 
 
@@ -58,6 +59,12 @@ def rest(lines: list[str]) -> list[str]:
             made += _block(lines[number:end], level)
             number = end
             continue
+        if line in _WITHOUT_ENTRIES:
+            end = next((i for i in range(number + 1, len(lines)) if lines[i] and not lines[i].startswith(" ")), len(lines))
+            made += _section_without_entries(line, lines[number + 1 : end])
+            level = 0
+            number = end
+            continue
         begins = bool(line) and not indent and number + 1 < len(lines) and lines[number + 1].startswith("    ")
         entry = _ENTRY.match(line) if indent and (level or begins or made and not made[-1] or _SECTION.match(lines[number - 1])) else None
         if line:
@@ -71,6 +78,13 @@ def rest(lines: list[str]) -> list[str]:
             made += [text.removesuffix(":"), ""] if listed else [text]
         number += 1
     return made
+
+
+def _section_without_entries(heading: str, body: list[str]) -> list[str]:
+    if heading == "Example:":
+        return [heading, "", *_block(body, 0)]
+    # We write the field ourselves, because napoleon would mistake the text before a colon for the type of the result.
+    return [":returns:", *(f"    {inline(line.strip())}".rstrip() for line in body)]
 
 
 def _block(lines: list[str], level: int) -> list[str]:

@@ -15,7 +15,10 @@ import pytest
 
 from bloompy import BloomError
 from docs.making.commands import commands
+from docs.making.core import core_names, summary
+from docs.making.docstrings import rest
 from docs.making.errors import codes, example_of, raised_by
+from docs.making.members import listed_members
 from docs.making.names import marked, with_tables
 from docs.making.programs import load
 from tests.docs.pages import ROOT, blocks
@@ -114,6 +117,45 @@ def test_a_table_of_names_says_what_each_is_for() -> None:
 def test_a_table_of_names_has_none_that_the_page_leaves_out() -> None:
     load()
     assert "error_of <" not in with_tables(REFERENCE["fs.md"])
+
+
+@pytest.mark.slow
+def test_every_core_name_has_an_entry_and_a_summary_of_one_sentence() -> None:
+    names = list(core_names(REFERENCE["core.md"]))
+    assert len(set(names)) == len(names) > 100
+    members = {f"{cls}.{member}" for cls, several in listed_members().items() for member in several}
+    assert {f"{module}.{name}" for module, name in names} - members - documented().keys() == set()
+    assert [name for module, name in names if not summary(module, name).endswith(".") or ". " in summary(module, name)] == []
+
+
+@pytest.mark.slow
+def test_the_listed_members_belong_to_classes_of_the_reference() -> None:
+    assert listed_members().keys() - documented().keys() == set()
+    assert [f"{cls}.{name}" for cls, names in listed_members().items() for name in names if not hasattr(value_of(cls), name)] == []
+
+
+@pytest.mark.parametrize(
+    ("variable", "cls"),
+    [("sim", "bloompy.sim.Simulation"), ("model", "bloompy.testing.model_checker.Model"), ("node", "bloompy.sim.SimNode"), ("node", "bloompy.Node")],
+)
+def test_the_reference_lists_the_methods_that_the_guides_call(variable: str, cls: str) -> None:
+    guides = "\n".join(page.read_text(encoding="utf-8") for page in (ROOT / "docs").glob("*.md"))
+    called = {name for name in re.findall(rf"\b{variable}\.(\w+)\(", guides) if hasattr(value_of(cls), name)}
+    assert called
+    assert called - set(listed_members()[cls]) == set()
+
+
+@pytest.mark.parametrize(
+    ("section", "expected"),
+    [
+        ("Returns:\n    the `row`.", ":returns:\n    the ``row``."),
+        ("Returns:\n    a pair: the key,\n    and the value.", ":returns:\n    a pair: the key,\n    and the value."),
+        ("Returns:\n    a row.\n\nRaises:\n    KeyError: no row.", ":returns:\n    a row.\n\nRaises:\n    KeyError: no row."),
+        ("Example:\n    a = 1\n\n    b = 2\n\nMore.", "Example:\n\n.. code-block:: python\n\n    a = 1\n\n    b = 2\n\nMore."),
+    ],
+)
+def test_returns_becomes_a_field_and_an_example_becomes_code(section: str, expected: str) -> None:
+    assert "\n".join(rest(f"Summary.\n\n{section}".split("\n"))) == f"Summary.\n\n{expected}"
 
 
 def test_every_error_code_stands_once_in_the_reference() -> None:

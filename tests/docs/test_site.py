@@ -5,12 +5,14 @@ This is the only build of the site in `.ci/run`. It is a single test, so that no
 
 from __future__ import annotations
 
+import re
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 
+from docs.making.members import listed_members
 from tests.inspection.ui.browser import browser
 
 ROOT = Path(__file__).parents[2]
@@ -81,10 +83,27 @@ def layout_problems(site: Path) -> list[str]:
     return problems
 
 
+def check_reference(folder: Path) -> None:
+    """Check what Sphinx has made of the docstrings, which it gets wrong without a warning."""
+    pages = {file.stem: file.read_text(encoding="utf-8") for file in folder.glob("*.html")}
+    # A section of a docstring that Sphinx doesn't know ends up as a block quote.
+    assert [name for name, page in pages.items() if "<blockquote" in page] == []
+    assert sum(len(re.findall(r"<dt[^>]*>Returns<", page)) for page in pages.values()) > 40
+
+    first_cells = re.findall(r"<tr[^>]*><td>(.*?)</td>", pages["core"])
+    assert len(first_cells) > 100
+    assert [cell for cell in first_cells if "href=" not in cell] == []
+
+    anchors = {anchor for page in pages.values() for anchor in re.findall(r' id="(bloompy[\w.]+)"', page)}
+    assert {f"{cls}.{name}" for cls, names in listed_members().items() for name in names} - anchors == set()
+    assert "bloompy.sim.Simulation.close_loops" not in anchors
+
+
 @pytest.mark.slow
 @pytest.mark.timeout(900)
 def test_the_site_builds_and_clips_no_sample_or_table(tmp_path: Path) -> None:
     pytest.importorskip("sphinx", reason="sphinx is not installed: pip install -e '.[docs]'")
     build_site(tmp_path)
+    check_reference(tmp_path / "reference")
     problems = layout_problems(tmp_path)
     assert not problems, "\n".join(problems)
