@@ -235,7 +235,7 @@ class NodeLifecycle:
         loop, you must await this method, or they will keep running.
 
         Raises:
-            Exception: the node was running in a background thread, and had already been stopped by this error. The error is raised only
+            Exception: the error that had already stopped the node, if it was running in a background thread. This error is raised only
                 once.
         """
         # The node's thread waits for its executor when it ends, so the executor must not wait for that thread.

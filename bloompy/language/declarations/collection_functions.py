@@ -196,8 +196,8 @@ def channel(schema: Any, *more: Any, early: bool = False) -> Any:
                 self.pong <~ ((p.client, self.me) for p in self.ping)
 
     Rules send messages with `<~`, and each message appears in the receiver's channel for one tick. The column that is marked with `@` holds
-    the receiver's address. If the schema is a `Row` class or comes from another collection, the first column is the address by default,
-    unless another column is marked with `key(at=True)` or `@`.
+    the receiver's address. If the schema is a `Row` class or comes from another collection, the first column is the address unless another
+    column is marked with `key(at=True)` or `@`.
 
     Args:
         schema: the columns, given as a string, a `Row` class or another collection's `.schema`.

@@ -42,7 +42,7 @@ class Assertions(VirtualCluster):
 
     @calls_predicate
     def sometimes(self, name: str, condition: object = True) -> bool:
-        """Record whether this run has reached a state that at least one run of the test should reach.
+        """Declare a condition that must be true in at least one run of the test, and record whether it is true now.
 
             sim.sometimes("a node is down", not all(node.up for node in sim))
 
@@ -50,8 +50,8 @@ class Assertions(VirtualCluster):
         exercise the case that you care about.
 
         Args:
-            name: a name for the state.
-            condition: whether the run is currently in that state, or a function that returns this.
+            name: the name of the condition in reports.
+            condition: the current value of the condition, or a function that computes it.
 
         Returns:
             whether the condition is true.
