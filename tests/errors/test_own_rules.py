@@ -9,6 +9,7 @@ from importlib import import_module
 import pytest
 
 from bloompy import Bloom
+from bloompy.engine.rule_codegen.disk_cache import _pickled, rules_cache_entry
 from bloompy.language.compiler.rule_decorators import RuleMethod
 from bloompy.program.assembly import all_collections, unstaged_program
 from bloompy.program.rule_methods import compile_rule_methods, warn_of_surprises
@@ -34,3 +35,12 @@ def test_a_module_with_rules_gives_no_warning(name: str) -> None:
             assert issubclass(one, Bloom)
             compile_rule_methods(one, all_collections(one), Bloom)
             warn_of_surprises(one, unstaged_program(one, all_collections(one)))
+
+
+@pytest.mark.parametrize("name", [name for name in MODULES if not name.startswith("tests.")])
+def test_the_rules_of_each_class_fit_into_the_cache(name: str) -> None:
+    """A failure to pickle is silent, and would make every process compile the class again."""
+    for member in vars(import_module(name)).values():
+        if isinstance(member, type) and issubclass(member, Bloom) and member.__module__ == name:
+            entry = rules_cache_entry(member)
+            assert not entry.key or _pickled(entry._parts, compile_rule_methods(member, all_collections(member), Bloom))
