@@ -68,19 +68,18 @@ def stratifiable(program: Program) -> Program:
     A subquery aggregates the values that its rule passes to it. If these are recursive, that is a cycle, even if the user's own subquery
     reads only tables. `strata` would reject every such program, so a program that it accepts never changes.
     """
-    rules_by_head: dict[str, list[Rule]] = {}
+    dependencies: dict[str, list[str]] = {}
     for rule in program.rules:
         if rule.operator in ("<=", "="):
-            rules_by_head.setdefault(rule.head, []).append(rule)
-
-    def inputs(names: set[str]) -> list[str]:
-        return [read.collection for name in names for rule in rules_by_head.get(name, ()) for read in references(rule, {})]
+            dependencies.setdefault(rule.head, []).extend(read.collection for read in references(rule, {}))
+    component_of = {name: number for number, component in enumerate(strongly_connected(dependencies)) for name in component}
 
     in_cycles: dict[str, Rule] = {}
     for rule in program.rules:
         match rule.query:
             case Select((*_, Aggregate()), (Scan(_, asked), *_)) if program.by_name[asked].form == "asked":
-                if rule.head in closure_of([asked], inputs):
+                # The rule reads `asked`, so they share a component exactly if `asked` depends on the rule's result.
+                if rule.head in component_of and component_of[rule.head] == component_of.get(asked):
                     in_cycles[rule.head] = rule
     if not in_cycles:
         return program
