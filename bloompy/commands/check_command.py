@@ -63,7 +63,7 @@ def check(
     order that you haven't accepted, or an accepted point that no longer exists.
     """
     if as_json and as_html:
-        raise click.UsageError("give --json or --html, not both")
+        raise click.UsageError("pass either --json or --html, but not both")
     from bloompy.language.analysis.checking import check as analyse
     from bloompy.language.analysis.own_rules import without_inherited
     from bloompy.language.analysis.partitioning.choices import partition_choices

@@ -93,7 +93,7 @@ def hints(program: type[Bloom]) -> dict[str, str]:
 @pytest.mark.parametrize(("parts", "test"), RECLAIMED)
 def test_the_check_prints_the_line_that_the_stage_adds(parts, test):
     line = f"self.added <- (a for a in self.added if {test})"
-    assert hints(program_of(**parts))["added"].endswith(f"`reclaimed` or this line: {line}")
+    assert hints(program_of(**parts))["added"].endswith(f"`reclaimed` stage or add this line: {line}")
     by_stage = staged(program_of(**parts), reclaimed).program_ir
     assert by_stage.rules[-1].query == stated(program_of(**parts).program_ir, "rule", line, near="added").rules[-1].query
     assert "added" not in hints(program_of(**parts, by_hand=line))
@@ -109,7 +109,7 @@ def test_a_table_that_may_still_be_read_stays(parts):
 
 def test_the_check_leaves_it_to_the_user_whether_keys_can_conflict():
     hint = hints(program_of(added="added = table('k -> v')", **OPEN))["added"]
-    assert hint.startswith("if a key never comes again")
+    assert hint.startswith("if a key is never reused")
     assert hint.endswith("if a.k in self.closed)")
 
 
@@ -117,7 +117,7 @@ def test_the_report_has_the_line_of_each_table():
     report = str(check(program_of(also="kept = table('k, v')\nself.kept <= self.ask\nself.more <= (b for b in self.kept if b.k not in self.closed)")))
     assert "self.added <- (" in report
     assert "self.kept <- (" in report
-    assert report.count("delete rows that nobody needs") == 1
+    assert report.count("delete rows once they are no longer needed") == 1
 
 
 def test_rows_go_and_the_program_stays_confluent():

@@ -217,8 +217,8 @@ class _Linter:
             table_reads = [read for read in self._reads[id(rule)] if kinds[read.collection] == "table" and read.collection != rule.head]
             for source in table_reads[:1]:  # One finding for each rule is enough.
                 shrinks = any(writer.operator in ("<-", "<+-") for writer in self._fills.get(source.collection, ()))
-                message = f"rows of {rule.head} stay when the rows of {source.collection} behind them are deleted"
-                hint = f"if they should go too, make {rule.head} a scratch; if they should stay, write <+ to say so"
+                message = f"rows of {rule.head} remain even if the rows of {source.collection} that they were derived from are deleted"
+                hint = f"make {rule.head} a scratch if they should be deleted too, or use <+ to show that they are meant to remain"
                 yield Finding("warning" if shrinks else "note", "stays", rule.head, message, hint, source.span, rule.label)
         dead_rows = {rows.table: rows for rows in find_dead_rows(self.program)}
         for table in self.own():
@@ -226,7 +226,7 @@ class _Linter:
             # A table without key columns has at most one row.
             grows = self.behaviors.of[table.name] != CONSTANT and bool(table.schema.key_indexes)
             if table.kind == "table" and table.ttl_s is None and grows and rules and not any(rule.operator == "<-" for rule in rules):
-                message = "no rule deletes from it, so it needs more and more memory"
+                message = "no rule deletes from it, so its memory use can grow without limit"
                 yield _collection_finding(table, "note", "only-grows", message, _deletion_hint(dead_rows.get(table.name)))
 
     # -- sends
@@ -260,9 +260,10 @@ class _Linter:
             for rule in rules:
                 if derives_persistent_rows(rule, self.program, transient_names, persistent_names):
                     message = (
-                        f"these rows persist, so each tick asks for another tick to put them into {rule.head}, and the node never rests"
+                        f"these rows persist, so every tick schedules another one to insert them into {rule.head}, "
+                        "and the node is never idle"
                     )
-                    hint = f"write <= to have the rows as long as their cause is there, or make {rule.head} a table"
+                    hint = f"use <= to keep the rows for as long as they can be derived, or make {rule.head} a table"
                     yield Finding("warning", "never-rests", rule.head, message, hint, rule.span, rule.label)
 
     def timeouts(self) -> Iterator[Finding]:
@@ -280,8 +281,11 @@ class _Linter:
                 continue
             name, i = flow.target
             column = self.program.schemas[name].names[i]
-            message = f"this recursion adds to {column} of {shown(name)} without a limit, so the tick never ends if the rows have a cycle"
-            hint = f"keep only the least value of each key, `-> {column}: lmin`, or add a condition, `… < 100` or `… not in row.{column}`"
+            message = f"this recursion adds to {column} of {shown(name)} without a limit, so the tick never ends if the rows form a cycle"
+            hint = (
+                f"keep only the smallest value for each key with `-> {column}: lmin`, "
+                f"or add a condition such as `… < 100` or `… not in row.{column}`"
+            )
             yield Finding("warning", "endless", name, message, hint, flow.expression.span, flow.rule.label)
 
     # -- sets of records
@@ -325,10 +329,12 @@ def _privacy_findings(privacy: PrivacyAnalysis) -> Iterator[Finding]:
     """
     for rule, span, reason in privacy.unreplayable():
         message = f"this rule {reason}, so a recording cannot replay it"
-        hint = "a recording has only hashes of private values: rules can copy them, and test them for equality with other columns"
+        hint = (
+            "a recording stores only hashes of private values, so rules should only copy them or test them for equality with other columns"
+        )
         yield Finding("note", "not-replayed", rule.head, message, hint, span if span.line else rule.span, rule.label)
     for channel, column, source in privacy.unmarked():
-        message = f"its column {column} has private values (of {source}), and a program with other rules would record them"
+        message = f"its column {column} carries private values from {source}, which a receiver with different rules would record"
         yield _collection_finding(channel, "warning", "private-sent", message, f'mark the column in the channel, too: "{column} = private"')
 
 
@@ -343,10 +349,10 @@ def _deletion_hint(rows: DeadRows | None) -> str:
     If the table has rows that no rule can read any more, the hint includes the statement that deletes them.
     """
     if rows is None:
-        return "delete rows that nobody needs any more"
+        return "delete rows once they are no longer needed"
     if rows.hides_conflicts:
-        return f"if a key never comes again with other values, delete the rows that no rule can read any more: {rows.statement}"
-    return f"delete the rows that no rule can read any more, with the stage `reclaimed` or this line: {rows.statement}"
+        return f"if a key is never reused with different values, you can delete the rows that no rule can read any more: {rows.statement}"
+    return f"to delete the rows that no rule can read any more, use the `reclaimed` stage or add this line: {rows.statement}"
 
 
 def _is_false(clause: Condition) -> bool:

@@ -1,7 +1,7 @@
 """Formats the results of `check` as text or HTML.
 
-A summary comes first, and then each point of order with its source line. A *point of order* is a place in a rule where the order of
-messages can change a result.
+The text begins with a short list of what needs attention, and then explains each point of order at its source line. A *point of order* is
+a place in a rule where the order of messages can change a result.
 """
 
 from __future__ import annotations
@@ -25,8 +25,8 @@ from bloompy.language.compiler.quoting.enclosing_lines import with_enclosing_lin
 from bloompy.language.ir.program import Program, shown_name
 
 _WIDTH = 120
-_MAX_SUMMARY_ROWS = 12
-"""The summary lists at most this many groups of points."""
+_MAX_SUMMARY_ITEMS = 12
+"""The list of what needs attention shows at most this many items."""
 _SCAN_SOURCE = re.compile(r"\s+in\s+self[\w.]+")
 """Matches the ` in self.c` that follows the variable of a `for`."""
 
@@ -36,7 +36,7 @@ _SCAN_SOURCE = re.compile(r"\s+in\s+self[\w.]+")
 def text(report: CheckResults) -> str:
     """Return the report as text for a terminal."""
     lines = [headline(report), *_wrapped(verdict(report), ""), ""]
-    if len(report.points) > 3:
+    if not report.ok:
         lines += [*_summary(report), ""]
     for name, points in report.groups.items():
         lines += [*_group(report, name, points), ""]
@@ -61,37 +61,38 @@ def headline(report: CheckResults) -> str:
 def verdict(report: CheckResults) -> str:
     """Return one sentence that says whether the order of messages can change the program's results."""
     if report.points and all(point.kind == "key" for point in report.points):
-        return "The order of messages can only cause a KeyConflict: of two rows with one key, the first stays and the other raises it."
+        return "The order of messages can only cause a KeyConflict: if two different rows have the same key, the later one is rejected."
     if report.points:
-        changes = "which message arrives first, which arrive together and which twice"
-        return f"The order of messages can matter: the final tables, or what is sent, may depend on {changes}."
+        return "The final tables or the messages sent may depend on the order, grouping or repetition of the messages that arrive."
     if report.extends_server:
-        return "The server decides the order of its requests, and your rules leave no other point of order open."
+        return "The server puts its requests in order, and your rules have no other unresolved points of order."
     if not report.confluent:
-        return "Your own rules leave no point of order open, but the inherited rules do."
+        return "Your own rules have no unresolved points of order, but the inherited rules do."
     if any(isinstance(accepted.what, Point) for accepted in report.accepted):
-        return "Confluent, if you have solved the accepted points in another way."
+        return "Confluent, provided that you have dealt with the accepted points in some other way."
     return "Confluent: the order, grouping and repetition of messages change neither the final tables nor what is sent."
 
 
 def _summary(report: CheckResults) -> Iterator[str]:
-    """Yield the lines of an overview table.
+    """Yield the list of what makes the check fail: the warnings, the groups of points, and the unused entries of `allow`."""
+    items = [f"warning at {place(finding.span)}: {finding.message}" for finding in report.warnings]
+    for name, points in report.groups.items():
+        where = f"{'at' if len(points) == 1 else 'starting at'} {place(points[0].span)}"
+        items.append(f"{name}: {counted(len(points), 'point')} of order, {where} ({what(points[0])})")
+    items += map(_unused_entry, report.unused)
 
-    For each group, the table shows the number of points, their kinds, and the source position of the first point.
-    """
-    groups = report.groups
-    width = max(len(name) for name in groups)
-    yield f"What is affected ({counted(len(groups), 'group')}; --allow NAME accepts one)"
-    for name, points in list(groups.items())[:_MAX_SUMMARY_ROWS]:
-        kinds = ", ".join(f"{number} {kind}" for kind, number in Counter(point.kind for point in points).most_common())
-        yield f"  {name:<{width}}  {len(points):>3}   {kinds}; first at {place(points[0].span)}"
-    if len(groups) > _MAX_SUMMARY_ROWS:
-        rest = list(groups.values())[_MAX_SUMMARY_ROWS:]
-        yield f"  {'…':<{width}}  {sum(map(len, rest)):>3}   in {counted(len(rest), 'more group')}, below"
-    sources = Counter(point.way[0].collection for point in report.points if point.way)
-    if sources:
-        shown = ", ".join(f"{name} ({number})" for name, number in sources.most_common(6))
-        yield from _wrapped(f"Messages reach them through {shown}. One log that orders these messages solves most points.", "  ")
+    yield "Needs attention"
+    for item in items[:_MAX_SUMMARY_ITEMS]:
+        yield from _wrapped(item, "  - ", "    ")
+    if len(items) > _MAX_SUMMARY_ITEMS:
+        yield f"  - and {len(items) - _MAX_SUMMARY_ITEMS} more, listed below"
+    if report.points:
+        yield "Each point is explained below. To accept points that are harmless, pass their collection or rule to --allow."
+
+
+def _unused_entry(name: str) -> str:
+    """Return the sentence about an entry of `allow` that matched nothing."""
+    return f"{name!r} matches no point of order or warning, so remove it from the allow list"
 
 
 def _group(report: CheckResults, name: str, points: Sequence[Point]) -> Iterator[str]:
@@ -116,12 +117,16 @@ def _point(point: Point, program: Program) -> Iterator[str]:
     for number, line in enumerate(with_enclosing_lines(point.rule, program).splitlines()):
         yield f"      {'    ' if number else 'in: '} {printable(line)}"
     if point.way:
-        yield from _wrapped(f"way: {way(point.way)}", "      ", "           ")
+        yield from _wrapped(f"via: {way(point.way)}", "      ", "           ")
     yield from _wrapped(f"why: {why(point)}", "      ", "           ")
     if point.seen:
         shown = ", ".join(f"{rule.head} at {place(rule.span)}" for rule in point.seen[:3])
-        yield from _wrapped(f"stored or sent before that: {shown}{', …' if len(point.seen) > 3 else ''}", "      ", "           ")
-    yield from _wrapped(f"do:  {remedy(point)}", "      ", "           ")
+        yield from _wrapped(
+            f"intermediate results are stored or sent by these rules: {shown}{', …' if len(point.seen) > 3 else ''}",
+            "      ",
+            "           ",
+        )
+    yield from _wrapped(f"fix: {remedy(point)}", "      ", "           ")
 
 
 def way(steps: Way) -> str:
@@ -160,12 +165,11 @@ def _accepted(report: CheckResults) -> Iterator[str]:
     if report.loaded:
         yield from _wrapped(f"Assumed to be complete before the first message arrives: {', '.join(report.loaded)}", "", "  ")
     if report.same:
-        yield from _wrapped(f"Still the same in every run: {', '.join(report.same)}", "", "  ")
+        yield from _wrapped(f"These tables end up the same in every run: {', '.join(report.same)}", "", "  ")
     numbers = Counter((accepted.name, accepted.reason) for accepted in report.accepted)
     for (name, reason), number in numbers.items():
         yield f"Accepted by {name!r}: {number}{f' ({reason})' if reason else ''}"
-    for name in report.unused:
-        yield f"{name!r} accepts nothing: remove it from the list"
+    yield from map(_unused_entry, report.unused)
     if left_out := report.left_out:
         issues = f"{counted(left_out.points, 'point')} of order and {counted(left_out.warnings, 'warning')}"
         inherited = f"{counted(left_out.rules, 'rule')} of {', '.join(left_out.classes)}"
@@ -240,7 +244,7 @@ def html(report: CheckResults) -> str:
 
 def _point_html(point: Point, program: Program) -> str:
     """Return the HTML for one point of order."""
-    words = [f"why: {why(point)}", f"do: {remedy(point)}", *([f"way: {way(point.way)}"] if point.way else [])]
+    words = [f"why: {why(point)}", f"fix: {remedy(point)}", *([f"via: {way(point.way)}"] if point.way else [])]
     source = html_markup.rule("\n".join(caret(point.span)), place(point.span))
     if statement := with_enclosing_lines(point.rule, program):
         source += html_markup.rule(statement, f"in {place(point.rule.span)}")

@@ -21,7 +21,7 @@ from bloompy.language.analysis.rule_authors import is_written_by_user
 from bloompy.language.ir.nodes import Program, Rule
 
 _KEY_HINT = "make sure that a key never gets two different rows, which would raise KeyConflict; `<+-` replaces a stored row"
-_CLOCK_HINT = "if each replica runs this rule, it must not change their state; use the `time` of the request or command there"
+_CLOCK_HINT = "clocks differ between replicas, so if this rule changes replicated state, use the `time` of the request or command"
 
 
 def is_server(cls: type) -> bool:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from pathlib import Path
 
 import pytest
@@ -28,7 +29,7 @@ def test_a_point_is_shown_with_its_line_its_way_a_reason_and_a_remedy():
     lines = Path(carts.__file__).read_text().splitlines()
     line = 1 + next(number for number, text in enumerate(lines) if "self.held <- self.remove" in text)
     assert f"carts.py:{line}: deletes from held" in shown
-    assert "      self.held <- self.remove\n      ^^^^^^^^^^^^\n      way: remove\n" in shown
+    assert "      self.held <- self.remove\n      ^^^^^^^^^^^^\n      via: remove\n" in shown
     assert "for h in self.held if h.cart == c.cart)\n                                                    ^^^^^^^^^^^^^^\n" in shown
     assert "tombstones" in shown
 
@@ -50,7 +51,7 @@ def test_points_are_accepted_by_collection_rule_or_both(name):
 def test_accepting_all_ends_well_and_keeps_the_reasons():
     report = check(carts.Destructive, {"held": "one log orders them"})
     assert report.ok
-    assert "Confluent, if you have solved the accepted points" in str(report)
+    assert "Confluent, provided that you have dealt with the accepted points" in str(report)
     assert "Accepted by 'held': 2 (one log orders them)" in str(report)
 
 
@@ -58,7 +59,7 @@ def test_a_name_in_vain_is_told():
     report = check(carts.Votes, ["nothing"])
     assert report.confluent
     assert not report.ok
-    assert "'nothing' accepts nothing" in str(report)
+    assert "'nothing' matches no point of order or warning" in str(report)
 
 
 def test_an_inner_module_is_accepted_by_its_name():
@@ -85,7 +86,7 @@ def test_tables_that_no_point_reaches_are_named():
 
     report = check(Two)
     assert report.same == ("voters",)
-    assert "Still the same in every run: voters" in str(report)
+    assert "These tables end up the same in every run: voters" in str(report)
 
 
 def test_what_follows_from_the_clock_is_reached():
@@ -142,10 +143,18 @@ def test_the_data_is_fit_for_json():
     assert data["collections"]["add"] == ["passes"]
 
 
-def test_many_points_have_a_summary():
+def attention_list(report):
+    """Return the items of the list that follows the verdict, each on one line."""
+    section = str(report).split("\n\n")[1].replace("\n    ", " ").splitlines()
+    assert section[0] == "Needs attention"
+    return [line.removeprefix("  - ") for line in section if line.startswith("  - ")]
+
+
+def test_the_report_begins_with_all_that_makes_it_fail():
     class Many(carts.Destructive):
         other = table("item")
         more = table("item")
+        forgotten = scratch("item")
 
         @rule
         def much(self):
@@ -153,10 +162,21 @@ def test_many_points_have_a_summary():
             self.more <- ((a.item,) for a in self.add)
             self.more <+ ((a.item,) for a in self.remove if a.item not in self.other)
 
-    lines = str(check(Many)).splitlines()
-    assert "What is affected (3 groups; --allow NAME accepts one)" in lines
-    assert any(line.split()[:2] == ["held", "2"] for line in lines)
-    assert any("Messages reach them through" in line for line in lines)
+    report = check(Many, ["nothing"])
+    warning, *groups, unused = attention_list(report)
+    assert re.fullmatch(r"warning at \S+test_checking.py:\d+: forgotten \(scratch\): no rule reads or fills it", warning)
+    assert sorted(group.partition(":")[0] for group in groups) == ["held", "more", "other"]
+    assert any(re.fullmatch(r"held: 2 points of order, starting at \S+carts.py:\d+ \(deletes from held\)", group) for group in groups)
+    assert unused.startswith("'nothing' matches no point of order")
+
+
+def test_a_long_list_of_what_needs_attention_is_cut():
+    items = attention_list(check(carts.Votes, [f"name{number}" for number in range(15)]))
+    assert (len(items), items[-1]) == (13, "and 3 more, listed below")
+
+
+def test_a_passing_report_has_no_list_of_what_needs_attention():
+    assert "Needs attention" not in str(check(carts.Destructive, ["held"]))
 
 
 def test_what_a_program_says_of_itself_reaches_neither_a_page_nor_a_terminal():

@@ -235,7 +235,7 @@ def test_check_warns_of_a_channel_that_is_not_marked() -> None:
 
     (found,) = check(Teller).warnings
     assert found.kind == "private-sent"
-    assert "word has private values (of account.password)" in found.message
+    assert "word carries private values from account.password," in found.message
 
 
 class Any1(Bloom):
