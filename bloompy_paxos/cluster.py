@@ -301,7 +301,7 @@ class LocalCluster(RestartableCluster):
         loss = f"{self.directory} has lost the stores of {', '.join(lost)}"
         if name := log_of(replica_class_of(program)):
             raise LostStore(f"{loss}, and a group on the log {name} cannot replace members", hint="only a group on MultiPaxos can")
-        hint = "make a new group with `bloompy paxos restore`, from a backup or a replica that is left"
+        hint = "use `bloompy paxos restore` to create a new group from a backup or a surviving replica"
         if not quorums.are_majorities:
             raise LostStore(f"{loss}, and a group with its own write quorum cannot replace members", hint=hint)
         if len(self.addresses) - len(lost) < quorums.needed:

@@ -94,7 +94,7 @@ def _explain_class(target: str, part: str | None, only_rules: bool, as_json: boo
     from bloompy.language.analysis.became import became
 
     if as_json and html:
-        raise click.UsageError("give --json or --html, not both")
+        raise click.UsageError("pass either --json or --html, but not both")
     with prints_to_stderr():
         program = load_class(target)
         try:

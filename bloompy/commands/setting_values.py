@@ -19,7 +19,9 @@ def converted_setting(name: str, text: str, default: Any) -> Any:
         return text.encode()
     if isinstance(default, bool):
         if text.lower() not in ("1", "true", "0", "false"):
-            raise ParameterError(f"--set {name}={text} does not fit the default, {default}", hint=f"write {name}=1 or {name}=0")
+            raise ParameterError(
+                f"--set {name}={text} does not match the type of the default, {default}", hint=f"write {name}=1 or {name}=0"
+            )
         return text.lower() in ("1", "true")
     if isinstance(default, tuple | frozenset) and text.startswith(("(", "[", "{", "set()")):
         with suppress(*_NOT_A_LITERAL):  # A list in `bloompy.toml` arrives in this form.

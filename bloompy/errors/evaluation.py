@@ -93,7 +93,7 @@ class InvariantViolation(BloomError):
         rows_text = ", ".join(_row_text(row) for row in self.rows[:5])
         if len(self.rows) > 5:
             rows_text += ", …"
-        super().__init__(f"invariant {rule} is violated by {rows_text}", hint="the tick was rolled back; error.batch has its input")
+        super().__init__(f"invariant {rule} is violated by {rows_text}", hint="the tick was rolled back, and its input is in error.batch")
 
 
 class UnorderableValues(BloomError):
@@ -185,9 +185,10 @@ class EndlessRecursion(BloomError):
         self.row = row
         hint = f"end it with a condition, such as `… < 100` or `… not in row.{column}`"
         if not merges:
-            hint = f"keep only the least value of each key, `-> {column}: lmin`, or {hint}"
+            hint = f"keep only the smallest value for each key with `-> {column}: lmin`, or {hint}"
         super().__init__(
-            f"the recursion in {collection!r} never ends: {rule} adds to {column} on each way round a cycle, and has reached {row!r:.200}",
+            f"the recursion in {collection!r} never ends: {rule} adds to {column} on every pass through a cycle, "
+            f"and has reached {row!r:.200}",
             hint=hint,
         )
 

@@ -86,9 +86,10 @@ def _marked(arguments: tuple[Any, ...], to: type[Lattice] | None, morphism: bool
     name = "morphism" if morphism else "monotone"
     if to is None or not is_lattice(to) or not all(argument is None or is_lattice(argument) for argument in arguments):
         raise DeclarationError(
-            f"@lattice.{name} is given {', '.join(map(repr, arguments)) or 'nothing'}, to={to!r}",
+            f"@lattice.{name} expects lattice types, but got {', '.join(map(repr, arguments)) or 'nothing'}, to={to!r}",
             Span.of_caller(2),
-            hint=f"write @lattice.{name}, or @lattice.{name}(lattice.lset, to=lattice.lmax) with the lattices of arguments and result",
+            hint=f"write @lattice.{name}, or @lattice.{name}(lattice.lset, "
+            "to=lattice.lmax) with the lattice types of the arguments and the result",
         )
 
     def mark(function: F) -> F:

@@ -83,7 +83,7 @@ def add_migrations_table(cls: type) -> None:
     migrated.span = span
     existing = vars(cls).get(MIGRATED, migrated)
     if not isinstance(existing, Table) or not existing.equals(migrated):
-        raise ReservedName(f"{MIGRATED!r} is a name that bloompy itself uses, for migrations", span, hint="choose another name")
+        raise ReservedName(f"{MIGRATED!r} is a name that bloompy reserves for migrations", span, hint="choose another name")
     if MIGRATED not in vars(cls):
         migrated.__set_name__(cls, MIGRATED)
         setattr(cls, MIGRATED, migrated)
@@ -101,7 +101,7 @@ def check_declaration(name: str, declaration: Declaration, root: type) -> None:
     if isinstance(declaration, ModuleDeclaration):
         program = declaration.program
         if not (isinstance(program, type) and issubclass(program, root)):
-            raise DeclarationError(f"module({program!r}) needs a Bloom class", declaration.span, hint="give a subclass of Bloom")
+            raise DeclarationError(f"module({program!r}) needs a Bloom class", declaration.span, hint="pass a subclass of Bloom")
         check_module_params(declaration)
 
 
@@ -114,7 +114,7 @@ def _check_name(name: str, declaration: Declaration, root: type) -> None:
     # A param must not share its name with an argument of the constructor. For example, `Program(seed=1)` could never set a param called
     # `seed`.
     if isinstance(declaration, Param) and name in _constructor_keywords(root):
-        raise ReservedName(f"{name!r} is a name that bloompy itself uses", span_of(declaration), hint="choose another name")
+        raise ReservedName(f"{name!r} is a name that bloompy reserves", span_of(declaration), hint="choose another name")
 
 
 @cached_per_class

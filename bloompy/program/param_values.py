@@ -107,10 +107,10 @@ def _check_type(cls: type, name: str, default: Any, value: Any) -> None:
     description, accepted_types = _ACCEPTED_TYPES.get(type(default), ("", (object,)))
     # To Python a bool is an int, so `isinstance` alone would accept True as a number.
     if not isinstance(value, accepted_types) or (description == "a number" and isinstance(value, bool)):
-        message = f"{cls.__qualname__}({name}={value!r:.200}) does not fit the default, {default!r:.200}"
+        message = f"{cls.__qualname__}({name}={value!r:.200}) does not match the type of the default, {default!r:.200}"
         # A string in place of a tuple usually means a forgotten comma: `("ben")` is not a tuple.
         example = f": {name}=({value!r},)" if description == "a tuple" and isinstance(value, str) else ""
-        raise ParameterError(message, hint=f"give {description}{example}")
+        raise ParameterError(message, hint=f"pass {description}{example}")
 
 
 def _unknown_param_message(cls: type, name: str, param_names: list[str]) -> str:

@@ -34,7 +34,7 @@ def check_is_called(cls: type, name: str, function: FunctionType, scope: ClassSc
         _uncalled_helpers(cls)[name] = Span.of_code(function.__code__)
         return
     hint = f"write @rule above `def {name}`, or call self.{name}() in a rule; if only subclasses call it, name it _{name}"
-    raise UnsupportedStatement(f"{name} has rules, but is not a rule method", span, hint=hint)
+    raise UnsupportedStatement(f"{name} contains rules, but is not a rule method", span, hint=hint)
 
 
 def _is_called(name: str, scope: ClassScope) -> bool:

@@ -12,8 +12,8 @@ from bloompy.language.analysis.guarded_rules import guarded_rules
 from bloompy.language.ir.nodes import Program
 
 _HINT = (
-    "hint: this rule fails on the rows in the store, so each start ends here. No row is lost. "
-    "Change your rules so that they accept or skip the row, and start again with the same store. Then correct or delete the row"
+    "hint: this rule fails on the rows in the store, so the node cannot start. No rows have been lost. "
+    "Change your rules so that they accept or skip the row, and restart with the same store. You can then correct or delete the row"
 )
 
 

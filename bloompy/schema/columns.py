@@ -98,15 +98,16 @@ def _check_lattices(columns: list[Column], span: Span | None) -> None:
     """
     for column in columns:
         if column.key and is_lattice(column.type):
-            hint = f'a key cannot grow: put the column behind the arrow, as in "id -> {column.name}: {column.text}"'
-            raise SchemaError(f"the key column {column.name!r} is of the lattice {column.text}", span, hint=hint)
+            hint = f'a key must not change, so move the column after the arrow, as in "id -> {column.name}: {column.text}"'
+            raise SchemaError(f"the key column {column.name!r} has the lattice type {column.text}", span, hint=hint)
     value_columns = [column for column in columns if not column.key]
     plain_columns = [column for column in value_columns if not is_lattice(column.type)]
     if plain_columns and len(plain_columns) < len(value_columns):
         raise SchemaError(
-            f"the value column {plain_columns[0].name!r} is not a lattice, but others are, so two rows with one key cannot merge",
+            f"the value column {plain_columns[0].name!r} is not a lattice, but others are, so two rows with the same key cannot be merged",
             span,
-            hint="make all value columns lattices (lmax, lmin, lset, …), or put the others into the key, or into another collection",
+            hint="make all value columns lattices (lmax, lmin, lset, …), "
+            "or move the remaining ones into the key or into another collection",
         )
 
 

@@ -175,7 +175,7 @@ def _checked_default(column: Column, value: Any, span: Span) -> Any:
     try:
         value = check_of(column.type)(value)
     except (TypeError, ValueError) as error:
-        hint = str(error) or "give a value of that type, or change the type"
+        hint = str(error) or "use a value of that type, or change the type"
         raise SchemaError(f"{subject}, {value!r}, is not of type {column.text}", span, hint=hint) from None
     if not hashable(value):
         raise SchemaError(f"{subject}, {value!r}, is not hashable", span, hint="use a tuple, a frozenset, a frozendict or a frozen class")

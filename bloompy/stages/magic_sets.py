@@ -243,7 +243,7 @@ class _MagicSetsRewrite:
         schema = collection.schema
         span = collection.span
         if has_places(self.program):
-            raise StageError(f"{call} does not work in a program with rules over several nodes", span, hint="leave the stage out")
+            raise StageError(f"{call} does not work in a program with rules over several nodes", span, hint="remove the stage")
         # Dotted names belong to inner modules, which may have their own `asked` stages.
         if any("." not in name for name in questions(self.program)):
             raise StageError(f"{call} comes after another asked(…) has run", span, hint="list each of them directly in stages=[…]")

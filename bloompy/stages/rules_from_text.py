@@ -59,7 +59,7 @@ def stated_at(program: Program, kind: str, text: str, near: str, caller: Span) -
     if not isinstance(kind, str) or kind not in _KINDS:
         raise StageError(f"{kind!r:.200} is not a kind of statement", caller, hint='write "rule", "bootstrap" or "invariant"')
     if not isinstance(text, str) or not text.strip():
-        raise StageError(f"{text!r:.200} is not the text of a statement", caller, hint='give a str such as "self.path <= self.link"')
+        raise StageError(f"{text!r:.200} is not the text of a statement", caller, hint='pass a string such as "self.path <= self.link"')
     label = _unused_label(program, near or kind)
     try:
         rules, temporaries = _compile_text(program, _KINDS[kind], text, label.rpartition(".")[2])

@@ -151,7 +151,7 @@ class _RuleValidator:
         match node:
             case RowVariable() | Variable():
                 if node.name not in bound:
-                    raise self._error(f"uses {node.name} before anything binds it", "move the `for` that binds it before this")
+                    raise self._error(f"uses {node.name} before anything binds it", "move the `for` that binds it in front of this use")
                 if isinstance(node, RowVariable):
                     self._require_collection(node.collection)
             case Field(RowVariable() | Lookup() | Get() as row, name, index):

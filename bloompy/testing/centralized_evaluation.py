@@ -105,7 +105,7 @@ def _centralized_class(program: Any) -> Any:
     source: Program = program.global_ir
     if not places_of(source):
         hint = 'mark a key column with @, as in table("@node, to")'
-        raise UsageError(f"no table or view of {program.__qualname__} lives at nodes", hint=hint)
+        raise UsageError(f"no table or view of {program.__qualname__} is distributed across nodes", hint=hint)
     copy_rules = (_copy_rule(source.by_name[view], local_rules[0]) for view, local_rules in local_rules_by_view(source).items())
     rules = (*global_rules(source), *copy_rules)
 

@@ -230,7 +230,7 @@ def _complain_if_weak(result: Confluence, search: _ConfluenceSearch, vacuity: Va
         if unknown_addresses:
             vacuity.fail("other addresses", f"all inputs are addressed to {unknown_addresses}, where there is no node", address_remedy)
         elif not is_example_of_hypothesis():  # hypothesis always tries empty inputs, among others
-            vacuity.fail("no inputs", "no node received a row, so there is no order to vary", "give rows in `inputs`")
+            vacuity.fail("no inputs", "no node received a row, so there is no order to vary", "pass some rows in `inputs`")
         return
     if unknown_addresses:
         vacuity.warn("other addresses", f"it left out the inputs addressed to {unknown_addresses}, where there is no node", address_remedy)

@@ -233,7 +233,9 @@ def with_search(function: Callable[..., Any], search: Search) -> Any:
 def _check_function(function: Callable[..., Any], search: Search) -> None:
     """Raise UsageError unless `function` is a plain function with the parameters that a search fills."""
     if not callable(function):
-        raise UsageError(f"{function!r:.80} is not a test", hint="name the options of a decorator, as in @random_faults(runs=100)")
+        raise UsageError(
+            f"{function!r:.80} is not a test", hint="pass the decorator's options as keyword arguments, as in @random_faults(runs=100)"
+        )
     name = function.__qualname__
     parameters = signature_of(function).parameters
     if search.parameter not in parameters:

@@ -289,8 +289,8 @@ def _lattices_and_strategies(
     to = to or (growth.result if growth is not None else None)
     if not of or to is None:
         raise UsageError(
-            f"{_name(function)} does not say of which lattices it is",
-            hint="mark it @lattice.monotone(lattice.lset, to=lattice.lmax), or give of=[lattice.lset], to=lattice.lmax",
+            f"{_name(function)} does not declare the lattice types of its arguments and result",
+            hint="mark it @lattice.monotone(lattice.lset, to=lattice.lmax), or pass of=[lattice.lset], to=lattice.lmax",
         )
     padded_values = [*values, *[None] * (len(of) - len(values))]
     return of, to, [_argument_strategy(lattice, strategy) for lattice, strategy in zip(of, padded_values, strict=True)]

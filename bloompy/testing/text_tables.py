@@ -238,7 +238,7 @@ def _schema_and_name(of: Described) -> tuple[Schema, str]:
         return of.schema, of.__name__
     if isinstance(of, Collection):
         return of.schema, of._name or "rows"
-    raise UsageError(f"{of!r} has no columns", hint="give a collection, a schema or a Row class")
+    raise UsageError(f"{of!r} has no columns", hint="pass a collection, a schema or a Row class")
 
 
 # --- writing ----------------------------------------------------------------------------------------------------

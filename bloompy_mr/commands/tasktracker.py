@@ -26,7 +26,9 @@ QUIET_S = 1.0
 @address_option
 @data_listen_option
 @data_address_option
-@click.option("--host", help="Name of this machine, as its DataNode uses it, to run tasks near their input.  [default: the host name]")
+@click.option(
+    "--host", help="This machine's name. It must match the DataNode's, so that tasks can run near their input.  [default: the host name]"
+)
 @click.option(
     "--data-dir",
     "--directory",

@@ -61,7 +61,7 @@ def _problem(left: _Operand, right: _Operand) -> str:
     if kinds == {Decimal, float}:
         number = left.value if left.kind is float else right.value
         if number is None:
-            return f"{both}, and most floats differ a little from the decimal that they show; declare both as Decimal"
+            return f"{both}, and most floats differ slightly from their printed decimal value; declare both as Decimal"
         is_exact = Decimal.from_float(number) == Decimal(repr(number))
         return "" if is_exact else f'{both}, and the float {number} is not exactly {number}; write Decimal("{number}")'
     if kinds <= _NUMBERS:

@@ -29,7 +29,7 @@ def jobtracker_metrics(program: FcfsJobTracker) -> Iterator[Metric]:
         slots.update(map=tracker.map_slots, reduce=tracker.reduce_slots)
     assigned.update(attempt.kind for attempt in program.live if attempt.kind != "commit")
     yield gauge("bloompy_mr_slots", "Slots of all TaskTrackers.", slots, "kind")
-    about = "Attempts that TaskTrackers run or have queued. With short tasks, these are more than there are slots."
+    about = "Attempts that are running or queued on TaskTrackers. With short tasks, this can exceed the number of slots."
     yield gauge("bloompy_mr_attempts_given", about, assigned, "kind")
 
 

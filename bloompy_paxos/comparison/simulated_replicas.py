@@ -29,7 +29,7 @@ _HINT = (
     "the state may depend only on the log entries and on the state itself: look for self.now, self.me, self.rand, a timer, a local table, "
     "a bootstrap rule, params or classes that differ, or a rule that depends on which entries share a tick; "
     "use the `time` of the entry as the clock, "
-    'and name a table in local= if each replica has its own; if you intend the difference, give allow="different replicas" '
+    'and name a table in local= if each replica has its own; if the difference is intended, pass allow="different replicas" '
     "to the simulation or its decorator"
 )
 

@@ -122,10 +122,10 @@ class LocalCauses:
         if cause.startswith("self.now"):
             remedy = "use the `time` of the write as the clock"
         elif cause.startswith("a read"):
-            remedy = f"take only writes, as from {self._requests.all_writes}"
+            remedy = f"react only to writes, such as those in {self._requests.all_writes}"
         elif cause.startswith(tuple(_EVENT_WORDS.values())):
             proposals = self._requests.proposals if self._requests.proposals in self._ours else "the log"
-            remedy = f"send a write through {proposals}, and make the change for that write"
+            remedy = f"send a write through {proposals}, and make the change when that write is applied"
         else:
             remedy = "use only the write and replicated tables"
         is_own_table = rule.head in self._changes and rule.head not in self._ours

@@ -25,14 +25,14 @@ def require_recovery(group: Group, side: Collection[str]) -> None:
 def require_leader(group: Group, side: Collection[str]) -> None:
     """Check that one of these members comes to lead."""
     if not group.wait(_patience_s(group), lambda: _leaders(group, side)):
-        raise _stuck(group, side, "progress", "none of them leads")
+        raise _stuck(group, side, "progress", "none of them is the leader")
 
 
 def require_decision(group: Group, side: Collection[str], request: Request, remark: str = "") -> None:
     """Check that a request is decided, if it is proposed again and again."""
     group.tell(f"each leader proposes number {request[1]}, until it is decided")
     if not _retry(group, side, lambda leader: group.propose(leader, request), lambda: request in group.history.decided):
-        problem = f"{request} is not decided{remark}" if request in group.history.proposed_s else "none of them leads"
+        problem = f"{request} is not decided{remark}" if request in group.history.proposed_s else "none of them is the leader"
         raise _stuck(group, side, "progress", problem)
 
 
@@ -106,4 +106,4 @@ def _leaders(group: Group, side: Collection[str]) -> list[str]:
 
 def _stuck(group: Group, side: Collection[str], clause: str, problem: str) -> BrokenClause:
     group.tell("the check stops waiting")
-    return BrokenClause(clause, f"the members {', '.join(sorted(side))} have long been running and connected, but {problem}")
+    return BrokenClause(clause, f"the members {', '.join(sorted(side))} have been running and connected for a long time, but {problem}")

@@ -46,7 +46,7 @@ def test_the_replica_names_the_row_and_a_mended_class_has_it(tmp_path, tmp_path_
     (tmp_path / "old.py").write_text(PROGRAM + BAD_PUT)
     old = subprocess.run([sys.executable, "old.py"], check=False, **running(sources_of("50eee616", tmp_path_factory), tmp_path))
     assert old.stdout == "acknowledged\n"
-    with pytest.raises(ZeroDivisionError, match=r"(?s)Shares.sharing.*key='ann'.*start again with the same store"):
+    with pytest.raises(ZeroDivisionError, match=r"(?s)Shares.sharing.*key='ann'.*restart with the same store"):
         serve_until_stopped(tmp_path / "data", caplog)
     mended = exec_source(PROGRAM.replace("self.stored", "self.stored if s.value"))["Shares"]
     with LocalCluster(1, tmp_path / "data", program=mended) as cluster, cluster.client(timeout_s=60) as store:

@@ -309,7 +309,7 @@ def test_the_cheaper_form_that_explain_suggests_is_equivalent_and_cheaper(test):
 def test_explain_marks_the_scan_that_a_computed_key_needs(clauses):
     [step] = [step for steps in plans(clauses).values() for step in steps if step.warning]
     assert (step.text, step.cheaper) == ("scan a", "")
-    assert "no index has f(a.k)" in step.warning
+    assert "no index on f(a.k)" in step.warning
 
 
 @pytest.mark.slow

@@ -259,7 +259,7 @@ def test_a_condition_on_an_event_costs_nothing_without_the_event():
 
 
 def test_a_param_cannot_have_the_name_of_what_programs_take():
-    with pytest.raises(ReservedName, match="'profile' is a name that bloompy itself uses"):
+    with pytest.raises(ReservedName, match="'profile' is a name that bloompy reserves"):
         written("profile = param(1)")
 
 

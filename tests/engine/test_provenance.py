@@ -124,7 +124,7 @@ said, kept = interface.input("x"), table("x")
 self.kept <+ (s for s in self.said if s.x > 3)
 > said.insert(1)
 >
-! kept 1 -> in the tick before: if s.x > 3: false with s.x = 1
+! kept 1 -> in the previous tick: if s.x > 3: false with s.x = 1
 
 # of all bindings the one that came nearest
 a, b, c = table("x, k"), table("k"), scratch("k")

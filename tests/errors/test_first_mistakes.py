@@ -76,7 +76,7 @@ def test_the_wrong_name_of_a_param():
 def test_a_tuple_without_its_comma():
     with pytest.raises(ParameterError) as caught:
         Todo(friends=("ben"))
-    assert caught.value.hint == "give a tuple: friends=('ben',)"
+    assert caught.value.hint == "pass a tuple: friends=('ben',)"
 
 
 @pytest.mark.parametrize(("there", "hint"), [((), "add it first: sim.add(Program, address)"), (("ann",), "the simulation has ann")])

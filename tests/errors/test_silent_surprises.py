@@ -105,4 +105,4 @@ def test_a_very_long_recursion_is_logged_once_and_goes_on(evaluator, limit, monk
         instance.start.insert(-rounds)
         instance.tick()
         assert len(instance.number) == rounds + 1
-        assert caplog.text.count("number.n still gets new values") == expected
+        assert caplog.text.count("still producing new values of number.n") == expected

@@ -112,7 +112,7 @@ def test_an_error_of_a_rule_shows_its_line_and_row(small: str):
     (("late.py:Times", "vists=a.csv"), "Times has no 'vists'; did you mean visits?\nhint: it has data set visits; params least, unit; output times"),
     (("late.py:Times", "visits/a.csv"), "'visits/a.csv' is not of the form NAME=VALUE\nhint: put quotes around a glob"),
     (("late.py:Times", "visits=a", "visits=b"), "visits is given twice"),
-    (("late.py:Times", "least=much"), "Times(least='much') does not fit the default, 0\nhint: give a number"),
+    (("late.py:Times", "least=much"), "Times(least='much') does not match the type of the default, 0\nhint: pass a number"),
     (("late.py:Times", "visits=none/*.csv"), "no file at 'none/*.csv'\nhint: "),
     (("late.py:Times", "visits=users.csv"), "users.csv has no column 'user': its header, line 1, is 'name', 'country'\nhint: "),
     (("late.py:Times", "times=users.csv"), "users.csv exists already, and bloompy does not replace it\nhint: "),

@@ -73,13 +73,13 @@ REFUSED = {
     "join": (
         "self.shown <= ((s.count,) for o in self.order for s in self.stock if s.item == o.buyer)",
         "",
-        "ties together rows that are partitioned by order.item and by stock.item, and these can differ",
-        "send a message to self.me",
+        "combines rows that are partitioned by order.item and by stock.item, whose values can differ",
+        "connected by a message to self.me",
     ),
     "join of a table with itself": (
         "self.shown <= ((s.item,) for s in self.stock for t in self.stock if s.count < t.count)",
         "",
-        "ties together two rows that can differ in stock.item",
+        "combines two rows that can differ in stock.item",
         "make the two values equal",
     ),
     "negation": (
@@ -314,7 +314,7 @@ BOTH_WORK = 'this works: by="visit.page" or by="visit.user"'
         ({"by": "beat.no"}, "each partition has its own beat", BOTH_WORK),
         ({"by": "dead_letter.no"}, "each partition has its own dead_letter", BOTH_WORK),
         ({"by": ["visit.page", "visit.user"]}, "by= names both visit.page and visit.user", "keep one of them"),
-        ({"by": ["visit.page", "seen.user"]}, "P.keep ties together rows that are partitioned by visit.page and by seen.user", BOTH_WORK),
+        ({"by": ["visit.page", "seen.user"]}, "P.keep combines rows that are partitioned by visit.page and by seen.user", BOTH_WORK),
         ({"everywhere": "vist"}, "P has no such collection", "visit"),
         ({"everywhere": [["visit"]]}, "P has no such collection", ""),
         ({"everywhere": "beat"}, "the periodic beat cannot be at every partition", "take it out of everywhere="),
@@ -377,7 +377,7 @@ def test_check_names_the_statement_in_the_way(check):
     body = f"{SHOP}    self.stock <- (o.buyer for o in self.order)"
     line = len(class_text(body).splitlines())
     section = " ".join(check(body).partition("\nPartitioning\n")[2].split())
-    assert re.fullmatch(rf"not possible: shop.py:{line}: a statement of P.sell ties together .* hint: make the two values .*", section)
+    assert re.fullmatch(rf"not possible: shop.py:{line}: a statement of P.sell combines rows .* hint: make the two values .*", section)
     refusal = json.loads(check(body, "--json"))["partitioning"]["refusal"]
     assert (refusal["file"].endswith("shop.py"), refusal["line"], "order.item" in refusal["message"]) == (True, line, True)
 

@@ -82,7 +82,7 @@ def program_with(expression):
         ("datetime.datetime.now().year", "calls datetime.datetime.now, which reads the clock"),
         ("random.randint(1, 6)", "calls random.randint, which draws random numbers"),
         ("str(uuid.uuid4())", "calls uuid.uuid4, which draws random numbers"),
-        ("hash(x)", "calls hash, which gives another result in each process"),
+        ("hash(x)", "calls hash, which returns a different result in each process"),
         ("open(g.x).read()", "calls open, which reads from its own machine"),
         ("indirect()", "calls indirect, which calls stamp, which calls time.time"),
         ("imports_late()", "calls secrets.token_hex"),

@@ -112,7 +112,7 @@ def test_a_server_over_tls_keeps_its_rows_after_kill_9(tmp_path: Path) -> None:
     [
         ("Stor", "did you mean Store"),
         ("Store --set ofset=1", "did you mean 'offset'"),
-        ("Store --set offset=many", "give a number"),
+        ("Store --set offset=many", "pass a number"),
         ("Store --set me=a:1", "--set cannot change `me`"),
         ("Store --listen 4001", "is not an address"),
         ("Store --address somewhere", "is not an address"),
@@ -121,7 +121,7 @@ def test_a_server_over_tls_keeps_its_rows_after_kill_9(tmp_path: Path) -> None:
         ("Store --group 127.0.0.1:1,127.0.0.1:2", "runs on a single node"),
         ("Both", "give --local, or give --group"),
         ("Both --local --listen 127.0.0.1:1", "chooses the addresses itself"),
-        ("Both --local --set offset=many", "give a number"),
+        ("Both --local --set offset=many", "pass a number"),
         ("Replicated --group 127.0.0.1:1,127.0.0.1:2 --listen 127.0.0.1:1", "give --store"),
         ("Replicated --group 127.0.0.1:1;127.0.0.1:2 --listen 127.0.0.1:1 --store a.db", "separate replicas by commas"),
         ("Replicated --group 127.0.0.1:0,127.0.0.1:2 --listen 127.0.0.1:0 --store a.db", "no fixed port"),

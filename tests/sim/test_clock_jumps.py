@@ -134,7 +134,7 @@ def test_a_campaign_says_if_rules_read_a_clock_that_is_never_wrong(program, faul
         sim.add(program, "a")
         sim.run(for_s=3)
 
-    assert ("rules read the clock, but no random fault made it wrong" in campaign(test, runs=5, faults=faults).coverage) == has_remark
+    assert ("rules read the clock, but no random fault disturbed it" in campaign(test, runs=5, faults=faults).coverage) == has_remark
 
 
 def test_jumps_need_a_limit():

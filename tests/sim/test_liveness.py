@@ -48,7 +48,7 @@ def test_what_is_missing_is_said():
     sim.link("a", "b").drop = 1.0
     sim["a"].said.insert((1,))
     sim.run(for_s=1)
-    with pytest.raises(errors.NoProgress, match=r"everybody knows: not within 5 s after .* ended; missing: \['b'\]") as caught:
+    with pytest.raises(errors.NoProgress, match=r"everybody knows: still not true 5 s after .* ended; missing: \['b'\]") as caught:
         must(sim, lambda: lacking(sim), within_s=5.0, name="everybody knows")
     assert caught.value.missing == ["b"]
     assert caught.value.hint == "at 6.05 s 3 of 3 nodes are up"
@@ -61,9 +61,9 @@ def test_a_goal_may_be_an_assertion_or_just_say_no():
     def known():
         assert len(sim["b"].log) == 2, "b lacks two"
 
-    with pytest.raises(errors.NoProgress, match="known: not within 1 s after the faults ended; missing: b lacks two"):
+    with pytest.raises(errors.NoProgress, match="known: still not true 1 s after the faults ended; missing: b lacks two"):
         must(sim, known, within_s=1.0)
-    with pytest.raises(errors.NoProgress, match=r"the goal: not within 1 s after the faults ended\nhint"):
+    with pytest.raises(errors.NoProgress, match=r"the goal: still not true 1 s after the faults ended\nhint"):
         must(sim, lambda: False, within_s=1.0)
     assert must(sim, lambda: None, within_s=1.0) == must(sim, lambda: True, within_s=1.0) == 0.0
 

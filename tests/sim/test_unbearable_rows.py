@@ -120,7 +120,7 @@ def test_a_version_that_cannot_bear_a_stored_row_names_the_remedy():
     office = opened(sim, replicated(Lax))
     book(sim, ("eve", 0))
     office.deploy(CLASSES["replicated"])
-    with pytest.raises(ZeroDivisionError, match=r"(?s)buyer='eve'.*start again with the same store"):
+    with pytest.raises(ZeroDivisionError, match=r"(?s)buyer='eve'.*restart with the same store"):
         sim.run(for_s=30)
 
 
@@ -234,6 +234,6 @@ def test_a_store_with_such_a_row_names_row_rule_and_remedy(seat, tmp_path, caplo
     for text in (caplog.text, "".join(traceback.format_exception_only(caught.value))):
         assert names_the_rule(text)
         assert "buyer='eve'" in text
-        assert "start again with the same store" in text
+        assert "restart with the same store" in text
     with Node(Lax(), store=store) as node:
         assert len(node.program.sold) == 2

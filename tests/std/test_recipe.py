@@ -63,7 +63,7 @@ def test_chord_is_told_that_it_needs_time_and_then_passes():
     """It resends a lookup because the deadline in its row has changed, which takes a clock that moves."""
     untimed = Recipe()
     MODELS[std.Chord](untimed)
-    assert "give until_s and delay_s" in str(untimed.explore(max_states=2_000, walks=0).counterexample)
+    assert "pass until_s and delay_s" in str(untimed.explore(max_states=2_000, walks=0).counterexample)
     timed = Recipe(until_s=3, delay_s=0, step_s=0.5)
     for name in "ab":
         timed.add(with_timeouts.Ring, name, landmark=("a",), beat_s=0.5, ttl_s=1.5, timeout_s=2.0, seek=1)

@@ -192,7 +192,7 @@ def test_false_claims_are_found_with_a_counterexample():
 
 
 def test_what_is_to_be_tried_must_be_said():
-    with pytest.raises(UsageError, match="does not say of which lattices") as caught:
+    with pytest.raises(UsageError, match="does not declare the lattice types") as caught:
         laws.check_monotone(abs)
     assert "of=[lattice.lset]" in caught.value.hint
     with pytest.raises(UsageError, match="nothing to try for the lattice wrong"):

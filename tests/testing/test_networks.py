@@ -88,7 +88,7 @@ class Later(Mixed):
 @pytest.mark.parametrize(
     ("use", "why"),
     [
-        (lambda: check_global(Alone, links("link")), "no table or view of .*Alone lives at nodes"),
+        (lambda: check_global(Alone, links("link")), "no table or view of .*Alone is distributed across nodes"),
         (lambda: together(Later), "Later.own .* derives rows of reach at its node"),
         (lambda: check_global(Reach, links("wire"), runs=1), "Reach has no table 'wire'"),
         (lambda: Network(Simulation(), Reach, "a").upsert("a", "reach", ("a", "b")), "has no table 'reach'"),

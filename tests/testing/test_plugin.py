@@ -679,7 +679,7 @@ def test_skips_too_late(sim):
     result = run(tests)
     result.assert_outcomes(failed=2)
     result.stdout.fnmatch_lines(
-        ["*Failed: Timeout*", "*The time ran out in the run with seed *--bloompy-replay=bloompy1:*", "*ValueError: in a task"]
+        ["*Failed: Timeout*", "*The test timed out in the run with seed *--bloompy-replay=bloompy1:*", "*ValueError: in a task"]
     )
     assert result.stdout.str().count("bloompy: a failing run") == 1
 

@@ -198,7 +198,7 @@ def test_a_timeout_ends_a_search_and_is_not_saved(search, event, session, tmp_pa
     story = Story(search, event, 1)
     assert is_timeout(story.error)
     assert not hasattr(story.error, REPORT)
-    assert ("Interrupted while exploring" if search == "exhaustive" else "The time ran out in the run with seed 0") in story.text
+    assert ("Interrupted while exploring" if search == "exhaustive" else "The test timed out in the run with seed 0") in story.text
     assert event is swallow_timeout or story.visits == 1
     assert not list(tmp_path.iterdir())
 
@@ -284,7 +284,7 @@ def test_a_timeout_inside_the_simulation_is_no_failure_of_the_run(place):
         node.say.insert("x")
         sim.run(for_s=0.1)
 
-    with pytest.raises(pytest.fail.Exception, match="(?s)Timeout.*The time ran out"):
+    with pytest.raises(pytest.fail.Exception, match="(?s)Timeout.*The test timed out"):
         _ = campaign(test, faults=LOSSY, processes=1)
     assert next(runs) == 2
 

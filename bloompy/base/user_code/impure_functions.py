@@ -18,16 +18,19 @@ class Impurity(NamedTuple):
     remedy: str
 
 
-CLOCK = Impurity("reads the clock of its own machine", "write self.now, the time of the tick in seconds")
-RANDOM = Impurity("draws random numbers", "write self.rand, a random number in [0, 1) for each tick; for more numbers, hash it with a key")
-UNIQUE_NAME = Impurity(RANDOM.fault, "make names from self.me, self.step and a key")
-ADDRESS = Impurity("gives another result in each process", UNIQUE_NAME.remedy)
+CLOCK = Impurity("reads the clock of its own machine", "use self.now, which is the time of the current tick in seconds")
+RANDOM = Impurity(
+    "draws random numbers",
+    "use self.rand, which is a new random number in [0, 1) in each tick; if you need several, hash it together with a key",
+)
+UNIQUE_NAME = Impurity(RANDOM.fault, "build unique names from self.me, self.step and a key")
+ADDRESS = Impurity("returns a different result in each process", UNIQUE_NAME.remedy)
 HASH = Impurity(ADDRESS.fault, "its result differs between processes: use zlib.crc32(…) or hashlib")
-MACHINE = Impurity("reads from its own machine", "read it in your own code, and insert the result as a row or give it as a param")
-ENVIRONMENT = Impurity(MACHINE.fault, "read the variable in your own code, and give its value as a param")
+MACHINE = Impurity("reads from its own machine", "read it in your own code, and insert the result as a row or pass it as a param")
+ENVIRONMENT = Impurity(MACHINE.fault, "read the variable in your own code, and pass its value as a param")
 KEYBOARD = Impurity(MACHINE.fault, "declare a stdio(): each typed line is one of its rows")
 OUTPUT = Impurity("prints", "declare out = stdio(), and write self.out <~ query")
-EVALUATION = Impurity("runs a text as code", "write the expression into the rule")
+EVALUATION = Impurity("runs a string as code", "write the expression into the rule")
 
 DRAWS = (RANDOM, UNIQUE_NAME)
 UNREPEATABLE = (CLOCK, *DRAWS)

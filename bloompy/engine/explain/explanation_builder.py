@@ -371,7 +371,9 @@ class _PlanStepDescriber:
             return described
         keys = ", ".join(dict.fromkeys(map(self.text, computed_keys(self.derivation.query, driver.changed, step.scan))))
         name = base_name(step.scan.collection)
-        warning = f"this reads all of {name} because no index has {keys}; to avoid that, store it in a column of a scratch"
+        warning = (
+            f"this scans all of {name} because there is no index on {keys}; to avoid the scan, store that value in a column of a scratch"
+        )
         return evolve(described, warning=warning) if keys else described
 
     def describe(self, step: Step, enclosing: tuple[Clause, ...]) -> StepPlan:

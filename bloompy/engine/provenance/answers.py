@@ -277,7 +277,7 @@ class Derivation:
             case "rule":
                 return f"by {rule_name}"
             case "next":
-                return f"by {rule_name}, in the tick before"
+                return f"by {rule_name}, in the previous tick"
             case "merged":
                 return f"merged from {self.count} rows" + (f", by {rule_name}" if rule_name else "")
             case "message":

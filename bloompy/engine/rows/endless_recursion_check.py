@@ -83,7 +83,10 @@ def check_can_end(
 def _warn_once(rule_place: str, column: str) -> None:
     import logging  # imported late, because a program without a node starts faster without it
 
-    message = "%s has derived a million or more rows in one tick, and %s still gets new values; if the tick does not end, check its bound"
+    message = (
+        "%s has derived a million or more rows in one tick, and is still producing new values of %s; "
+        "if the tick does not end, check that the recursion is bounded"
+    )
     logging.getLogger("bloompy").warning(message, rule_place, column)
 
 

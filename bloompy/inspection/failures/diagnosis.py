@@ -63,7 +63,7 @@ class Diagnosis:
     def legend(self) -> str:
         """The meaning of the signs that occur in `changes`."""
         text = "\n".join(self.changes)
-        signs = ["rules are in brackets, with the rules of their views after ←" if "←" in text else "rules are in brackets"]
+        signs = ["rules are in brackets, and ← precedes the rules of the views that they read" if "←" in text else "rules are in brackets"]
         if "!]" in text or "! ←" in text:
             signs.append("! marks a statement that never fires in the passing run")
         if "⋮" in text:

@@ -164,7 +164,7 @@ def _compare_with_twin(run: SteppedRun, held: dict[tuple[str, str], list[Fact]],
         wrong.present += surplus
         wrong.missing += [(fact.node, fact) for fact in lacking]
         differences = [*_holdings(run, surplus, beside=lacking), *_holdings(run, lacking, "lacks", beside=surplus)]
-        wrong.lines.append(listing("unlike in the run with one fault less, ", differences))
+        wrong.lines.append(listing("compared with the run with one fewer fault, ", differences))
 
 
 def _ask_the_condition(run: SteppedRun, error: BaseException, wrong: WrongRows) -> None:

@@ -31,7 +31,7 @@ class PageWidget(AnyWidget):
 
     def __repr__(self) -> str:
         # Without a kernel, a notebook shows this text in place of the widget.
-        return "Run the cell to step it here."
+        return "Run the cell to step through it here."
 
     def changed(self) -> None:
         """Notify the page that the run has changed, so that the page reloads its data."""

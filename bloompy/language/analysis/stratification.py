@@ -120,7 +120,9 @@ def _cycle_error(broken: DependencyEdge, edges: Sequence[DependencyEdge], progra
     ]
     by_value = broken.reference.collection in misused(broken.rule, schemas)
     cause = "a lattice value used non-monotonically" if by_value else "negation, aggregation or get"
-    hint = "write <+ in one of these rules, so that its rows come in the next tick; or read a collection that is not part of the cycle"
+    hint = (
+        "write <+ in one of these rules, so that its rows are inserted in the next tick, or read a collection that is not part of the cycle"
+    )
     if broken.reference.cause == "aggregation" and any(_is_extreme(node) for column in broken.rule.query.head for node in walk(column)):
         lattice_hint = "keep the best value in a lattice column, `-> cost: lmin`, without agg"
         hint = lattice_hint if has_places(program) else f"{lattice_hint}; or {hint}"
@@ -128,7 +130,7 @@ def _cycle_error(broken: DependencyEdge, edges: Sequence[DependencyEdge], progra
         hint = "put the value into a column of the same lattice, or compare it in the direction of its growth; or " + hint
     if broken.reference.cause == "get" and program.by_name[broken.reference.collection].default is not None:
         read = f"self.{broken.reference.collection}"
-        hint = f"{read}[…] has a default, and so needs all other rows first; write `for x in {read}(…)`, which does not; or {hint}"
+        hint = f"{read}[…] has a default, so it counts as a negation; write `for x in {read}(…)` instead, or {hint}"
     return Unstratifiable(
         f"{shown_name(broken.head)!r} depends on itself through {cause}, in the same tick:\n" + "\n".join(lines),
         broken.reference.span if broken.reference.span.line else broken.rule.span,

@@ -117,8 +117,8 @@ def check_soft(program: Program) -> None:
     persistent_names = _persistent_collections(program, transient_names)
     for rule in rules:
         if derives_persistent_rows(rule, program, transient_names, persistent_names):
-            message = f"{rule.head} is a soft table, and the rows of this rule persist: it would refresh them for ever, or never"
-            raise IllegalOperator(message, rule.span, hint="join a timer or a message, as in `for b in self.beat`")
+            message = f"{rule.head} is a soft table, but this rule derives persistent rows, so it is unclear when they should expire"
+            raise IllegalOperator(message, rule.span, hint="join with a timer or a message, as in `for b in self.beat`")
         if any(isinstance(node, Aggregate) for i in soft[rule.head].key_indexes for node in walk(rule.query.head[i])):
             message = f"this rule aggregates a key column of the soft table {rule.head}, so it is not clear which row it refreshes"
             raise IllegalOperator(message, rule.span, hint="aggregate into a scratch, and fill the table from that")

@@ -36,10 +36,12 @@ def default_values(schema: Schema, default: Any, span: Span) -> tuple[Any, ...] 
     names = ", ".join(column.name for column in columns)
     if not columns:
         hint = "write `key in self.collection`, or mark the key columns with -> or key()"
-        raise DeclarationError("a default needs value columns", span, hint=hint)
+        raise DeclarationError("only a collection with value columns can have a default", span, hint=hint)
     lattice = next((column.name for column in columns if is_lattice(column.type)), None)
     if lattice is not None:
-        raise DeclarationError(f"the column {lattice} is a lattice, which always begins at its bottom", span, hint="leave the default out")
+        raise DeclarationError(
+            f"the column {lattice} is a lattice, so it always starts at the lattice's bottom value", span, hint="remove the default"
+        )
     is_whole_row = is_keyless_class and isinstance(default, schema.row)
     values = (default,) if len(columns) == 1 and not is_whole_row else default
     if not isinstance(values, tuple) or len(values) != len(columns):
@@ -55,7 +57,7 @@ def _checked_default(schema: Schema, column: str, value: Any, span: Span) -> Any
         return schema.fitting(column, value)
     except RowError:
         if not hashable(value):
-            hint = "give a number, a text, an enum, a tuple, a frozenset, a frozendict, or an instance of a frozen class"
+            hint = "use a number, a string, an enum, a tuple, a frozenset, a frozendict, or an instance of a frozen class"
             raise DeclarationError(f"the default of {column}, {value!r}, is not hashable", span, hint=hint) from None
         message = f"the default of {column}, {value!r}, is not of type {schema.columns[schema.index[column]].text}"
         raise DeclarationError(message, span, hint=f"the columns are {schema}") from None

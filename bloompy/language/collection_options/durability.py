@@ -25,7 +25,7 @@ def durability(option: Any, span: Span) -> tuple[bool, bool]:
         return option, False
     if option == "delayed":
         return True, True
-    raise DeclarationError(f"durable={option!r}", span, hint='give True, False or "delayed"')
+    raise DeclarationError(f"durable={option!r} is not a valid option", span, hint='pass True, False or "delayed"')
 
 
 @frozen

@@ -84,9 +84,9 @@ def builtin(query: QueryBindings, node: ast.Call, name: str) -> nodes.Aggregate:
     ):
         hint = f"write agg.{name}({', '.join(expected) if name != 'rank' else 'order, per=(…)'})"
         if name == "count":
-            hint = "write agg.count() to count all, or agg.count_distinct(x) to count different values"
+            hint = "write agg.count() to count all rows, or agg.count_distinct(x) to count distinct values"
         raise AggregateError(
-            f"agg.{name} takes {counted(len(expected), 'argument')}, but gets {len(node.args) + len(node.keywords)}",
+            f"agg.{name} takes {counted(len(expected), 'argument')}, but got {len(node.args) + len(node.keywords)}",
             query.span(node),
             hint=hint,
         )
@@ -109,9 +109,9 @@ def user(query: QueryBindings, node: ast.Call, name: str) -> nodes.Aggregate:
     _check_place(query, node, name)
     if node.keywords or any(isinstance(argument, ast.Starred) for argument in node.args) or not node.args:
         raise AggregateError(
-            f"the aggregate {name} takes one or more plain arguments",
+            f"the aggregate {name} takes one or more positional arguments, without * or keywords",
             query.span(node),
-            hint=f"write {name}(x): the function gets a list with the x of the group",
+            hint=f"write {name}(x), which calls the function with a list of the group's values of x",
         )
     return nodes.Aggregate(name, tuple(query.without_aggregates(argument) for argument in node.args), True, query.span(node))
 
@@ -132,9 +132,9 @@ def check_head(query: QueryBindings, head: list[tuple[nodes.Expression, ast.expr
             node_by_is_rank[is_rank] = node
     if len(node_by_is_rank) == 2:
         raise AggregateError(
-            "agg.rank keeps single rows, and the aggregate next to it groups them",
+            "agg.rank keeps individual rows, so it cannot be combined with an aggregate that groups them",
             query.span(node_by_is_rank[True]),
-            hint="rank into a temporary first, and aggregate in another rule",
+            hint="store the ranks in a temporary first, and then aggregate in another rule",
         )
 
 
@@ -150,7 +150,7 @@ def _check_place(query: QueryBindings, node: ast.Call, name: str) -> None:
         raise AggregateError(
             f"{name} works only in the head of a query",
             query.span(node),
-            hint="elsewhere, write len(…), sum(…) or max(…) over a query; or aggregate into a temporary, and read its column",
+            hint="elsewhere, write len(…), sum(…) or max(…) over a query, or store the aggregate in a temporary and read it from there",
         )
 
 
@@ -162,7 +162,9 @@ def _as_tuple(per: nodes.Expression, node: ast.expr) -> nodes.Expression:
 def _check_percentage(query: QueryBindings, q: nodes.Expression, node: ast.expr) -> None:
     """If the percentile `q` is a constant, check that it is a number from 0 to 100."""
     if isinstance(q, nodes.Const) and not (type(q.value) in (int, float) and 0 <= q.value <= 100):
-        raise AggregateError(f"there is no percentile {q.value!r}", query.span(node), hint="give a number from 0 to 100: 50 is the median")
+        raise AggregateError(
+            f"there is no percentile {q.value!r}", query.span(node), hint="pass a number from 0 to 100, such as 50 for the median"
+        )
 
 
 def _check_count(query: QueryBindings, n: nodes.Expression, node: ast.expr, name: str) -> None:

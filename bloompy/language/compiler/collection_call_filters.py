@@ -52,15 +52,15 @@ def equalities(query: QueryBindings, source: nodes.Collection, node: ast.Call) -
         raise UnsupportedStatement(
             f"{collection_text}() needs a key or a column",
             query.span(node),
-            hint=f"for all rows, leave out the brackets: {collection_text}",
+            hint=f"to read all rows, leave out the parentheses: {collection_text}",
         )
     if any(isinstance(argument, ast.Starred) for argument in node.args) or any(keyword.arg is None for keyword in node.keywords):
         raise UnsupportedStatement(
-            "a selection does not take *", query.span(node), hint=f"name the columns: {collection_text}(column=value)"
+            "a selection does not accept * or ** arguments", query.span(node), hint=f"name the columns: {collection_text}(column=value)"
         )
     if len(node.args) > 1:
-        hint = f"write a key of several columns as a tuple: {collection_text}(({', '.join(map(ast.unparse, node.args))}))"
-        raise ArityError(f"{collection_text} takes one key, but gets {len(node.args)}", query.span(node.args[1]), hint=hint)
+        hint = f"write a composite key as a tuple: {collection_text}(({', '.join(map(ast.unparse, node.args))}))"
+        raise ArityError(f"{collection_text} takes one key, but got {len(node.args)}", query.span(node.args[1]), hint=hint)
     by_key = [equality for key in node.args for equality in _of_key(query, source, key, collection_text)]
     return [*by_key, *_of_columns(query, source, node, collection_text)]
 
@@ -72,7 +72,7 @@ def _of_key(query: QueryBindings, source: nodes.Collection, key: ast.expr, colle
             # The author wrote a comparison, `self.c(k == 1)`, instead of the keyword argument `self.c(k=1)`.
             hint = f"write {name}=…, not {name} == …"
             if not isinstance(key.ops[0], ast.Eq):
-                hint = f"a selection compares only with =; write for x in {collection_text} if x.{ast.unparse(key)}"
+                hint = f"a selection can only test for equality; write `for x in {collection_text} if x.{ast.unparse(key)}`"
             raise UnknownName(f"the name {name!r} is not defined", query.span(key), hint=hint)
     key_indexes = source.schema.key_indexes
     key_values = columns_of(collection_lookup_keys.key(query, source, key, in_selection=True), len(key_indexes))
@@ -80,7 +80,7 @@ def _of_key(query: QueryBindings, source: nodes.Collection, key: ast.expr, colle
         message = (
             f"the key of {source.name} has {counted(len(key_indexes), 'column')} ({', '.join(source.schema.key_names)}), but this one has 1"
         )
-        hint = f"name the column: {collection_text}({source.schema.key_names[0]}=…); or write the whole key as a tuple"
+        hint = f"name the column, as in {collection_text}({source.schema.key_names[0]}=…), or write the whole key as a tuple"
         raise ArityError(message, query.span(key), hint=hint)
     for index, value in zip(key_indexes, key_values, strict=True):
         yield Equality(index, value, key)
@@ -147,7 +147,7 @@ def as_value_error(query: QueryBindings, node: ast.Call) -> RuleError:
         hint = f"write `for x in {collection_text} if x.column == value`"
         return UnsupportedStatement(f"{collection_text} is a temporary, and cannot select rows", query.span(node), hint=hint)
     hint = (
-        f"write `for x in {collection_text}(…)` for its rows, {collection_text}[key].column for the row of a key, "
-        f"or bool({collection_text}(…)) for whether it has any"
+        f"write `for x in {collection_text}(…)` to iterate over them, {collection_text}[key].column to look up a value, "
+        f"or bool({collection_text}(…)) to test whether there are any"
     )
-    return UnsupportedStatement(f"{collection_text}(…) selects rows, and is not a value", query.span(node), hint=hint)
+    return UnsupportedStatement(f"{collection_text}(…) selects rows, so it cannot be used as a value", query.span(node), hint=hint)

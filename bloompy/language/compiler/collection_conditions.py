@@ -58,10 +58,14 @@ def check(names: MethodNames, source: nodes.Collection, node: ast.expr) -> None:
     message = f"{text} is true if it has a row, even one that holds False"
     if schema.width == 1:
         read_value_hint = f"{text}.{column}, or " if not schema.key_indexes and isinstance(node, ast.Attribute) else ""
-        raise RowForValue(message, names.span(node), hint=f"write {read_value_hint}any(True for _ in {text}) to ask whether it has rows")
+        raise RowForValue(
+            message, names.span(node), hint=f"write {read_value_hint}any(True for _ in {text}) to test whether it has any rows"
+        )
     if isinstance(node, ast.Call) and selected.issuperset(schema.key_names):
         collection = ast.unparse(node.func)
-        warn_at(names, node, message, f"write {collection}[key].{column} for its value, or `key in {collection}` to ask for the row")
+        warn_at(
+            names, node, message, f"write {collection}[key].{column} for its value, or `key in {collection}` to test whether the row exists"
+        )
 
 
 def _selected(source: nodes.Collection, node: ast.expr) -> set[str]:

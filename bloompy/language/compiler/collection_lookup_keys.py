@@ -59,8 +59,8 @@ def key(query: QueryBindings, source: nodes.Collection, node: ast.expr, in_selec
         return _key_from_row(query, source, value, node, in_selection)
     if not source.schema.key_is_tuple and _chooses_row(query, value, len(columns)):
         # `desugaring` moves the lookup into the branches, so users see this error only if that fails.
-        message = f"{query.names.text(node)} chooses a row, whose columns are not known here"
-        raise ArityError(message, query.span(node), hint=f"give the key itself: {source.schema.key_text}")
+        message = f"{query.names.text(node)} chooses a row whose columns are not known here"
+        raise ArityError(message, query.span(node), hint=f"pass the key itself: {source.schema.key_text}")
     if len(columns) == 1:
         _check_types(query, columns, (value,), [node])
     elif isinstance(value, nodes.Const):
@@ -99,8 +99,8 @@ def check_is_no_position(query: QueryBindings, source: nodes.Collection, node: a
         raise UnsupportedStatement(f"the rows of {collection_text} have no order, so you cannot slice them", query.span(node), hint=hint)
     if is_position(node.slice) and source.kind == "temporary" and source.schema.width == 1:
         key = ast.unparse(node.slice)
-        message = f"{collection_text} has no positions, so this looks up a row that equals {key}"
-        hint = f"write {sorted_text}[{key}] for a position, or `{key} in {collection_text}` to test for the row"
+        message = f"{collection_text} is unordered, so this looks up a row that equals {key}"
+        hint = f"write {sorted_text}[{key}] to index by position, or `{key} in {collection_text}` to test for the row"
         warn_at(query.names, node, message, hint)
 
 
@@ -152,7 +152,7 @@ def default(query: QueryBindings, source: nodes.Collection, node: ast.expr) -> n
             raise ArityError(
                 f"the default row has {counted(len(node.elts), 'value')}, but {source.name} has {counted(len(columns), 'column')}",
                 query.span(node),
-                hint=f"give a whole row: {source.schema}",
+                hint=f"pass a whole row: {source.schema}",
             )
         row_tuple = query.without_aggregates(node)
         assert isinstance(row_tuple, nodes.Python)
@@ -167,9 +167,9 @@ def default(query: QueryBindings, source: nodes.Collection, node: ast.expr) -> n
         return nodes.Python("(_0,)", (value,), query.span(node))
     if isinstance(value, nodes.Const):
         raise ArityError(
-            f"the default of get is {value.value!r}, but {source.name} has {counted(len(columns), 'column')}",
+            f"the default passed to get() is {value.value!r}, but {source.name} has {counted(len(columns), 'column')}",
             query.span(node),
-            hint=f"give a whole row: {source.schema}; or declare default=… and write self.{source.name}[key].column",
+            hint=f"pass a whole row ({source.schema}), or declare default=… and write self.{source.name}[key].column",
         )
     return value
 
@@ -198,7 +198,7 @@ def _key_from_row(
     if not schema.key_indexes:
         collection_text = f"self.{shown(source.name)}"
         message = f"{collection_text} has one row and no key, so {ast.unparse(node)} makes no difference"
-        hint = f"write {collection_text}.{schema.names[0]} for its value, or bool({collection_text}) for whether there is one"
+        hint = f"write {collection_text}.{schema.names[0]} for its value, or bool({collection_text}) to test whether the row exists"
         warn_at(query.names, node, message, hint)
     if positions is None:
         missing_names = ", ".join(name for name in schema.key_names if name not in row_schema.index)
@@ -207,12 +207,12 @@ def _key_from_row(
             example_column = schema.key_names[0] if schema.key_names else "column"
             hint = f"name the columns: self.{shown(source.name)}({example_column}=…)"
         else:
-            hint = f"give the key itself: {schema.key_text}"
+            hint = f"pass the key itself: {schema.key_text}"
         raise ArityError(message, span, hint=hint)
     names = tuple(row_schema.names[i] for i in positions)
     if names != schema.key_names and sorted(names) == sorted(schema.key_names):
         _warn_not_matched_by_name(
-            query, source, row, node, f"has the key columns of {shown(source.name)} in another order, and is compared by position"
+            query, source, row, node, f"has the key columns of {shown(source.name)} in a different order, but is compared by position"
         )
     fields = tuple(nodes.Field(row, name, i, span) for name, i in zip(names, positions, strict=True))
     _check_types(query, [schema.columns[i] for i in schema.key_indexes], fields, [node] * len(fields))

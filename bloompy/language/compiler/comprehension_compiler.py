@@ -158,7 +158,7 @@ class QueryCompiler(ExpressionCompiler):
         if isinstance(value, nodes.RowVariable | nodes.Lookup | nodes.Get):
             if not isinstance(getattr(generator.target, "ctx", None), UnpackedItem):
                 hint = "name the column that holds the values"
-                raise UnsupportedStatement("`for` cannot run over the columns of one row", self.span(node), hint=hint)
+                raise UnsupportedStatement("`for` cannot iterate over the columns of a row", self.span(node), hint=hint)
             value = nodes.Python("(*_0,)", (value,), value.span)
         target = _loop_target(generator.target, self)
         self._bind(target, None)
@@ -193,7 +193,7 @@ class QueryCompiler(ExpressionCompiler):
             raise ArityError(
                 f"{shown(source.name)} has {counted(width, 'column')}, but this pattern has {len(target)}",
                 span,
-                hint=f"its columns are {source.schema}; write `_` for one that you do not need",
+                hint=f"its columns are {source.schema}; write `_` for any that you don't need",
             )
         self._bind(target, source)
         return nodes.Scan(target, source.name, span)
@@ -220,7 +220,7 @@ class QueryCompiler(ExpressionCompiler):
         if len(node.args) != 1 or node.keywords or not isinstance(query, ast.GeneratorExp | ast.ListComp | ast.SetComp):
             hint = "any(condition for row in self.collection if condition)"
             if collection_conditions.is_row_test(self.names, query):
-                hint = f"to ask whether it has rows, leave out {ast.unparse(node.func)}(): if {ast.unparse(query)}"
+                hint = f"to test whether it has any rows, leave out {ast.unparse(node.func)}(): if {ast.unparse(query)}"
             raise UnsupportedStatement(f"{ast.unparse(node.func)}() takes one query here", self.span(node), hint=hint)
         is_all = self.names.object_of(node.func) is all
         if self.inside:
@@ -272,7 +272,7 @@ class QueryCompiler(ExpressionCompiler):
                 raise UnsupportedStatement(
                     f"this query binds {node.id!r} twice",
                     self.span(node),
-                    hint=f"choose another name for the second; to join on equal values, add `if {node.id} == {node.id}2`",
+                    hint=f"rename the second variable; to join on equal values, add `if {node.id} == {node.id}2`",
                 )
             if node.id == self.names.self_name:
                 raise UnsupportedStatement(f"{node.id!r} is the program", self.span(node), hint="choose another name")
@@ -337,7 +337,7 @@ def queries(names: MethodNames, node: ast.expr, target: nodes.Collection | None,
         yield _checked_against_target(query, select, head, target, operator)
     elif isinstance(node, ast.List | ast.Set) and (target is not None or operator == "="):
         if not node.elts:
-            raise UnsupportedStatement("an empty list has no rows to add", names.span(node), hint="leave the statement out")
+            raise UnsupportedStatement("an empty list has no rows to add", names.span(node), hint="remove the statement")
         for row in node.elts:
             yield _literal(names, row, target, operator)
     elif operator == "invariant":
@@ -432,9 +432,9 @@ def _check_is_no_query(names: MethodNames, node: ast.expr) -> None:
         if wraps_comprehension or (only_argument is not None and names.collection(only_argument) is not None):
             raise _not_a_query_error(names, node, f"write the query itself, without {node.func.id}(…)")
         if any(names.collection(argument) is not None for argument in node.args):
-            raise _not_a_query_error(names, node, "write what it does as a query: (… for row in self.collection)")
+            raise _not_a_query_error(names, node, "express the operation as a query: (… for row in self.collection)")
         if node.func.id in _ITERABLE_BUILTINS:
-            raise _not_a_query_error(names, node, f"to take Python values as rows, write (value for value in {names.text(node)})")
+            raise _not_a_query_error(names, node, f"to use Python values as rows, write (value for value in {names.text(node)})")
 
 
 def _not_a_query_error(names: MethodNames, node: ast.expr, hint: str, description: str = "") -> RuleError:
@@ -475,7 +475,7 @@ def _head_arity_error(query: QueryCompiler, select: nodes.Select, head: Head, ta
     elif by_names := query_heads.hint_by_names(query, head, schema.key_names if operator == "<-" else schema.names):
         hint = by_names
     elif operator == "<-":
-        hint = f"give the whole row or just the key: {schema}"
+        hint = f"write the whole row or just the key: {schema}"
         if len(head) == 1:
             hint += f"; if this value is one row, write {_starred(query, column_nodes[0])}"
     elif head and all(isinstance(node, ast.Tuple) for node in column_nodes):
@@ -551,5 +551,5 @@ def _loop_target(node: ast.expr, query: QueryCompiler) -> nodes.Target:
             return tuple(_loop_target(element, query) for element in elements)
     description = "a * in a pattern" if isinstance(node, ast.Starred) else f"{ast.unparse(node)} as a target"
     raise UnsupportedStatement(
-        f"{description} is not allowed in a query", query.span(node), hint="write names: for a, b, _ in self.collection"
+        f"{description} is not allowed in a query", query.span(node), hint="use plain names, as in `for a, b, _ in self.collection`"
     )

@@ -124,7 +124,7 @@ class ExpressionCompiler(QueryBindings):
             return nodes.Variable(name, span)
         if name == self.names.self_name:
             raise UnsupportedStatement(
-                "self alone is not a value", span, hint="write what you need of it: self.collection, self.param, self.me"
+                "self alone is not a value", span, hint="use one of its attributes, such as self.collection, self.param or self.me"
             )
         if name in self.names.temporaries:
             raise self.as_value_error(node, f"the temporary {name}")
@@ -132,7 +132,7 @@ class ExpressionCompiler(QueryBindings):
         if name == "_" and not called:
             raise UnknownName("`_` has no value", span, hint="name the column in the `for`")
         if name in self.bound_later:
-            raise UnknownName(f"{name!r} is used before the `for` that binds it", span, hint="move the condition behind that `for`")
+            raise UnknownName(f"{name!r} is used before the `for` that binds it", span, hint="move the condition after that `for`")
         if name in self.names.locals:
             raise UnknownName(f"{name!r} is used before it is assigned", span, hint="assign the temporary above the rules that use it")
         self.check_global(node, called)
@@ -179,7 +179,10 @@ class ExpressionCompiler(QueryBindings):
             text = ast.unparse(node)
             hint += f"; bool({text}) tells whether it has any, and sorted({text}) is a list of them"
             if not collection.schema.key_indexes:
-                hint = f"write {text}.{collection.schema.names[0]} for the value of its one row, or bool({text}) for whether it has one"
+                hint = (
+                    f"write {text}.{collection.schema.names[0]} for the value of its only row, "
+                    f"or bool({text}) to test whether that row exists"
+                )
         return UnsupportedStatement(f"{description} is a collection, not a value", self.span(node), hint=hint)
 
     # -- attributes and subscripts
@@ -269,7 +272,7 @@ class ExpressionCompiler(QueryBindings):
             return nodes.Get(source.name, key, default_row(source, key), self.span(node))
         if self.inside == "lambda":
             raise UnsupportedStatement(
-                "a lambda cannot look up a row, as the row may be missing",
+                "a lambda cannot look up a row, because the row may be missing",
                 self.span(node),
                 hint=f"look it up outside the lambda, or declare {source.name} with a default=",
             )
@@ -305,7 +308,7 @@ class ExpressionCompiler(QueryBindings):
         assert collection is not None
         if collection.lattice:
             text = ast.unparse(node)
-            raise UnsupportedStatement(f"{text} is a lattice, and has no rows", self.span(node), hint=f"write {text}.value")
+            raise UnsupportedStatement(f"{text} is a lattice, so it has no rows", self.span(node), hint=f"write {text}.value")
         return collection
 
     def _column_at(self, row: nodes.RowVariable | nodes.Lookup | nodes.Get, position: int, node: ast.Subscript) -> nodes.Field:
@@ -338,7 +341,7 @@ class ExpressionCompiler(QueryBindings):
             raise collection_call_filters.as_value_error(self, node)
         if keyword_heads.is_row(self, node):
             raise UnsupportedStatement(
-                "row(…) makes a whole row, and cannot be part of one", self.span(node), hint="write the column: x.column"
+                "row(…) builds a whole row, so it cannot be nested inside another row", self.span(node), hint="write the column: x.column"
             )
         if isinstance(function, ast.Attribute):
             if (source := self.names.collection(function.value)) is not None:
@@ -405,7 +408,7 @@ class ExpressionCompiler(QueryBindings):
             column = self.names.collections[argument.row.collection].schema.columns[argument.index]
             if column.type in (int, float, bool):
                 raise AggregateError(
-                    f"the built-in {function.id}() takes several values, and this is a single {column.text}",
+                    f"the built-in {function.id}() needs several values, but got a single {column.text}",
                     self.span(node),
                     hint=f"write agg.{function.id}(…) to aggregate over the group",
                 )
@@ -445,7 +448,7 @@ class ExpressionCompiler(QueryBindings):
             raise ArityError(
                 f"get takes a key and a default row, but got {counted(len(arguments) + len(keywords), 'argument')}",
                 self.span(node),
-                hint=f"write {text}.get(key, {row}); to ask whether there is a row, write `key in {text}`",
+                hint=f"write {text}.get(key, {row}); to test whether the row exists, write `key in {text}`",
             )
         return nodes.Get(
             source.name,
@@ -470,7 +473,9 @@ class ExpressionCompiler(QueryBindings):
             if isinstance(operator, ast.In | ast.NotIn) and self.names.collection(right) is not None:
                 if len(node.ops) > 1:
                     raise UnsupportedStatement(
-                        "`in` a collection cannot be part of a chain of comparisons", self.span(node), hint="join the parts with `and`"
+                        "a membership test on a collection cannot be part of a chained comparison",
+                        self.span(node),
+                        hint="join the parts with `and`",
                     )
                 source = self.source(right)
                 key = collection_lookup_keys.key(self, source, node.left)
@@ -504,7 +509,9 @@ class ExpressionCompiler(QueryBindings):
                 # `desugaring` makes a list of it in most places.
                 text = self.names.text(node)
                 hint = f"write tuple(sorted({text}))" if self.names.scope.keeps_duplicates else f"write tuple({text})"
-                raise UnsupportedStatement(f"a query over {ast.unparse(generator.iter)} is not a value here", self.span(node), hint=hint)
+                raise UnsupportedStatement(
+                    f"a query over {ast.unparse(generator.iter)} cannot be used as a value here", self.span(node), hint=hint
+                )
         try:
             return self.python(node)
         except UnsupportedStatement:

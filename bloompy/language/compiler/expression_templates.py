@@ -228,5 +228,5 @@ class _TemplateSplitter:
     def checked_name(self, name: str, node: ast.AST) -> str:
         """Return the name of a variable, after checking that it does not look like a hole, such as `_0`."""
         if _HOLE.fullmatch(name):
-            raise UnsupportedStatement(f"the name {name} is taken by the compiler", self.query.span(node), hint="choose another name")
+            raise UnsupportedStatement(f"the name {name} is reserved for the compiler", self.query.span(node), hint="choose another name")
         return name

@@ -114,7 +114,7 @@ def _compile_row(query: QueryBindings, node: ast.expr) -> _RowArgument:
         row = None
     if not isinstance(row, nodes.RowVariable | nodes.Lookup | nodes.Get):
         text = query.names.text(node)
-        hint = f"write row({text[1:]})" if isinstance(node, ast.Starred) else f"write the column that it belongs to: row(column={text})"
+        hint = f"write row({text[1:]})" if isinstance(node, ast.Starred) else f"name the column that it belongs in: row(column={text})"
         raise UnsupportedStatement(f"{text} is not a row", query.span(node), hint=hint)
     return row, node
 
@@ -147,7 +147,12 @@ def _columns(
         columns_given = ({*_column_names(query, row)} & {*head_target.columns}) - {*keywords}
         if not columns_given and isinstance(row, nodes.Lookup) and isinstance(at, ast.Subscript):
             hint = f"leave it out, or add the condition `if {ast.unparse(at.slice)} in {ast.unparse(at.value)}`"
-            warn_at(query.names, at, f"{ast.unparse(at)} gives row(…) no column, but the query skips the row if it is missing", hint)
+            warn_at(
+                query.names,
+                at,
+                f"{ast.unparse(at)} contributes no column to row(…), but the query still derives nothing if that row is missing",
+                hint,
+            )
     for name in head_target.columns:
         if name in keywords:
             yield query.read(keywords[name]), keywords[name]
@@ -160,7 +165,7 @@ def _columns(
         if conflicting is not None:
             first = ast.unparse(first_node)
             second = ast.unparse(conflicting)
-            hint = f"write which one you mean: row(…, {name}={second}.{name}); or join on {name}, if both must be equal"
+            hint = f"say which one you mean, as in row(…, {name}={second}.{name}), or join on {name} if they must be equal"
             raise ArityError(f"{name} is in both {first} and {second}, and may differ", query.span(conflicting), hint=hint)
         yield first_field, first_node
 

@@ -94,7 +94,7 @@ def expand_if_row(query: QueryBindings, node: ast.expr, width: int) -> ast.expr:
         return query.expand_name(node) if is_row else node
     if isinstance(value, ast.Tuple) and len(value.elts) == 1 and not isinstance(value.elts[0], ast.Starred):
         name = ast.unparse(node)
-        message = f"{name} is a tuple, and the whole tuple is the value of the column here"
+        message = f"{name} is a tuple, so the column receives the whole tuple rather than its item"
         warn_at(query.names, node, message, f"write {name}[0] for its item, or ({name},) for the tuple")
     return node
 
@@ -147,7 +147,9 @@ def check_order(query: QueryBindings, head: Head, columns: Sequence[Column], tar
     target_names = [column.name for column in columns]
     if row_names != target_names and sorted(row_names) == sorted(target_names):
         _, row_node = head[0]
-        message = f"{query.names.text(row_node)} has the columns of {plain_name(target.name)} in another order, and is copied by position"
+        message = (
+            f"{query.names.text(row_node)} has the columns of {plain_name(target.name)} in a different order, but is copied by position"
+        )
         warn_at(query.names, row_node, message, f"write {_by_names(query, head)} to copy the columns by name")
 
 

@@ -64,7 +64,7 @@ class RuleMethod:
         # Only Bloom classes have `_declared`. We warn rather than raise, because Python 3.11 would wrap our error in a RuntimeError.
         # IPython's %autoreload tries a changed method in a class of its own, before it reloads the module.
         if not hasattr(owner, "_declared") and owner.__name__ != "__autoreload_class__":
-            message = f"{owner.__qualname__} has rules, but is not a Bloom class, so nothing reads them"
+            message = f"{owner.__qualname__} has rules, but is not a Bloom class, so they never run"
             warnings.warn(f"{message}; write `class {owner.__name__}(Bloom):`", SyntaxWarning, stacklevel=2)
 
     def __call__(self, *arguments: Any, **named: Any) -> NoReturn:

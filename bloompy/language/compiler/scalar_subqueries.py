@@ -168,7 +168,7 @@ def _comprehension(query: QueryBindings, node: ast.Call | ast.SetComp, function:
     argument = node.args[0]
     _check_arguments(query, node, function)
     if isinstance(argument, ast.GeneratorExp) and function == "len":
-        hint = "write len([… for …]) to count all, or len({… for …}) to count different values"
+        hint = "write len([… for …]) to count all items, or len({… for …}) to count distinct values"
         raise AggregateError("a generator has no len()", query.span(node), hint=hint)
     if isinstance(argument, ast.GeneratorExp | ast.ListComp | ast.SetComp):
         return argument
@@ -177,7 +177,7 @@ def _comprehension(query: QueryBindings, node: ast.Call | ast.SetComp, function:
     if function != "len":
         column = f"x.{source.schema.names[-1]} for x in {ast.unparse(argument)}"
         hint = f"name a column: {{{column}}}" if function in ("set", "frozenset") else f"name a column: {function}({column})"
-        raise AggregateError(f"{function}() cannot take whole rows", query.span(node), hint=hint)
+        raise AggregateError(f"{function}() cannot be applied to whole rows", query.span(node), hint=hint)
     loop = ast.comprehension(ast.copy_location(ast.Name("_", ast.Store()), argument), argument, [], 0)
     return ast.copy_location(ast.ListComp(ast.copy_location(ast.Constant(1), argument), [loop]), argument)
 
@@ -333,5 +333,5 @@ class _ScalarSubquery:
             return nodes.Get(source.name, key_of(outer_keys, span), row_of([*outer_keys, default], span), span)
         if self.query.inside == "lambda":
             message = f"{hidden_temporaries.source_text(self.query.names, self.node)} in a lambda may have no value"
-            raise UnsupportedStatement(message, span, hint="give it a default=…")
+            raise UnsupportedStatement(message, span, hint="pass default=… to it")
         return nodes.Lookup(source.name, key_of(outer_keys, span), span)

@@ -50,7 +50,7 @@ def of_one_row(query: QueryBindings, source: nodes.Collection, node: ast.Attribu
     if schema.key_indexes:
         key = ", ".join(schema.key_names)
         hint = f"write {collection_text}[{key}].{name}, or read all rows: (row.{name} for row in {collection_text})"
-        raise ArityError(f"{source.name} has a row for each {key}: which one do you mean?", span, hint=hint)
+        raise ArityError(f"{source.name} has a row for each {key}, so you must say which row to read", span, hint=hint)
     return query.column(query.row_of(source, nodes.Python("()", (), span), node), node)
 
 
@@ -72,7 +72,7 @@ def _hint(names: MethodNames, source: nodes.Collection, node: ast.Attribute) -> 
         return f"write {collection_text}.value"
     if name == "get":
         return f"write {collection_text}.get(key, default)"
-    return f"read columns from rows: (row.{name if name in source.schema.index else 'column'} for row in {collection_text})"
+    return f"read the column from each row: (row.{name if name in source.schema.index else 'column'} for row in {collection_text})"
 
 
 def staging_hint(names: MethodNames, collection: ast.expr, name: str) -> str:

@@ -79,7 +79,7 @@ class StatementCompiler:
         self.body = without_unpacking(self.names, body)
         self.unpacking_queries = names_of_unpacking_queries(body)
         if isinstance(syntax, ast.AsyncFunctionDef):
-            hint = "leave out the async: rules cannot wait"
+            hint = "remove `async`, because rules cannot await anything"
             raise UnsupportedStatement("a rule method cannot be async", self.names.span(syntax), hint=hint)
         owner = self.names.owner
         self.label = f"{owner.rpartition('.')[2] or scope.name}.{method.function.__name__}"

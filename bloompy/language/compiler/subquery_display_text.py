@@ -40,7 +40,7 @@ def form(names: MethodNames, node: ast.Call | ast.SetComp, holes: Iterable[tuple
     reserved_name = next((part for part in all_nodes(node) if hole(part) is not None), None)
     if reserved_name is not None:
         raise UnsupportedStatement(
-            f"the name {ast.unparse(reserved_name)} is taken by the compiler", names.span(reserved_name), hint="choose another name"
+            f"the name {ast.unparse(reserved_name)} is reserved for the compiler", names.span(reserved_name), hint="choose another name"
         )
     node = copied(node)
     if isinstance(node, ast.Call):

@@ -240,13 +240,13 @@ class _Resolver:
             self._warn_of_unknown_type(name, f"in tuple({name.id})", f"== {name.id}")
             self._rename_to_items(name)
         elif kind is NameKind.TEXT:
-            message = f"`in` compares with the whole of {name.id} here, and does not search the text"
+            message = f"here, `in` compares the value with {name.id} as a whole instead of searching for a substring"
             warn_at(self.names, name, message, f"write `in {name.id}[:]` to search it, or `== {name.id}`")
         elif kind in (NameKind.ROW, NameKind.TUPLE) and width > 1:
             if not self.uses.is_tuple(key, width):
                 return False
             if self._has_tuples_like_itself(name):
-                message = f"`in` compares with the whole of {name.id} here, not with each tuple in it"
+                message = f"here, `in` compares the value with {name.id} as a whole, not with each tuple in it"
                 warn_at(self.names, name, message, f"write `in tuple({name.id})` for its items, or `== {name.id}`")
         return True
 
@@ -267,8 +267,8 @@ class _Resolver:
 
     def _warn_of_unknown_type(self, name: ast.Name, for_items: str, for_whole: str) -> None:
         """Warn that the type of a named value is unknown. `for_items` and `for_whole` are the two unambiguous ways to write the use."""
-        message = f"the type of {name.id} is not known, so a text or a number in it counts as a single item"
-        warn_at(self.names, name, message, f"declare the type, or write `{for_items}` for its items, or `{for_whole}`")
+        message = f"the type of {name.id} is not known, so if it is a string or a number, it counts as a single item"
+        warn_at(self.names, name, message, f"declare the type, or write `{for_items}` for its items or `{for_whole}` for the whole value")
 
     # -- name[k], name.get(k, default), len(name)
 
@@ -283,7 +283,7 @@ class _Resolver:
         if kind in (NameKind.SCALAR, NameKind.SET):
             # We skip an integer key here, because `collection_lookup_keys.check_is_no_position` warns about that case.
             if not self._reads_column(name, lookup) and not collection_lookup_keys.is_position(key):
-                message = f"{name.id} has no positions, so this looks up a row that equals {ast.unparse(key)}"
+                message = f"{name.id} is unordered, so this looks up a row that equals {ast.unparse(key)}"
                 warn_at(self.names, lookup, message, f"write `{ast.unparse(key)} in {name.id}` to test for it")
             return True
         return width == 1 and self._reads_column(name, lookup)
@@ -319,7 +319,7 @@ class _Resolver:
         """
         value = self.names.named_values[name.id]
         if self.kinds[name.id] is NameKind.LIST and not has_distinct_constants(value):
-            message = f"len({name.id}) counts rows, so equal items count once"
+            message = f"len({name.id}) counts rows, so duplicate items count only once"
             warn_at(self.names, name, message, f"write len(tuple({name.id})) to count all items, or assign it a set")
         return isinstance(value, ast.List | ast.Set | ast.ListComp | ast.GeneratorExp)
 

@@ -40,8 +40,8 @@ def read_schema_argument(schema: Any, extra_arguments: tuple[Any, ...] = (), kin
     if (row_schema := schema_of_row_class(schema)) is not None:
         return row_schema, span
     if isinstance(getattr(schema, "schema", None), Schema | LatticeSchema):
-        raise DeclarationError("a collection is not a schema", span, hint="for the same columns, write .schema after its name")
-    raise DeclarationError(f"{schema!r} is not a schema", span, hint='give a string such as "src, dst -> cost: int" or a Row class')
+        raise DeclarationError("a collection is not a schema", span, hint="to reuse its columns, write .schema after its name")
+    raise DeclarationError(f"{schema!r} is not a schema", span, hint='pass a string such as "src, dst -> cost: int" or a Row class')
 
 
 def require_address(schema: Schema, span: Span) -> None:
@@ -80,7 +80,7 @@ def positive_seconds(seconds: Any, option: str, span: Span) -> float:
     """Return a duration as a float. If it is not a number above 0, raise a DeclarationError that names the `option`."""
     # `not seconds > 0` also rejects NaN, which `seconds <= 0` would accept.
     if isinstance(seconds, bool) or not isinstance(seconds, int | float) or not seconds > 0:
-        raise DeclarationError(f"{option} cannot be {seconds!r}", span, hint="give seconds above 0, or a param")
+        raise DeclarationError(f"{option} cannot be {seconds!r}", span, hint="pass a positive number of seconds, or a param")
     return float(seconds)
 
 

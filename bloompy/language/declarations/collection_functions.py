@@ -148,7 +148,7 @@ def expired(table: Any) -> Any:
     """
     span = Span.of_caller()
     if not isinstance(table, Table) or table.said.get("ttl_s") is None:
-        raise DeclarationError(f"expired({table!r:.80}) needs a soft table", span, hint="give a table that you declared with ttl_s=")
+        raise DeclarationError(f"expired({table!r:.80}) needs a soft table", span, hint="pass a table that you declared with ttl_s=")
     return Expired("expired", table.schema, span, of=table)
 
 

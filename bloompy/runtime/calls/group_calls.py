@@ -171,7 +171,7 @@ class _Call:
         named = f"partition {partition.index + 1}" if len(self.partitions) > 1 else "the group"
         if partition.heard_at > max(self.began_at, now - FRESH_S):
             return "" if partition.has_leader else f"{named} has no leader, which needs a majority of its members"
-        return f"no member of {named} answers, so it has no majority that can be reached" if now - self.began_at > REPEAT_S else ""
+        return f"no member of {named} is responding, so a majority cannot be reached" if now - self.began_at > REPEAT_S else ""
 
     def end(self) -> None:
         """Stop repeating the request."""

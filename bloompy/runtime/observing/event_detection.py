@@ -28,7 +28,7 @@ from bloompy.runtime.observing.event_log import EventLog, Note
 LASTS_S = 1.0
 """A collection must have rows for this many seconds before a story is recorded."""
 
-_HINT = 'write __stories__ = {"short": "chunks have too few copies"}: a collection, and what its rows mean'
+_HINT = 'write __stories__ = {"short": "chunks have too few copies"}, which maps each collection to what its rows mean'
 
 
 def stories_of(declaring: type, program: Program) -> Mapping[str, str]:

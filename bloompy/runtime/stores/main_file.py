@@ -331,7 +331,7 @@ class MainFile:
         # Keys must strictly ascend. If they do not, a page is in the wrong place.
         if not self.seal.has(number, checksums) or not all(map(lt, keys, islice(keys, 1, None))):
             raise StoreError(
-                f"{self.path} is damaged: rows of {self._table_name(number)!r} are missing, old or in the wrong place", hint=BAD_COPY_HINT
+                f"{self.path} is damaged: rows of {self._table_name(number)!r} are missing, outdated or misplaced", hint=BAD_COPY_HINT
             )
         return stored
 

@@ -121,7 +121,7 @@ class TcpTransport(TcpTransportBase):
     def _check_can_prove(self, own_host: str) -> None:
         """Raise AuthenticationError if this client would call other machines from `own_host`, without any credentials."""
         if not self.credentials.authenticates and not is_loopback(own_host):
-            hint = "give --secret-file FILE or --tls DIRECTORY, as the servers have; in Python, secret=… or tls=…"
+            hint = "pass --secret-file FILE or --tls DIRECTORY to match the servers (in Python, secret=… or tls=…)"
             raise AuthenticationError("servers on other machines need a secret or a certificate, and this client has neither", hint=hint)
 
     async def start(self, receiver: Receiver) -> None:

@@ -54,7 +54,9 @@ def check_has_run(name: str, result: object, *, hint: str) -> None:
 def check_callable(condition: object) -> None:
     """Raise UsageError unless the condition is a function. A plain value could not be evaluated again as the run goes on."""
     if not callable(condition):
-        raise UsageError(f"{condition!r:.80} is a value, not a function", hint="write `lambda:` before it, to check it again and again")
+        raise UsageError(
+            f"{condition!r:.80} is a value, not a function", hint="put `lambda:` in front of it, so that it can be checked repeatedly"
+        )
 
 
 def is_true(name: str, answer: object) -> bool:

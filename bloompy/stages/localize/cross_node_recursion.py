@@ -137,13 +137,11 @@ def _check_edges(edges: Iterable[_ViewEdge], program: Program, plans: Mapping[in
     """Raise `Misplaced` unless every rule of a cycle is global, and reads the cycle's views only with `for`."""
     for edge in edges:
         if id(edge.rule) not in plans:
-            raise _cycle_error(
-                edge, "one of the rules runs at a single node", "leave out self.me, and everything else that belongs to one node"
-            )
+            raise _cycle_error(edge, "one of the rules runs at a single node", "remove self.me and anything else that is local to one node")
         joined_rule = evolve(edge.rule, query=desugared(edge.rule.query, program.schemas))
         read_in_conditions = {reference.collection for reference in references(joined_rule, program.schemas) if not reference.scanned}
         if edge.source in read_in_conditions:
-            raise _cycle_error(edge, f"a condition asks for {edge.source}", f"read it with `for x in self.{edge.source}`")
+            raise _cycle_error(edge, f"a condition reads {edge.source}", f"read it with `for x in self.{edge.source}`")
 
 
 def _locally_recursive_edges(views: Iterable[str], edges: Sequence[_ViewEdge]) -> Iterable[_ViewEdge]:
@@ -204,11 +202,11 @@ def _keeps_greatest(views: frozenset[str], edges: Sequence[_ViewEdge], program: 
         if value_types and lattice is None:
             edge = next(edge for edge in edges if edge.head == view)
             raise _cycle_error(
-                edge, "it has other values than a single lmin or lmax", "keep one such value, and derive the others in a second view"
+                edge, "its value columns are not just a single lmin or lmax", "keep one such value, and derive the others in a second view"
             )
         lattices.add(lattice)
     if len(lattices) > 1:
-        hint = "give all of them one lmin, or all of them one lmax, or none"
+        hint = "use a single lmin column in every view, a single lmax column in every view, or no value columns at all"
         raise _cycle_error(edges[0], "the views have different kinds of values", hint)
     return lmax in lattices
 
@@ -229,13 +227,13 @@ def _check_value_never_improves(edge: _ViewEdge, query: Select, cycle: ViewCycle
             value_index = next(i for i, declared in enumerate(schema.columns) if not declared.key)
             if column(scan, value_index, schema) not in subexpressions:
                 name = scan.target if isinstance(scan.target, str) else scan.collection
-                hint = f"use the value of {name}, as in l.cost + {name}.cost, or read {name} in a view without values"
-                raise _cycle_error(edge, f"the value does not come from that of {name}", hint)
+                hint = f"use the value of {name}, as in l.cost + {name}.cost, or read {name} in a view without value columns"
+                raise _cycle_error(edge, f"the derived value does not depend on the value of {name}", hint)
     if any(_can_improve(expression, cycle.greatest) for expression in subexpressions):
         lattice_name = "lmax" if cycle.greatest else "lmin"
         direction = "greater" if cycle.greatest else "smaller"
-        hint = "write one rule for each value that min or max chooses from, and let no step improve a value"
-        raise _cycle_error(edge, f"an {lattice_name} can get {direction} on each way round", hint)
+        hint = "write one rule for each value that min or max chooses from, and make sure that no step of the recursion improves a value"
+        raise _cycle_error(edge, f"an {lattice_name} can get {direction} on every pass through the cycle", hint)
 
 
 def _can_improve(expression: Expression, greatest: bool) -> bool:
@@ -253,4 +251,4 @@ def _can_improve(expression: Expression, greatest: bool) -> bool:
 
 
 def _cycle_error(edge: _ViewEdge, problem: str, hint: str) -> Misplaced:
-    return Misplaced(f"{plain_name(edge.head)} depends on itself through other nodes, where {problem}", edge.rule.span, hint=hint)
+    return Misplaced(f"{plain_name(edge.head)} depends on itself through other nodes, but {problem}", edge.rule.span, hint=hint)

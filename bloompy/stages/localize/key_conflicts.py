@@ -48,8 +48,12 @@ def check_key_conflicts(program: Program, plans: Mapping[int, PlacementPlan]) ->
         for first, second in combinations(rules, 2):
             if not have_disjoint_keys(first, second, program):
                 column_name = schema.names[_unmerged_value_columns(schema)[0]]
-                problem = f"two rules could give different values of {column_name} for one row of {head}"
-                raise _conflict_error(second, problem, "fill a view without values with both, and choose from that, as with agg.min(…)")
+                problem = f"two rules could derive different values of {column_name} for the same row of {head}"
+                raise _conflict_error(
+                    second,
+                    problem,
+                    "let both rules fill a view without value columns, and then choose one value, for example with agg.min(…)",
+                )
 
 
 def _lagging_views(program: Program, plans: Mapping[int, PlacementPlan]) -> set[str]:
@@ -78,13 +82,13 @@ def _check_rule(rule: Rule, schema: Schema, program: Program) -> None:
     dependencies = _KeyDependencies(query, [query.head[i] for i in schema.key_indexes], program)
     for i in _unmerged_value_columns(schema):
         if not has_aggregate(query.head[i]) and not dependencies.determines(query.head[i]):
-            problem = f"two nodes could give different values of {schema.names[i]} for one row of {rule.head}"
+            problem = f"two nodes could derive different values of {schema.names[i]} for the same row of {rule.head}"
             hint = f"choose one, as in agg.min(…), declare {schema.names[i]} as a lattice, or put it before the arrow"
             raise _conflict_error(rule, problem, hint)
 
 
 def _conflict_error(rule: Rule, problem: str, hint: str) -> Misplaced:
-    return Misplaced(f"{rule.label}: for a while, {problem}", rule.span, hint=hint)
+    return Misplaced(f"{rule.label}: while updates are in flight, {problem}", rule.span, hint=hint)
 
 
 class _KeyDependencies:

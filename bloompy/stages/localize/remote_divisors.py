@@ -29,7 +29,10 @@ def warn_of_remote_divisors(program: Program, plans: Collection[PlacementPlan]) 
         for divisor in divisors:
             is_remote = id(divisor) in plan.remote or divisor.collection in gathered
             if is_remote and program.by_name[divisor.collection].form and _text(divisor) not in other_reads:
-                message = f"{_text(divisor)} is 0 until other nodes have answered, and this rule divides by it; test first that it is not 0"
+                message = (
+                    f"{_text(divisor)} is 0 until other nodes have answered, "
+                    "and this rule divides by it; check that it is not 0 before dividing"
+                )
                 span = plan.rule.span
                 warnings.warn_explicit(message, SyntaxWarning, file_for_warnings(span.file), span.line, registry=_SHOWN_WARNINGS)
 

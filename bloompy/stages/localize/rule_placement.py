@@ -206,7 +206,7 @@ class _GlobalRulePlanner:
         """Choose the rule's home, find its remote reads, and return the plan. Raise `Misplaced` if no node can run the rule."""
         if not self.scans:
             raise self.error(
-                "it reads nothing that says at which node it runs", "write self.me as the address, or insert the rows from outside"
+                "nothing in the rule determines which node it runs on", "write self.me as the address, or insert the rows from outside"
             )
         # A temporary declares no `@` column. Use the first column of its head that names a node at which the rule can run.
         if self.written.operator == "=" and not self._fills_placed_subquery():
@@ -303,7 +303,7 @@ class _GlobalRulePlanner:
             address_text = "its address column"
         suggestion = next((text for scan in reached for text in self._possible_addresses(scan)), "x.to")
         hint = f"join {address_text} with a column, as in `if {address_text} == {suggestion}`"
-        return Unreached(f"{self.written.label}: the rule does not say at which node {name} lives", self.written.span, hint=hint)
+        return Unreached(f"{self.written.label}: the rule does not say which node holds the rows of {name}", self.written.span, hint=hint)
 
     def _possible_addresses(self, scan: Scan) -> Iterator[str]:
         """Yield the source text of each key column of a scan's row that could hold the address of another node, such as `l.to`."""
@@ -372,8 +372,8 @@ class _GlobalRulePlanner:
         place = next(filter(None, candidates), None)
         if place is None or not reads_nothing(place):
             raise self.error(
-                f"a condition asks for rows of {plain_name(collection)}, but the rule does not say at which node they live",
-                f"take {self._schema(collection).names[address]} from a column of a `for`",
+                f"a condition reads rows of {plain_name(collection)}, but the rule does not say which node holds them",
+                f"take {self._schema(collection).names[address]} from a row that a `for` clause binds",
             )
         # If other key columns are known, the request asks only for the matching rows. But the request may lack a condition that protects a
         # computed value from an error. So use only plain values, such as constants and columns, which never raise.
@@ -382,7 +382,9 @@ class _GlobalRulePlanner:
         clauses = self._request_clauses(context.body, (place, *(value for _, value in known_keys)))
         if not is_plain(place) and not _keeps_conditions_before(context.body, place, clauses):
             text = _source_text(place, self.written, self.program)
-            message = f"{text} says where {plain_name(collection)} lives, but stands behind conditions that need rows from there"
+            message = (
+                f"{text} determines which node holds {plain_name(collection)}, but comes after conditions that need rows from that node"
+            )
             raise self.error(message, "move it before the other conditions, or derive it in a view")
         self.remote_ids.add(id(reader))
         self.place_joins[id(reader)] = key_columns[address], place
@@ -452,14 +454,14 @@ def _check_head_can_cross(plan: PlacementPlan, planner: _GlobalRulePlanner, prog
         return
     kind = program.by_name[rule.head].kind
     if rule.operator not in ("<=", "=") or kind == "table":
-        message = f"the {kind} {rule.head} does not take rows of several nodes by {rule.operator}"
-        raise planner.error(message, "fill a scratch with <= from several nodes, and read that in a rule of the node")
+        message = f"the {kind} {rule.head} cannot be filled from several nodes with {rule.operator}"
+        raise planner.error(message, "collect the rows in a scratch with <=, and read that scratch in a local rule")
     if rule.operator == "=" and planner.address is None:
         # This subquery must be in a local rule, because `subquery_placement` gives an address column to each subquery of a global rule.
         if program.by_name[rule.head].form:
-            message = f"{plain_name(rule.head)} reads rows of other nodes, but the rule belongs to this node"
+            message = f"{plain_name(rule.head)} reads rows of other nodes, but the rule is local to this node"
             raise planner.error(message, "derive a view with an @ column first, and read that here")
-        raise planner.error("no column of the temporary says at which node a row lives", "add the node as a column")
+        raise planner.error("no column of the temporary says which node holds each row", "add the node as a column")
 
 
 def _source_text(expression: Expression, rule: Rule, program: Program) -> str:
@@ -583,7 +585,7 @@ class _LocalRuleCheck:
         hint = "derive a view with an @ column first, and read that here"
         if reason == "self.me":
             hint = f"instead of self.me, write the column that says where this rule runs, or {hint}"
-        message = f"{self.rule.label}: {plain_name(reason)} belongs to this node, but {plain_name(name)} lives at {place_text}"
+        message = f"{self.rule.label}: {plain_name(reason)} is local to this node, but {plain_name(name)} is stored at {place_text}"
         raise Misplaced(message, self.rule.span, hint=hint)
 
     def _check_head(self, allowed_addresses: Sequence[Expression]) -> None:
@@ -594,7 +596,8 @@ class _LocalRuleCheck:
         place = self.query.head[index]
         if not any(self.equivalences.same(place, allowed) for allowed in allowed_addresses):
             raise Misplaced(
-                f"{self.rule.label}: it runs at one node, but fills {self.rule.head} at {expression_text(place, self.rule, self.program)}",
+                f"{self.rule.label}: the rule is local to one node, "
+                f"but fills {self.rule.head} at {expression_text(place, self.rule, self.program)}",
                 self.rule.span,
                 hint=f"write self.me for {schema.names[address]}, or send a message to that node",
             )

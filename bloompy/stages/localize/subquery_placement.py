@@ -234,7 +234,7 @@ class _SubqueryPlacer:
         source = next(name for name in sources if not self.written.by_name[name].form)
         address_name = self.written.schemas[source].names[self.placement.location_columns[source]]
         raise Misplaced(
-            f"{self.rule.label}: {subquery.text} does not say at which nodes its rows live",
+            f"{self.rule.label}: {subquery.text} does not say which nodes hold its rows",
             subquery.collection.span,
             hint=f"join each `for` in it with a node, as in {plain_name(source)}({address_name}=x.to). "
             "To read only this node's rows, write self.me for the node. To read those of all nodes, collect them in a view at one node",
@@ -273,7 +273,8 @@ class _SubqueryPlacer:
             return
         if self.rule.head in self._dependencies(context.before):
             raise Misplaced(
-                f"{self.rule.label}: the rows before {subquery.text} say where it reads, but they depend on {plain_name(self.rule.head)}",
+                f"{self.rule.label}: the clauses before {subquery.text} determine which nodes it reads from, "
+                f"but they depend on {plain_name(self.rule.head)}",
                 subquery.collection.span,
                 hint="derive the value in a view of its own, and read that here",
             )

@@ -117,7 +117,7 @@ class _ProgramLocalizer:
         if SHOW not in program.by_name:
             rule = next(plan.rule for plan in plans.values() if plan.crosses)
             message = f"{rule.label} reads rows of other nodes, but {program.name} has no table or view with an @ column of its own"
-            raise Misplaced(message, rule.span, hint="declare `mirror = module(Mirror)`, with which nodes show each other their rows")
+            raise Misplaced(message, rule.span, hint="declare `mirror = module(Mirror)`, which lets nodes share their rows with each other")
         self.cycles, self.plans = cycles(program, plans, location_columns)
         self.helpers: dict[str, Collection] = {}
         self.helper_names: dict[tuple[str, str], str] = {}
@@ -324,7 +324,7 @@ class _RuleLocalizer:
             message = (
                 f"{self.rule.label}: {plain_name(collection)}.{column.name} is of type {column.text}, which cannot be sent to other nodes"
             )
-            raise Misplaced(message, self.span, hint="store it as a text or a number, as in day.isoformat()")
+            raise Misplaced(message, self.span, hint="store it as a string or a number, as in day.isoformat()")
 
     # -- the user's rule, and the delivery of its results
 

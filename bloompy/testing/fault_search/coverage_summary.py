@@ -63,7 +63,7 @@ def coverage_sentence(statistics: CampaignStatistics, counts: Mapping[str, int],
     if "skew" in allowed and "jump" not in allowed:
         gaps.append("no clock jumped, because the faults have no clock_jumps")
     if lacks_wrong_clocks(statistics, allowed):
-        gaps.append("rules read the clock, but no random fault made it wrong, because the faults have no skew_s, drift or clock_jumps")
+        gaps.append("rules read the clock, but no random fault disturbed it, because the faults have no skew_s, drift or clock_jumps")
     if timeouts := timeouts_beyond_faults(statistics):
         gaps.append(timeouts)
     gaps += _spared_parts(statistics)
@@ -94,7 +94,7 @@ def _spared_parts(statistics: CampaignStatistics) -> Iterator[str]:
         if 0 < len(parts) < len(PARTS):
             nouns_by_parts.setdefault(parts, []).append(_singular(kind))
     for parts, nouns in nouns_by_parts.items():
-        yield f"no {_listed(nouns, 'or')} came in the {_listed(parts, 'or')} third of a run"
+        yield f"no {_listed(nouns, 'or')} occurred in the {_listed(parts, 'or')} third of a run"
 
 
 def _singular(kind: str) -> str:

@@ -213,7 +213,7 @@ def naming_timed_out_run(sim: Simulation, schedule: Callable[[], Schedule] | Non
             faults = sim.schedule if schedule is None else schedule()
             token = Outcome(plan=Plan(seed=sim.seed), error=None, kind=(), schedule=faults, sim=sim).word
             moment = f"the run with seed {sim.seed}, after {time_text(sim.now)} of simulated time"
-            error.add_note(f"The time ran out in {moment}. To replay the run up to there: --bloompy-replay={token}")
+            error.add_note(f"The test timed out in {moment}. To replay the run up to that point: --bloompy-replay={token}")
         raise
 
 

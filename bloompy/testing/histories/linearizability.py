@@ -284,7 +284,7 @@ class _LinearizabilityCheck:
             return f"{text} Other operations saw it take effect, but with another result."
         subject = f"the {self.model.name}" if key is None else literal(key)
         states_text = "; or ".join(states[:_SHOWN_STATES]) + ("; or …" if len(states) > _SHOWN_STATES else "")
-        return f"{text} When it came, the state of {subject} could only be: {states_text}"
+        return f"{text} When it arrived, the state of {subject} could only have been: {states_text}"
 
 
 def _prefix(operations: Sequence[Operation], end: int) -> list[Operation]:

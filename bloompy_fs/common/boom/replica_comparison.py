@@ -20,7 +20,7 @@ _KEPT_STATES = 200
 
 _RULES_HINT = (
     "a write may depend only on its request and on durable tables: look for self.now, self.me, self.rand, a timer, a param that differs, "
-    'or a table that is not durable; if you intend the difference, give allow="different replicas" to the simulation or its decorator'
+    'or a table that is not durable; if the difference is intended, pass allow="different replicas" to the simulation or its decorator'
 )
 _LOG_HINT = "the log must give all replicas the same entries; test it with bloompy_paxos.testing.check_log"
 

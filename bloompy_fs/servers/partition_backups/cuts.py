@@ -74,7 +74,7 @@ class Cut:
             # A participant keeps its answer to a decision until its horizon passes that transaction. So each decision leaves a trace.
             has_forgotten_more = state.horizon > min(self._undecided, default=self.next_tx)
             if number != COORDINATOR and (has_forgotten_more or any(map(self.is_undecided, (*state.applied, *state.decisions)))):
-                return f"partition {number} has a move, or a change of a directory, that partition 0 lacks"
+                return f"partition {number} contains a move or a directory change that is missing from partition 0"
         return ""
 
     def committed_shares(self, state: PartitionState) -> dict[int, tuple[Any, ...]]:

@@ -112,7 +112,7 @@ def test_a_single_node_is_compared_with_the_passing_run():
         assert len(c.known) == 1
 
     text = report_text(test, Decision("drop", ("a", "c", 1), True))
-    assert "unlike in the run with one fault less, c lacks known(text=plum)" in text
+    assert "compared with the run with one fewer fault, c lacks known(text=plum)" in text
     assert "sends tell(kind=add, text=plum) to a, b, c (lost) [spread]" in text
     assert re.search(r"Space-time diagram:\n +a +b +c\n", text)
 

@@ -56,8 +56,8 @@ def test_boxes_name_rule_place_alternatives_and_what_had_to_be_absent() -> None:
     shown = texts(derivation_svg(copied()))
     assert "kv('k', 1)" in shown
     assert "tick 2 of b, 0.3 s" in shown
-    assert "by Store.store, store.py:14, in the tick before" in shown
-    assert "or by Store.store, store.py:14, in the tick before" in shown
+    assert "by Store.store, store.py:14, in the previous tick" in shown
+    assert "or by Store.store, store.py:14, in the previous tick" in shown
     assert "no lock('k')" in shown
     assert "received from outside" in shown
     assert any("self.kv <+- ((p.key, p.value) for p in self.put)" in one for one in tooltips(derivation_svg(copied())))

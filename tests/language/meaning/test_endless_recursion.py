@@ -49,7 +49,7 @@ def test_a_tick_that_cannot_end_is_taken_back(kind, evaluator, monkeypatch):
         monkeypatch.setattr(endless_recursion_check, "FIRST", 8)  # it takes long for what the other does in 64 rounds
     p = program(PROGRAMS[kind])(evaluator=evaluator)
     links = [("a", "b", 1), ("b", "c", 2), ("c", "a", -4 if kind == "least" else 4)]
-    with pytest.raises(EndlessRecursion, match=r"the recursion in '[\w:]+' never ends: \w+\.\w+ at story\.py:\d+ adds to .* on each way round a cycle") as caught:
+    with pytest.raises(EndlessRecursion, match=r"the recursion in '[\w:]+' never ends: \w+\.\w+ at story\.py:\d+ adds to .* on every pass through a cycle") as caught:
         ticked(p, *links)
     assert "end it with a condition" in str(caught.value.hint)
     assert len(p.path) == len(p.link) == 0

@@ -622,7 +622,7 @@ def test_rules_over_several_nodes(value):
     ],
 )
 def test_the_outer_query_must_name_the_nodes_whose_rows_a_value_reads(value):
-    with pytest.raises(Misplaced, match="does not say at which node"):
+    with pytest.raises(Misplaced, match="does not say which node"):
         exec_source(NETWORK.format(value))
 
 

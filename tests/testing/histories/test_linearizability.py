@@ -167,8 +167,8 @@ def test_the_explanation_says_what_when_and_why():
     found = linearizable(history, models.key_value())
     assert str(found) == (
         "not linearizable (6 operations)\n"
-        "- impossible answer: c1: get 'x' -> 1 (6 s to 7 s). This is the first answer that no order of operations explains. When it came, "
-        "the state of 'x' could only be: 2\n"
+        "- impossible answer: c1: get 'x' -> 1 (6 s to 7 s). This is the first answer that no order of operations explains. When it arrived, "
+        "the state of 'x' could only have been: 2\n"
         "0 s  c1: put ('x', 1)  |--|\n"
         "2 s  c2: put ('x', 2)        |--------|\n"
         "3 s  c3: get 'x' -> 2           |--|\n"

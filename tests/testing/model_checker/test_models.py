@@ -455,7 +455,7 @@ def test_a_bound_that_no_state_breaks_changes_and_says_nothing() -> None:
     model.within("all", lambda view: True)
     again = model.explore()
     assert (again.states, again.transitions, again.ends, again.outside) == (found.states, found.transitions, found.ends, {"all": 0})
-    assert "at most 2 messages or inputs a tick" in str(again)
+    assert "at most 2 messages or inputs per tick" in str(again)
     assert "outside" not in str(again)
 
 

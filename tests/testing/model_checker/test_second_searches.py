@@ -26,7 +26,7 @@ def test_a_pass_names_its_assumptions_in_one_sentence():
     result = model.explore()
     assert str(result).splitlines()[2] == result.assumptions == (
         'The search assumed a "fifo" network, at most 2 lost messages and 1 duplicate and 1 crash of a, pending work that is done at once '
-        "(atomic=True), at most 2 messages or inputs a tick (batch=2), and no passing of time."
+        "(atomic=True), at most 2 messages or inputs per tick (batch=2), and that no time passes."
     )
     assert "; also searched with larger batches" in str(result)
 
@@ -331,7 +331,7 @@ def test_a_pass_names_the_limit_of_a_timer_and_a_thorough_search_goes_beyond_it(
     model.timer("a", "beat", times=2)
     result = model.explore()
     assert result.ok
-    assert result.assumptions.endswith("no passing of time, with at most 2 firings of beat at a node.")
+    assert result.assumptions.endswith("that no time passes, with at most 2 firings of beat at a node.")
     assert "few" in model.explore(thorough=True).counterexample.what
 
 

@@ -123,7 +123,7 @@ def senders(late: str = "", **inputs: dict[str, Any]) -> Model:
     (lambda: senders(late="a"), ("a", "b"), "only one of them starts late"),
     (named, ("a", "b"), "start differently"),
     (lambda: managers("rm1"), ("rm1", "rm2"), "rm1 and rm2 are not interchangeable: only one of them may restart"),
-    (lambda: managers("rm1", "rm2"), ("rm1", "rm2"), "may crash and others may not"),
+    (lambda: managers("rm1", "rm2"), ("rm1", "rm2"), "names only some of the interchangeable nodes"),
     (lambda: managers(lasting=True), ("rm1", "rm2"), "`eventually` and `leads_to` do not work"),
 ])  # fmt: skip
 def test_nodes_that_are_not_interchangeable_are_refused(make: Any, names: tuple[str, ...], why: str) -> None:

@@ -372,7 +372,7 @@ def with_nodes(program, *addresses, **options):
     (lambda: sending(Retry, until_s=0.5).explore(), "less than one step of time, which is 1 s"),
     (lambda: sending(Retry, until_s=2, step_s=0.3).explore(), r"the period of a\.beat is 1 s, which is not a multiple of step_s=0\.3"),
     (lambda: sending(Retry, until_s=2, delay_s=1e-5).explore(), "takes 200,000 steps"),
-    (lambda: next(sending(Once).explore().views())["a"].now, "does not keep the clock of a"),
+    (lambda: next(sending(Once).explore().views())["a"].now, "does not track the clock of a"),
     (lambda: with_nodes(Restless, "a", until_s=2).explore(), "a can have pending changes.* Time cannot pass"),
     (lambda: with_nodes(Echo, "a", "b", until_s=2, delay_s=0).explore(), "messages in ball can answer each other without end"),
     (lambda: with_nodes(Echo, "a", "b", until_s=math.inf, delay_s=0).explore(), "messages in ball can answer each other without end"),

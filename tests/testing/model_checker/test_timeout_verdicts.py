@@ -165,7 +165,7 @@ def test_a_step_says_that_its_message_is_late():
     model.timeouts(times=1)
     run = model.explore().counterexample
     assert "until=now + 30), so late that the time in offer has passed" in run.steps[-1].text
-    assert run.notes[-1].startswith("a timeout may end at any moment here")
+    assert run.notes[-1].startswith("in this model, a timeout can expire at any moment")
 
 
 @pytest.mark.slow

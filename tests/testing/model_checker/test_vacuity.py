@@ -218,7 +218,7 @@ DOUBTFUL = {
     "no clock": (lambda **options: checked(keeping(Stamping, **options)), "clocks that do not show the time: a (stands still); "),
     "one draw": (lambda **options: checked(keeping(Drawing, **options)), "self.rand is 0.5; "),
     "no lost writes": (lambda **options: checked(then(keeping(Delayed, **options), "crash")), "crashes that lose no write"),
-    "no loss": (lambda **options: then(talking("set", **options), "at_end", "p", got), "no message is lost for at_end('p')"),
+    "no loss": (lambda **options: then(talking("set", **options), "at_end", "p", got), "no message is lost when checking at_end('p')"),
     "undeliverable": (lambda **options: checked(talking(receiver=Keeper, dead_letters="drop", **options)), "b has no channel 'tell'"),
     "unseen messages": (reading_what_went_outside, "view.sent('tell'), which never shows the messages to 'b'"),
     "unused input": (lambda **options: checked(talking(when=never, **options)), "no tick ever took the input say ('hi',) at a"),

@@ -116,7 +116,7 @@ NARROWING = {
     "timeouts(addresses)": ("timeouts (b.beat, b.lease)", lambda: verdict(call("timeouts", "a"), program=Waiting), lambda: verdict(TIMEOUTS, program=Waiting)),
     "timeouts(times)": ("times=1 (a.lease, b.lease)", lambda: verdict(call("timeouts", times=1), program=Waiting), lambda: verdict(call("timeouts", times=1))),
     "timeouts(eventually_accurate)": (
-        "goals if timeouts keep ending early",
+        "goals if timeouts keep expiring early",
         lambda: verdict(call("timeouts", eventually_accurate=True), GOAL, program=Waiting),
         lambda: verdict(call("timeouts", eventually_accurate=True), program=Waiting),
     ),

@@ -167,7 +167,7 @@ def test_a_node_that_is_down_has_its_durable_rows_and_its_defaults():
     (lambda view: view["a"].votes.insert((1, 1)), "a view cannot insert rows of 'votes'"),
     (lambda view: view["a"].step, "it has no step"),
     (lambda view: view["a"].tick(), "cannot tick"),
-    (lambda view: view.now, "does not keep the clock of a"),
+    (lambda view: view.now, "does not track the clock of a"),
     (lambda view: view["a"].program, "returned a view"),
     (lambda view: view["a"].program.highest, "reads 'highest', which is not among its reads"),
 ])

@@ -133,7 +133,7 @@ def test_a_goal_that_is_lost_once_and_for_all_fails():
         model.eventually_always("kept", lambda view: bool(view["a"].audit))
 
     error = run_once(random_faults(test)).error
-    assert "not within 297 s" in str(error)  # It is lost 47 s after the faults, and gets 250 s more.
+    assert "still not true 297 s" in str(error)  # It is lost 47 s after the faults, and gets 250 s more.
     assert "eventually_always('kept') had been reached, but became false again at 50 s." in error.__notes__
 
 
@@ -197,7 +197,7 @@ def test_a_very_long_timeout_gets_a_verdict_if_it_is_cheap(goal, lease_s, pulse_
     random_faults(**ONE_RUN)(lending(GOALS[goal], lease_s=lease_s, pulse_s=pulse_s))()
     error = run_once(random_faults(lending(GOALS[goal], lease_s=lease_s, pulse_s=pulse_s, forgetful=True))).error
     assert type(error) is NoProgress
-    assert f"not within {5 * lease_s} s" in str(error)
+    assert f"still not true {5 * lease_s} s" in str(error)
 
 
 @pytest.mark.slow

@@ -137,7 +137,7 @@ def test_goals_that_share_a_deadline_all_get_the_time():
 
 def test_heartbeats_that_cannot_affect_a_goal_are_no_progress():
     error = run_once(random_faults(lambda model: publishing(model, confirms=True, is_stuck=True, pulse_s=1))).error
-    assert "not within 25 s" in str(error)
+    assert "still not true 25 s" in str(error)
     assert not any("only slow" in note for note in error.__notes__)
 
 

@@ -278,7 +278,7 @@ def _checked_key(search: KeySearch, name: str, key: PartitionKey) -> PartitionKe
     elif PartitionKey(key.column) in search.domains[name]:
         reason = "no rule takes this item out of the column"
     else:
-        reason = f"it is not part of the key of {name}, so two rows with the same key could be at two partitions"
+        reason = f"it is not part of the key of {name}, so two rows with the same key could end up in different partitions"
     refusal = NotPartitionable(
         f"{program.name} cannot be partitioned by {key_text(program, name, key)}: {reason}", program.by_name[name].span
     )

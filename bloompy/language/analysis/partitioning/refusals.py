@@ -89,20 +89,20 @@ def _conflict(program: Program, constraint: LocalityConstraint, allowed: Domains
         pairs = ((first, second) for index, second in enumerate(accesses) for first in accesses[:index])
         first, second = next((pair for pair in pairs if homes[pair[0]].isdisjoint(homes[pair[1]])), (accesses[0], accesses[-1]))
         if first.collection == second.collection:
-            reason = f"ties together two rows that can differ in {described(first)}, and so can be at two partitions"
+            reason = f"combines two rows that can differ in {described(first)}, so they may be in different partitions"
         else:
-            reason = f"ties together rows that are partitioned by {described(first)} and by {described(second)}, and these can differ"
-        return reason, "make the two values equal, or split the statement in two steps, and send a message to self.me between them"
+            reason = f"combines rows that are partitioned by {described(first)} and by {described(second)}, whose values can differ"
+        return reason, "make the two values equal, or split the statement into two steps that are connected by a message to self.me"
     if aggregates(reading.rule.query) and homeless.role != "probe":
         if homeless.role == "head":
             reason = f"aggregates rows, and the result decides {described(homeless)}, which may belong to another partition"
             return reason, "send the result in a message to self.me, which takes it to its partition"
-        reason = f"aggregates rows with different values of {described(homeless)}, which can be at different partitions"
+        reason = f"aggregates rows with different values of {described(homeless)}, which may be in different partitions"
         return reason, "group by that column too, and combine the groups in your own code or in another program"
     if constraint.needs_guard and any(reading.homes(homeless, key) for key in allowed[homeless.collection]):
         reason = f"reads no partitioned row with `for`, and the partitions cannot tell in advance which of them owns {described(homeless)}"
         return reason, "take that value from a message, an input or a param, and not from a timer, self.now, self.rand or a lookup"
-    reason = f"reads rows with any value of {described(homeless)}, which can be at any partition"
+    reason = f"reads rows with any value of {described(homeless)}, which may be in any partition"
     anchor = next((access for access, own_homes in homes.items() if own_homes), None)
     other_value = "a value from the statement's `for`" if anchor is None else described(anchor)
     return reason, f"read only the rows in which that column equals {other_value}"

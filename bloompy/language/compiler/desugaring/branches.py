@@ -104,7 +104,7 @@ def _tests(rewriter: Rewriter, pattern: ast.pattern, subject: ast.expr, local: L
         case ast.MatchStar(name):
             yield from _tests(rewriter, placed(ast.MatchAs(None, name), pattern), subject, local)
         case _:
-            hint = 'capture the whole and test it: `case fields if "key" in fields:`, and then `value = fields["key"]`'
+            hint = 'capture the whole value and test it in a guard: `case fields if "key" in fields:`, and then `value = fields["key"]`'
             raise UnsupportedStatement("a pattern in a rule cannot match a mapping", names.span(pattern), hint=hint)
 
 

@@ -265,7 +265,9 @@ class Rewriter:
             if is_item and source is not None and owner.attr in source.schema.index.keys() - {"value", "name"}:
                 column_type = source.schema.columns[source.schema.index[owner.attr]].type
                 if column_type in (Any, int, float, str):
-                    message = f"{written.value.id} is an item of Python's list here, so it is the {owner.attr} itself"
+                    message = (
+                        f"{written.value.id} is an item of a Python list here, not a row, so it already holds the value of {owner.attr}"
+                    )
                     warn_at(self.names, written, message, f"write {written.value.id}")
 
     def _keep_tuple_key(self, written: ast.expr, node: ast.expr) -> ast.expr:

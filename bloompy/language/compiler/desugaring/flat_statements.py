@@ -143,7 +143,7 @@ def under(names: MethodNames, query: Query, path: Path) -> Query:
         return query
     loops = [clause for clause in clauses if isinstance(clause, ast.comprehension)]
     if loops and (aggregate := aggregate_in(names, query.elt)) is not None:
-        message = "in a `for` block, an aggregate could mean each row of the loop, or all of them"
+        message = "an aggregate in a `for` block is ambiguous, because it could apply to each row of the loop or to all of them"
         hint = "for each row, write len([… for …]), sum(… for …) or max(… for …); for all rows, write a query outside the block"
         raise AggregateError(message, names.span(aggregate), hint=hint)
     if query.generators:

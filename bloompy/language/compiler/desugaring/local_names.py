@@ -57,7 +57,9 @@ AFTER_LOOP = Unset(
     "has no value after its loop, because rows have no order",
     "move this line into the loop, or choose one row, as in `x = max(self.c, key=lambda x: x.column)`",
 )
-SOME_BRANCHES = Unset("has a value only in some branches", "assign it in each branch, also under `else:` or `case _:`, or move this line")
+SOME_BRANCHES = Unset(
+    "has a value only in some branches", "assign it in every branch, including `else:` or `case _:`, or move this line into a branch"
+)
 FAILED = Unset("has a mistake in its assignment", "correct that first")
 
 
@@ -111,8 +113,10 @@ class LocalNames:
     def check_assignable(self, name: str, at: ast.AST) -> None:
         """Raise UnsupportedStatement unless a new value of the name would concern only the lines below."""
         if name in self.outside_loop:
-            hint = "write sum(… for …), any(… for …), max(… for …) or [… for …]; or move the loop into a helper method"
-            raise UnsupportedStatement(f"a loop cannot change {name!r}, because its rounds have no order", self.names.span(at), hint=hint)
+            hint = "write sum(… for …), any(… for …), max(… for …) or [… for …], or move the loop into a helper method"
+            raise UnsupportedStatement(
+                f"a loop cannot change {name!r}, because its iterations run in no particular order", self.names.span(at), hint=hint
+            )
         if name in self.read_later or name == self.names.self_name:
             self.check_is_new(name, at)
 
@@ -196,7 +200,9 @@ class LocalNames:
 def check_size(names: MethodNames, value: ast.expr, name: str) -> None:
     """Raise UnsupportedStatement if a name or a helper method stands for too large an expression."""
     if len(all_nodes(value)) > MAX_NODES:
-        message = f"{name} stands for an expression with more than {MAX_NODES:,} parts, because each use of a name repeats its expression"
+        message = (
+            f"{name} expands to an expression with more than {MAX_NODES:,} parts, because each use of a name is replaced by its definition"
+        )
         raise UnsupportedStatement(message, names.span(value), hint="move some steps into a plain function, or into a scratch")
 
 
@@ -254,7 +260,7 @@ def _items(names: MethodNames, targets: list[ast.expr], value: ast.expr, at: ast
         return [built(names, f"unpacked(_0, {count})[{i}]", value, value) for i in range(count)]
     if len(items) != count:
         message = f"{ast.unparse(value)[:60]} has a length of {len(items)}, but this pattern has {count}"
-        raise ArityError(message, names.span(at), hint="write a name for each value, or `_` for one that you do not need")
+        raise ArityError(message, names.span(at), hint="write a name for each value, or `_` for any that you don't need")
     return items
 
 

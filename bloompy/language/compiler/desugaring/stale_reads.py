@@ -51,10 +51,10 @@ def warn_of_stale_reads(names: MethodNames, line: Line, changes: Sequence[Change
     file = names.span(line.statement).file
     for table, change in stale.items():
         place = line_text(change.span, file)
-        message = f"self.{table} still has its old rows here, because the {change.operator} in {place} waits for the next tick"
-        hint = "name the value that you mean, the old or the new one, above that line, and use the name here"
+        message = f"self.{table} still has its old rows here, because the {change.operator} in {place} takes effect only in the next tick"
+        hint = "assign the value that you want (old or new) to a variable above that line, and use the variable here"
         if calls_of(change.span) != calls_of(names.statement_span(line.statement)):
-            hint = "a call does not change that: read the old rows before the change, or name the new value and pass it as an argument"
+            hint = "this also holds in a helper method, so read the old rows before the change, or pass the new value as an argument"
         warn_at(names, line.statement, message, hint)
 
 

@@ -22,8 +22,8 @@ def check_changed_values(names: MethodNames, body: list[ast.stmt], arguments: Ma
         # A parameter is an assigned name whose value the caller may use again.
         body = [ast.Assign([ast.Name(parameter, ast.Store())], value), *body, ast.Expr(ast.Name(parameter, ast.Load()))]
     for name, call in lost_changes(body, names.followed_changes):
-        message = f"each use of {name} computes its value anew, so no other use sees this change"
-        warn_at(names, call, message, f"move {name} and its uses into a helper method, which returns the result")
+        message = f"{name} is recomputed each time it is used, so this change to it is lost"
+        warn_at(names, call, message, f"move {name} and its uses into a helper method that returns the result")
 
 
 def lost_changes(body: list[ast.stmt], followed: Collection[ast.expr] = ()) -> Iterator[tuple[str, ast.Call]]:

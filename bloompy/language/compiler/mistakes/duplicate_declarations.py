@@ -68,7 +68,9 @@ def check_body(cls: type, declared: Mapping[str, object]) -> None:
         return
     for statement in syntax.body:
         if (hint := _hint_if_unnamed(statement, namespace)) is not None:
-            raise DeclarationError("this declaration has no name, so the program does not have it", Span.of(statement, file), hint=hint)
+            raise DeclarationError(
+                "this declaration is not assigned to a name, so it is not part of the program", Span.of(statement, file), hint=hint
+            )
     for rebound in _rebound(syntax.body, {}):
         if _declares(rebound.first, namespace) or (rebound.name in declared and _resembles(rebound.first, rebound.second)):
             raise DeclaredTwice(
@@ -180,7 +182,7 @@ def _hint_if_unnamed(statement: ast.stmt, namespace: Mapping[str, Any]) -> str |
         case ast.AnnAssign(target, annotation, None) if _is_declaration(annotation, namespace):
             return f"write {ast.unparse(target)} = {ast.unparse(annotation)}"
         case ast.Assign([ast.Name(name)], ast.Tuple([only])) if _is_declaration(only, namespace):
-            return f"leave out the comma: {name} = {ast.unparse(only)}"
+            return f"remove the trailing comma: {name} = {ast.unparse(only)}"
     return None
 
 

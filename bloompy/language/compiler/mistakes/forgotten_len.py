@@ -46,7 +46,7 @@ def _check_sides(names: MethodNames, comparison: nodes.Python, items: nodes.Expr
         warn_at(names, comparison.span, "this compares the items of a query with a number", "to count them, put len(…) around the query")
     elif _is_call_of(names, items, _LIST_MAKERS) and not _may_be_list(names, other):
         hint = "put len(…) around the query to count its items, or tuple(…) to compare them; `if query` tests whether it has any"
-        warn_at(names, comparison.span, "this compares the items of a query, which are a list, with a value that is not a list", hint)
+        warn_at(names, comparison.span, "this compares the result of a query, which is a list, with a value that is not a list", hint)
 
 
 def _has_items_of_query(names: MethodNames, expression: nodes.Expression) -> bool:

@@ -33,6 +33,6 @@ def check_identity(query: QueryBindings, parts: tuple[nodes.Expression, nodes.Ex
         operator = ast.NotEq()
         result_for_rows = "true"
     compares_a_row = any(isinstance(side, _ROWS) for side in parts)
-    compared = f"objects, and is always {result_for_rows}" if compares_a_row else "objects, not their values"
+    compared = f"object identities, so it is always {result_for_rows}" if compares_a_row else "object identities, not values"
     corrected = ast.Compare(node.left, [operator], node.comparators)
     warn_at(query.names, node, f"{ast.unparse(node)} compares {compared}", f"write {ast.unparse(corrected)}")

@@ -53,8 +53,8 @@ def _warn_of_count(names: MethodNames, scan: nodes.Scan) -> None:
     name = shown(scan.collection)
     if name in names.named_values and not isinstance(scan.target, tuple) and any(span.line == scan.span.line for span, _ in names.warnings):
         return  # The choice between value and rows has warned of this use.
-    hint = f"write the list in place of {name} to count all, or assign {{… for …}} or (… for …) to count each once"
-    warn_at(names, scan.span, f"{name} is a temporary, so its equal items count only once here", hint)
+    hint = f"to count duplicates, write the list in place of {name}; to ignore them, assign {{… for …}} or (… for …)"
+    warn_at(names, scan.span, f"{name} is a temporary, so duplicate items count only once here", hint)
 
 
 def _check_rows_as_items(names: MethodNames, node: nodes.Expression) -> None:
@@ -76,7 +76,7 @@ def _check_rows_as_items(names: MethodNames, node: nodes.Expression) -> None:
         if isinstance(written, ast.ListComp) or (is_text and isinstance(written, ast.GeneratorExp)):
             row_variables = [ast.unparse(loop.target) for loop in written.generators if names.scanned_collection(loop.iter)]
             if len(columns) == 1 and not isinstance(written.elt, ast.Tuple) and ast.unparse(written.elt) not in row_variables:
-                message = f"{shown(row.collection)} is a temporary, so {row.name} is a row, and not its value"
+                message = f"{shown(row.collection)} is a temporary, so {row.name} is a whole row rather than the value in it"
                 warn_at(names, row.span, message, f"write {row.name}[0] for the value, or tuple({row.name}) for the row")
 
 

@@ -25,7 +25,7 @@ _RETURN_HINT = "rules do not return values: write self.collection <= query"
 # For each kind of statement: its description in the error message, and a hint.
 _STATEMENTS: dict[type[ast.AST], tuple[str, str]] = {
     ast.For: ("a for loop with an else", "to run lines if the loop has no rows, put them under `if not self.collection:`"),
-    ast.AsyncFor: ("an async for", "leave out the async: rules cannot wait"),
+    ast.AsyncFor: ("an async for", "remove `async`, because rules cannot await anything"),
     ast.Break: ("a break", f"rows have no order, so {_CHOOSE_HINT}"),
     ast.While: ("a while loop", "write a recursive rule, which runs until nothing changes, or move the loop into a helper method"),
     ast.With: ("a with statement", "rules only derive rows: do this outside, and .insert(…) the result"),
@@ -72,7 +72,7 @@ def _is_statement(names: MethodNames, node: ast.AST) -> bool:
 
 def assigned_twice_error(names: MethodNames, name: str, at: ast.AST) -> UnsupportedStatement:
     """Return the error for a name that must be new, such as the variable of a loop."""
-    hint = "choose another name for the second"
+    hint = "rename the second variable"
     return UnsupportedStatement(f"{name!r} is assigned twice", names.span(at), hint=hint)
 
 
@@ -146,16 +146,19 @@ def _chain(names: MethodNames, node: ast.Compare) -> UnsupportedStatement:
     if isinstance(operator, ast.LtE | ast.Lt) and names.path(node.comparators[0]) is not None:
         hint = "write two statements, one for each collection on the left"
     elif isinstance(operator, ast.Eq | ast.NotEq | ast.Is | ast.IsNot | ast.In | ast.NotIn):
-        hint = "put a condition into the query: (… for row in self.other if condition); put brackets around a comparison that is a value"
+        hint = (
+            "move a condition into the query, as in (… for row in self.other if condition), "
+            "or put parentheses around a comparison that you use as a value"
+        )
     else:
-        hint = "put brackets around a comparison that is a value"
+        hint = "put parentheses around a comparison that you use as a value"
     return UnsupportedStatement("a chain of comparisons is not a Bloom statement", names.span(second), hint=hint)
 
 
 def _conditional(names: MethodNames, node: ast.IfExp) -> UnsupportedStatement:
     """Return the error for a conditional expression, such as `self.a <= b if p else c`."""
     if _is_statement(names, node.body) or _is_statement(names, node.orelse):
-        hint = "Python reads (self.a <= b) if p else c; write self.a <= (b if p else c), or an `if` block"
+        hint = "Python parses this as `(self.a <= b) if p else c`, so write `self.a <= (b if p else c)` or use an `if` block"
         return UnsupportedStatement("`if … else` cannot surround a statement", names.span(node.test), hint=hint)
     return UnsupportedStatement("a conditional expression is not a Bloom statement", names.span(node), hint=_GENERAL_HINT)
 
@@ -178,7 +181,9 @@ def _tuple(names: MethodNames, node: ast.Tuple) -> UnsupportedStatement:
         has_several_rows = isinstance(row, ast.Tuple)
         hint = "write [(…), (…)]" if has_several_rows else "write (…, …)"
         return UnsupportedStatement(
-            "the rows need brackets around them" if has_several_rows else "the row needs brackets around it", names.span(node), hint=hint
+            "the rows must be enclosed in brackets" if has_several_rows else "the row must be enclosed in parentheses",
+            names.span(node),
+            hint=hint,
         )
     return UnsupportedStatement("a tuple is not a Bloom statement", names.span(node), hint=_GENERAL_HINT)
 
@@ -199,7 +204,7 @@ def _call(names: MethodNames, node: ast.Call) -> UnsupportedStatement:
         return UnsupportedStatement(f"rules cannot call {text}.{function.attr}", names.span(node), hint=hint)
     if isinstance(function, ast.Name) and function.id == "print":
         return UnsupportedStatement("rules cannot call print", names.span(node), hint="declare out = stdio(), and write self.out <~ query")
-    hint = "rules have no side effects: fill an interface.output(…) here, and give the function to its .on_insert(…) outside the rules"
+    hint = "rules have no side effects: fill an interface.output(…) here, and pass the function to its .on_insert(…) outside the rules"
     match function:
         case ast.Attribute(_, names.function.__name__ as name):
             hint = f"to keep the inherited rules, write super().{name}() as the first statement, outside all blocks; they always apply"
@@ -231,9 +236,9 @@ def _walrus(names: MethodNames, node: ast.NamedExpr) -> UnsupportedStatement:
 def _bare_query(names: MethodNames, node: ast.expr) -> UnsupportedStatement:
     """Return the error for a bare query outside an `@invariant` method."""
     return UnsupportedStatement(
-        "nothing takes the rows of this query",
+        "the result of this query is never used",
         names.span(node),
-        hint="write self.collection <= query; only @invariant methods have bare queries",
+        hint="write self.collection <= query; a bare query is allowed only in an @invariant method",
     )
 
 

@@ -55,7 +55,7 @@ _MAX_CHOICES = 5
 
 # The end of the warning's message for each way. If several ways apply, the one that comes first in this dict is reported.
 _MESSAGE_ENDS: dict[Way, str] = {
-    "invariant": "and the invariant sees no violation",
+    "invariant": "so the invariant reports no violation",
     "else": "neither in this branch, nor in an `else` or after a `continue` or `return`",
     "all": "even in the last condition of all(…)",
     "not": "even under `not`",
@@ -402,10 +402,10 @@ def _hint(source: nodes.Collection, node: ast.Subscript | ast.Attribute | ast.Ca
     """Return the hint that says how to handle the missing row of the lookup `node`."""
     if isinstance(node, ast.Call):
         # The call is `min(…)` or `max(…)` over a query, which is compiled to a lookup in a hidden temporary, or it is `self.c.get(k)`.
-        return "give it a default=" if source.form else "test the row with `is not None` first"
+        return "pass default= to it" if source.form else "test the row with `is not None` first"
     row_test = ast.Compare(node.slice, [ast.In()], [node.value]) if isinstance(node, ast.Subscript) else node.value
     hint = f"also check `{ast.unparse(row_test)}`"
     if way == "or":
         # The parts of a condition can swap places, but those of a default value cannot, as in `row.name or "unknown"`.
-        hint += ", or, in a condition, put the part that needs no row first"
+        hint += " (in a condition, you can instead put the operand without the lookup first)"
     return f"{hint}, or declare {shown(source.name)} with a default=" if source.kind in ("table", "scratch") else hint

@@ -88,13 +88,13 @@ def check_head(query: QueryBindings, head: list[tuple[nodes.Expression, ast.expr
         if mutable is None:
             continue
         if columns is None or not _converts(columns[i].type, mutable):
-            raise _error(query, node, mutable, "cannot be in a row, since rows are hashed")
+            raise _error(query, node, mutable, "cannot be in a row, because rows must be hashable")
         if grouping and not any(isinstance(part, nodes.Aggregate) for part in walk(expression)):
-            raise _error(query, node, mutable, "cannot be next to an aggregate, which would have to group by it")
+            raise _error(query, node, mutable, "cannot appear beside an aggregate, because the columns to group by must be hashable")
         for element in _hashed_elements(node):
             mutable_element = _mutable_kind(query, element)
             if mutable_element is not None:
-                raise _error(query, element, mutable_element, f"cannot be in {mutable.what}, since its elements are hashed")
+                raise _error(query, element, mutable_element, f"cannot be in {mutable.what}, whose elements must be hashable")
 
 
 def is_value(query: QueryBindings, node: ast.expr, column: Column) -> bool:

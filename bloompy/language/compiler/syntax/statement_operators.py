@@ -36,7 +36,7 @@ _NOT_IN_METHODS = {"bootstrap": ("<-", "<+-", "<~"), "migration": ("<~",), "inva
 
 _READ_ONLY_HINTS = {
     "periodic": "its timer fills it, and rules can only read it",
-    "expired": "it gets the rows that expire from its table, and rules can only read it",
+    "expired": "it receives the rows that expire from its table, and rules can only read it",
     "temporary": "assign a temporary once: name = query; to fill it with several rules, declare a scratch",
 }
 
@@ -93,12 +93,14 @@ def check(names: MethodNames, left: ast.expr, operator: Operator, target: Collec
     """
     if target.name == "dead_letter":
         raise IllegalOperator(
-            "only the node fills dead_letter", names.span(left), hint="rules can read it, and copy its rows to a table of your own"
+            "only the node itself can insert into dead_letter",
+            names.span(left),
+            hint="rules can read it, and copy its rows to a table of your own",
         )
     if operator not in _operators_of(target):
         kind = "lattice" if target.lattice else target.kind
         name = target.name if target.lattice else shown(target.name)
-        raise IllegalOperator(f"the {kind} {name} does not take {operator}", names.span(left), hint=_hint(names, operator, target))
+        raise IllegalOperator(f"the {kind} {name} does not accept {operator}", names.span(left), hint=_hint(names, operator, target))
     if operator not in accepted_operators(names, target):
         message = "a migration cannot send messages" if names.method_kind == "migration" else f"a bootstrap method cannot use {operator}"
         choices = " or ".join(accepted_operators(names, target))
@@ -122,13 +124,13 @@ def _hint(names: MethodNames, operator: Operator, target: Collection) -> str:
         return _READ_ONLY_HINTS[target.kind]
     takes = " ".join(_operators_of(target))
     if target.lattice:
-        return f"a lattice only grows, and takes {takes}; keep what may shrink in a table"
+        return f"a lattice can only grow, so it accepts only {takes}; use a table for data that can shrink"
     article = "an" if target.kind in ("input", "output") else "a"
-    hint = f"{article} {target.kind} takes {takes}"
+    hint = f"{article} {target.kind} accepts {takes}"
     if (accepted := accepted_operators(names, target)) != list(_operators_of(target)):
-        hint = f"{article} {target.kind} takes {' '.join(accepted)} here" if accepted else f"{hint}, but only in a @rule method"
+        hint = f"{article} {target.kind} accepts {' '.join(accepted)} here" if accepted else f"{hint}, but only in a @rule method"
     if operator == "<~":
-        hint += "; only channels, loopbacks and stdio take <~"
+        hint += "; only channels, loopbacks and stdio accept <~"
     elif operator in ("<-", "<+-"):
         hint += "; only a table keeps rows that can be deleted or replaced"
     return hint
@@ -216,7 +218,7 @@ def _check_adjacent(names: MethodNames, node: ast.Compare, right: ast.expr) -> N
         if "<+-" in usable_operators(names, node.left):
             hint += ", or <+- to replace a row"
         raise UnsupportedStatement(
-            "`<+ -…` can mean <+ with a negative value, or <+-",
+            "`<+ -…` is ambiguous, because it could mean either <+- or <+ with a negative value",
             names.span(minus),
             hint=hint,
         )

@@ -217,7 +217,7 @@ class TaggedReader:
 
     def _values(self, trees: Any, depth: int) -> list[Any]:
         if type(trees) is not list:
-            raise WireError("the parts of a value are not in an array")
+            raise WireError("a value is malformed: its parts must be encoded as an array")
         return [tree if type(tree) in SCALARS else self._value(tree, depth - 1) for tree in trees]
 
     def _items(self, keys_and_values: list[Any]) -> dict[Any, Any]:

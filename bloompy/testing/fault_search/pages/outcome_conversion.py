@@ -38,7 +38,7 @@ def case_of(run: Any, test: Test | None = None, **fields: Any) -> RunOutcome:
         return simulated_case(outcome.sim, outcome.error, None, fields)
     if isinstance(run, SimulationCore | Bloom):
         return live_case(run, **fields)
-    hint = "give a simulation, the outcome of a test, an instance of a program, or Incident.read(path)"
+    hint = "pass a simulation, the outcome of a test, an instance of a program, or Incident.read(path)"
     raise UsageError(f"a {type(run).__name__} cannot be shown", hint=hint)
 
 

@@ -77,7 +77,7 @@ class WorkerPool:
         except BaseException as error:
             if is_timeout(error):
                 note = next((worker.stop_run() for worker, running in self._running.items() if running == number), "")
-                error.add_note(note or f"The time ran out while the search waited for a worker's run with seed {plan.seed}.")
+                error.add_note(note or f"The test timed out while the search was waiting for a worker's run with seed {plan.seed}.")
             raise
 
     def _await_reply(self, number: int, plan: Plan) -> Reply:

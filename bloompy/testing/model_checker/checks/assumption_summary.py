@@ -21,7 +21,7 @@ def assumption_sentence(space: StateSpace) -> str:
         f'a "{model.network}" network' + (f" in which equal {merged} messages in flight merge" if merged else ""),
         f"at most {' and '.join(faults)}" if faults else "no faults",
         "pending work that is done at once (atomic=True)" if model.atomic else "pending work that may wait (atomic=False)",
-        f"{stimuli} a tick (batch={model.batch})",
+        f"{stimuli} per tick (batch={model.batch})",
         _time(space),
     ]
     return f"The search assumed {', '.join(assumptions[:-1])}, and {assumptions[-1]}."
@@ -68,11 +68,11 @@ def _time(space: StateSpace) -> str:
         ]
         has_timers = any(isinstance(stimulus, TimerFiring) for automaton in space.automata for stimulus in automaton.inputs)
         if tables:
-            time = "timeouts that end at any moment"
+            time = "timeouts that can expire at any moment"
         elif has_timers and not firings:
             time = "timers that fire at any moment, while the clock stands still"
         else:
-            time = "no passing of time"
+            time = "that no time passes"
         return f"{time}, with at most {' and '.join(firings)} at a node" if firings else time
     end = "without end" if timing.until is None else f"until {timing.seconds(timing.until):g} s"
     if timing.skew is None:

@@ -131,7 +131,7 @@ def _excused_runs(space: StateSpace, limits: Sequence[str]) -> Iterator[str]:
     model = space.model
     conditions = []
     if any(space.automata[node].timeouts.chosen for node in model.accurate_nodes):
-        conditions.append("timeouts keep ending early (or together)")
+        conditions.append("timeouts keep expiring early (or simultaneously)")
     if model.merged:
         conditions.append("several copies of a message are in flight")
     if limits:

@@ -95,9 +95,9 @@ class NodeView:
         seconds = None if self._clock is None else self._clock()
         if seconds is None:
             raise UsageError(
-                f"the model does not keep the clock of {self.address}",
-                hint="a when= can read only the clock of a node whose rules read the time. "
-                "A property can also read that of a node with a timer or a soft table, if until_s is finite",
+                f"the model does not track the clock of {self.address}",
+                hint="a when= condition can read a node's clock only if that node's rules read the time. "
+                "A property can also read the clock of a node with a timer or a soft table, if until_s is finite",
             )
         return seconds
 

@@ -73,8 +73,8 @@ def check_preserves_model(model: ModelDescription, permutation: NodePermutation)
     for crashes in model.crashes:
         if {permutation.targets[node] for node in crashes.nodes} != crashes.nodes:
             raise UsageError(
-                "some interchangeable nodes may crash and others may not, in one call of crash",
-                hint="name all of them in the same call of crash, or none",
+                "a call to crash() names only some of the interchangeable nodes",
+                hint="name either all of them or none of them in each call",
             )
 
 

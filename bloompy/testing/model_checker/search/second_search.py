@@ -72,7 +72,7 @@ class _Wording:
 _WORDINGS = {
     REAL_TIMERS: _Wording("no time passes in it", "real timers", "give the model an until_s, and leave out model.timer(…)"),
     BATCH: _Wording("few messages and inputs share a tick in it", "larger batches", "raise batch="),
-    WHOLE_STEPS: _Wording("its events happen only at whole steps of time", "events between the steps of time"),
+    WHOLE_STEPS: _Wording("its events happen only at whole time steps", "events between the steps of time"),
     ROW_ORDER: _Wording("it sends the rows of a tick in only one order", "other orders of a tick's rows"),
     NO_GROUP_COMMIT: _Wording("a crash loses the messages of only one tick in it", "ticks that share an fsync"),
     NO_LOST_REQUESTS: _Wording("no client loses a request to its own node in it", "lost requests"),

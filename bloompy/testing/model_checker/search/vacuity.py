@@ -137,8 +137,8 @@ def _message_weaknesses(space: StateSpace) -> Iterator[tuple[str, str, str]]:
     between_nodes = [message for message in space.messages if message.node < space.node_count]
     progress_titles = [prop.title for prop in model.properties if prop.kind in ("at_end", *LIVENESS_KINDS)]
     if model.network == "set" and not model.loss and progress_titles and between_nodes:
-        message = f'with network="set", every message arrives in the end, so no message is lost for {", ".join(progress_titles)}'
-        yield "no loss", message, 'write Model("set", loss=1) to lose a message for good'
+        message = f'with network="set", every message eventually arrives, so no message is lost when checking {", ".join(progress_titles)}'
+        yield "no loss", message, 'write Model("set", loss=1) to lose a message permanently'
     # A message may go to a node that lacks its channel. That is normally a counterexample, so we warn only with dead_letters="drop".
     receivers = dict.fromkeys((space.automata[message.node], message.channel) for message in between_nodes)
     for receiver, channel in receivers:

@@ -48,7 +48,7 @@ def nodes_differ(record, holders, text, others):
     )
 
 
-@WRONG_ROWS(r"unlike in the run with one fault less, (.*)")
+@WRONG_ROWS(r"compared with the run with one fewer fault, (.*)")
 def twin_differs(record, text):
     twin = require(record.twin, "there is no passing run")
     line, rows = masked(text)

@@ -75,7 +75,7 @@ REASONS(IDLE_NODE)(lambda record, above, node, time: idle_node(record, node, tim
 # --- why a row is there
 
 
-@REASONS(rf"by {RULE}(, in the tick before)?{BINDINGS}")
+@REASONS(rf"by {RULE}(, in the previous tick)?{BINDINGS}")
 def derived(record, above, label, is_deferred):
     if is_deferred:
         return _by_rule(record, above, label, [record.beside(above.ticks[0], -1)], ("<+", "<+-"))
@@ -154,7 +154,7 @@ def missing(record, above, row, step, node):
     return ticks and Subject(row, ticks, ticks)
 
 
-@REASONS(rf"(?:closest: )?{RULE}(?:, in (?:(the tick before)|tick (\d+) of ({NODE})))?")
+@REASONS(rf"(?:closest: )?{RULE}(?:, in (?:(the previous tick)|tick (\d+) of ({NODE})))?")
 def attempt(record, above, label, is_deferred, step, node):
     return _by_rule(
         record, above, label, record.numbered(node, step) if step else [record.beside(tick, -bool(is_deferred)) for tick in above.ticks]
@@ -207,7 +207,7 @@ def no_rule(record, above, ever):
     return not any(rule.head == above.name and rule.operator != "<-" for rule in record.programs[above.node].rules)
 
 
-@REASONS("the timer did not fire like this in this tick|no such row expired in this tick")
+@REASONS("the timer did not fire with these values in this tick|no such row expired in this tick")
 def not_due(record, above):
     return record.collection(above.node, above.name).kind in ("periodic", "expired")
 

@@ -47,7 +47,7 @@ LIES = [
     ("call", "b has sold", "a has sold"),
     ("call", "b has sold", "b lacks sold"),
     ("call", "tick 3 of b", "tick 2 of b"),
-    ("call", ", in the tick before", ""),
+    ("call", ", in the previous tick", ""),
     ("call", "sent by a at 0 s", "sent by a at 1 s"),
     ("call", "▶2", "▶7"),
     ("call", "3   +sold", "3   -sold"),

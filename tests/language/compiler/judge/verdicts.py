@@ -95,7 +95,7 @@ def _compared(text: str, ticks: list[Contents], expected: _Run, actual: _Run) ->
 
 
 def _lists_said_to_be_sets(warnings: list[str]) -> set[str]:
-    pattern = r"len\((\w+)\) counts rows, so equal items count once|(\w+) is a temporary, so its equal items count only once"
+    pattern = r"len\((\w+)\) counts rows, so duplicate items count only once|(\w+) is a temporary, so duplicate items count only once"
     return {match[1] or match[2] for warning in warnings if (match := re.search(pattern, warning))}
 
 

@@ -315,7 +315,7 @@ def test_the_summary_says_what_never_happened():
     assert rules.startswith("no run fired Store.never (test_nemesis.py:")
     assert channels == "no message arrived on unused"
     assert kinds == "no run had a partition, pause, late frame or duplicate"
-    assert parts == "no crash came in the second or last third of a run."
+    assert parts == "no crash occurred in the second or last third of a run."
 
 
 def test_a_frame_keeps_the_shortest_delay_when_its_stall_is_cut_short():
