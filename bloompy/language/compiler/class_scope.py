@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import cached_property
 from typing import Any
 
 from attrs import field, frozen
 
+from bloompy.language.compiler.column_spelling import declared_spellings
 from bloompy.language.ir.nodes import Collection
 
 TICK_VALUES = ("me", "now", "step", "rand")
@@ -39,6 +41,11 @@ class ClassScope:
     classes: tuple[type, ...] = ()
     keeps_duplicates: bool = False
     encapsulated: bool = True
+
+    @cached_property
+    def column_spellings(self) -> dict[str, str]:
+        """The columns that Python would spell differently. Every method and helper needs them, and a server has thousands of columns."""
+        return declared_spellings(self.collections)
 
     def has_value(self, name: str | None) -> bool:
         """Return whether `self.<name>` is a param, a property or a constant."""

@@ -17,13 +17,17 @@ from bloompy.schema.columns import as_identifier
 N = TypeVar("N", bound=ast.AST)
 
 
-def with_declared_spelling(syntax: N, collections: Mapping[str, Collection]) -> N:
-    """Return the syntax of a method, in which attributes and keywords are spelled like the columns of these collections.
+def declared_spellings(collections: Mapping[str, Collection]) -> dict[str, str]:
+    """Return the columns that Python would spell differently, by Python's spelling."""
+    columns = {name for collection in collections.values() for name in collection.schema.names if not name.isascii()}
+    return {as_identifier(name): name for name in columns if as_identifier(name) not in columns}
+
+
+def with_declared_spelling(syntax: N, spellings: Mapping[str, str]) -> N:
+    """Return the syntax of a method, in which attributes and keywords are spelled like the columns in `declared_spellings`.
 
     An attribute that turns out not to be a column is unharmed, because the compiler passes it on as source, which Python normalizes again.
     """
-    columns = {name for collection in collections.values() for name in collection.schema.names if not name.isascii()}
-    spellings = {as_identifier(name): name for name in columns if as_identifier(name) not in columns}
     if not spellings:
         return syntax
     syntax = deepcopy(syntax)

@@ -72,7 +72,7 @@ class StatementCompiler:
 
     def __init__(self, method: RuleMethod, scope: ClassScope) -> None:
         self.method = method
-        syntax = with_declared_spelling(function_syntax(method.function), scope.collections)
+        syntax = with_declared_spelling(function_syntax(method.function), scope.column_spellings)
         body = without_super_calls(without_docstring(syntax.body), method.function)
         self.names = MethodNames(method, scope, body)
         check_syntax_is_known(self.names, body)

@@ -176,7 +176,7 @@ class MethodNames:
 
     def adopted(self, syntax: N, helper: FunctionType) -> N:
         """Return the syntax of a helper method in a form that can become part of this method's statements."""
-        syntax = with_declared_spelling(syntax, self.scope.collections)
+        syntax = with_declared_spelling(syntax, self.scope.column_spellings)
         file = helper.__code__.co_filename
         if file not in self.files:
             self.files.append(file)
