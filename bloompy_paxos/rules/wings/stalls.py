@@ -17,7 +17,7 @@ from math import inf
 
 from bloompy import rule, table
 from bloompy.base.stalls import judged_until, lengthened_timeout_s
-from bloompy_paxos.common.timeouts_and_size_limits import IDLE_LINGER_S, LONGEST_TIMEOUT_S, calm, faded, two_longest
+from bloompy_paxos.common.timeouts_and_size_limits import IDLE_LINGER_S, LONGEST_TIMEOUT_S, faded, had_recent_ballot, two_longest
 from bloompy_paxos.quorums import both_reached
 from bloompy_paxos.rules.wings.excuses import Excuses
 
@@ -73,7 +73,7 @@ class Stalls(Excuses):
 
     def __follower_timeout_s(self) -> float:
         """Return how long a majority may be silent. A single delay counts only if there has just been an election, too."""
-        had_election = calm(self.unrest.level, self.now - self.unrest.since) >= 0.5
+        had_election = had_recent_ballot(self.unrest.level, self.now - self.unrest.since)
         delay_s = self._answer_delays.longest_s if had_election else self._answer_delays.second_s
         return lengthened_timeout_s(2 * self.election_s, delay_s, LONGEST_TIMEOUT_S)
 

@@ -33,7 +33,7 @@ class Once(Bloom):
     said = table("text")
     tell = channel("@to, text")
     got = table("text")
-    done = lattice.lbool()
+    highest = lattice.lmax()
 
     @rule
     def keep(self):
@@ -392,7 +392,7 @@ PLACES = {
     (awaits, "returned something to await"),
     (lambda view: node_of(view).got.rows, "returned the function rows"),
     (node_of, "returned a view"),
-    (lambda view: node_of(view).done, "returned the lattice 'done'"),
+    (lambda view: node_of(view).highest, "returned the lattice 'highest'"),  # Minus infinity is true.
     (forgets_to_return, "forgets_to_return returns nothing"),
     (True, "True is a value, not a function"),
 ])
