@@ -263,7 +263,11 @@ def check_fold(answer, fold):
         assert not is_complete
     else:
         assert is_complete
-        assert listed == inputs
+        counted_timers = set()
+        if count := re.search(r"depending also on ([\d,]+) timer event", fold.summary):
+            counted_timers = {fact for fact in inputs if answer.derivations[fact][0].how == "timer"}
+            assert is_history or int(count[1].replace(",", "")) == len(counted_timers)
+        assert listed == inputs - counted_timers
         requests = {request_of(fact) for fact in listed} - {None}
         assert not requests or request_of(fold.fact) in (None, *requests)
 

@@ -4,7 +4,8 @@ The steps of the user's classes stay, and so do those of the class that derived 
 one line. So does the history of a table's earlier value. The answer itself keeps every derivation.
 
 A row of a server depends on most earlier requests, and the derivation does not say which of them the row is "about". So a folded chain
-never singles out one of its inputs: it either lists all of them or counts them.
+never singles out one of its inputs: it either lists all of them or counts them. Only the firings of timers may be counted while the
+other inputs are listed, because a server depends on many of them whatever it is asked.
 """
 
 from __future__ import annotations
@@ -173,8 +174,12 @@ class _WhyFolder:
         inputs = tuple(filter(self._is_input, chain))
         # Beyond the limit of the search there may be further inputs, so listing the known ones would single them out.
         is_complete = all(fact in self._why.derivations for fact in chain)
-        if is_complete and len(inputs) <= _MAX_LISTED_INPUTS and chain[0] not in inputs:
-            return inputs, ""
+        if is_complete and chain[0] not in inputs:
+            if len(inputs) <= _MAX_LISTED_INPUTS:
+                return inputs, ""
+            others = tuple(fact for fact in inputs if self._why.derivations[fact][0].how != "timer")
+            if 0 < len(others) <= _MAX_LISTED_INPUTS:
+                return others, f", depending also on {counted(len(inputs) - len(others), 'timer event')}"
         if not inputs:
             return (), " (not traced further)"
         count = f"{'' if is_complete else 'at least '}{counted(len(inputs), 'input')}"

@@ -129,7 +129,7 @@ def restored(record, above):
 
 
 @REASONS(
-    r"(an earlier value, )?through (\w+(?:, \w+)*)(?: and \d+ more)?(?:, depending on .* inputs? \(.*\)|: there is no .*| \(not traced further\))?(?:; older values are not shown)?"
+    r"(an earlier value, )?through (\w+(?:, \w+)*)(?: and \d+ more)?(?:, depending on .* inputs? \(.*\)|, depending also on .* timer events?|: there is no .*| \(not traced further\))?(?:; older values are not shown)?"
 )
 def folded(record, above, is_earlier, classes):
     known = {rule.label.rpartition(".")[0] for program in record.programs.values() for rule in program.rules}
