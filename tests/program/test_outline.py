@@ -325,3 +325,17 @@ def test_a_folded_why_names_parts():
             counter.tick()
         counter.tick()
         assert f"an earlier value, through {name}" in str(counter.why("total", (10,)))
+
+
+def test_a_mangled_method_is_found_under_the_name_that_the_outline_prints():
+    class Counting(Bloom):
+        seen = table("a")
+        twice = scratch("a")
+
+        @rule
+        def __doubling(self):
+            self.twice <= (2 * s.a for s in self.seen)
+
+    outline = Counting.dataflow().outline
+    assert "Counting.__doubling" in str(outline("twice"))
+    assert str(outline("__doubling")) == str(outline("Counting.__doubling")) == str(outline("_Counting__doubling"))

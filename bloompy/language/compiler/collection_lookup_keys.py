@@ -59,7 +59,7 @@ def key(query: QueryBindings, source: nodes.Collection, node: ast.expr, in_selec
         return _key_from_row(query, source, value, node, in_selection)
     if not source.schema.key_is_tuple and _chooses_row(query, value, len(columns)):
         # `desugaring` moves the lookup into the branches, so users see this error only if that fails.
-        message = f"{query.names.text(node)} chooses a row whose columns are not known here"
+        message = f"{query.names.text(node)} may be one of several rows, so we cannot tell which columns form the key"
         raise ArityError(message, query.span(node), hint=f"pass the key itself: {source.schema.key_text}")
     if len(columns) == 1:
         _check_types(query, columns, (value,), [node])

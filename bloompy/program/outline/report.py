@@ -54,7 +54,9 @@ def _views_named(usage: Usage, name: str) -> list[_View]:
         for author in (Author(prefix, base) for base in classes_of(program)):
             views.setdefault(author.name, []).append(partial(_class_view, usage, program, author))
             for method in _methods_of(author.cls):
-                for key in (prefix + method, f"{author.name}.{method}"):
+                # The outline prints a mangled method as its class writes it, so that name must work too.
+                as_written = method.replace(f"_{author.cls.__name__.lstrip('_')}__", "__", 1)
+                for key in {owner + form for owner in (prefix, f"{author.name}.") for form in (method, as_written)}:
                     views.setdefault(key, []).append(partial(_method_view, usage, program, author, method))
     for collection in usage.collections:
         views.setdefault(collection, []).append(partial(_collection_view, usage, collection))

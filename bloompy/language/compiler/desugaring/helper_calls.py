@@ -60,7 +60,7 @@ def helper_call(rewriter: Rewriter, call: ast.Call, local: LocalNames, is_invari
     if function in active:
         cycle = " -> ".join(helper.__name__ for helper in [*active[active.index(function) :], function])
         hint = "write a `for` block, or put the arguments into a scratch and loop over it in a @rule method"
-        raise UnsupportedStatement(f"a helper with statements cannot call itself: {cycle}", names.span(call), hint=hint)
+        raise UnsupportedStatement(f"a helper method that contains rules cannot be recursive: {cycle}", names.span(call), hint=hint)
     if name in names.scope.methods:
         names.members.add(name)
         names.inlined.add(name)

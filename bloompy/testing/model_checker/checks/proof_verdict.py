@@ -137,7 +137,7 @@ def _excused_runs(space: StateSpace, limits: Sequence[str]) -> Iterator[str]:
     if limits:
         conditions.append(f"a run goes beyond {' or '.join(limits)}")
     if conditions and any(prop.kind in LIVENESS_KINDS for prop in model.properties):
-        yield f"goals if {' or '.join(conditions)}"
+        yield f"whether goals are met if {' or '.join(conditions)}"
 
 
 def _unused_parts(space: StateSpace) -> Iterator[str]:
