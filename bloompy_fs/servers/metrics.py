@@ -24,11 +24,12 @@ def namenode_metrics(program: NameNode) -> Iterator[Metric]:
     live_datanodes = list(program.heard)
     yield gauge("bloompy_fs_inodes", "Files and directories.", len(program.inode))
     yield gauge("bloompy_fs_unfinished_files", "Files that a client is still writing.", len(program.unfinished))
-    yield gauge("bloompy_fs_chunks", "Chunks of files.", program.chunk_count[()].n)
+    yield gauge("bloompy_fs_chunks", "Chunks in all files.", program.chunk_count[()].n)
     under_replicated = len(program.short)
     yield gauge("bloompy_fs_chunks_short", "Under-replicated chunks, including missing ones.", under_replicated)
-    yield gauge("bloompy_fs_chunks_lost", "Missing chunks: no DataNode has a replica.", len(program.lost))
-    yield gauge("bloompy_fs_chunks_orphaned", "Chunks newer than the NameNode's store: it is an old copy.", program.orphan_count[()].n)
+    yield gauge("bloompy_fs_chunks_lost", "Missing chunks, which have no live replica.", len(program.lost))
+    about_orphans = "Chunks that are newer than the NameNode's store, as happens after a restore."
+    yield gauge("bloompy_fs_chunks_orphaned", about_orphans, program.orphan_count[()].n)
     yield gauge("bloompy_fs_copies_under_way", "Replicas that DataNodes are copying.", len(program.inflight))
     yield gauge("bloompy_fs_datanodes", "Live DataNodes.", len(live_datanodes))
     leaving = sum(datanode.node in program.retiring for datanode in live_datanodes)
@@ -36,9 +37,9 @@ def namenode_metrics(program: NameNode) -> Iterator[Metric]:
     yield gauge("bloompy_fs_datanodes_failing", "Live DataNodes that cannot write to their disks.", len(program.failing))
     disks = Capacity.of((program.mounted[datanode].disk or datanode.node, datanode.free, datanode.used) for datanode in live_datanodes)
     yield gauge("bloompy_fs_free_bytes", "Free space on the disks of all DataNodes.", disks.free)
-    yield gauge("bloompy_fs_used_bytes", "Used space on these disks, by chunks and everything else.", disks.used)
-    yield gauge("bloompy_fs_read_only", "1 while the file system is read-only, by command.", len(program.readonly))
-    yield gauge("bloompy_fs_full", "1 while the disk of the NameNode is too full to add files.", len(program.full))
+    yield gauge("bloompy_fs_used_bytes", "Used space on the disks of all DataNodes, including other data.", disks.used)
+    yield gauge("bloompy_fs_read_only", "1 while an operator has made the file system read-only.", len(program.readonly))
+    yield gauge("bloompy_fs_full", "1 while the NameNode's disk is too full to add files.", len(program.full))
     yield gauge("bloompy_fs_safe_mode", "1 while the leading NameNode is in safe mode.", int(_is_leader_in_safe_mode(program)))
     log: Any = getattr(program, "log", None)
     if hasattr(log, "leading"):  # A subclass of a single NameNode may have a table that is called `log`.
@@ -49,7 +50,7 @@ def namenode_metrics(program: NameNode) -> Iterator[Metric]:
         yield from log_metrics(log)
         features = {row.feature for row in cast(Any, program).adoption.pending}
         pending = len(features - {VERDICTS} or features)  # Verdicts come with a user's class, and count as one with it.
-        yield gauge("bloompy_fs_features_pending", "Classes and features of this NameNode that its group does not use yet.", pending)
+        yield gauge("bloompy_fs_features_pending", "This NameNode's classes and features that its group hasn't adopted yet.", pending)
 
 
 def namenode_health(program: NameNode) -> Health:
@@ -81,12 +82,12 @@ def datanode_metrics(server: DataNodeServer) -> Iterator[Metric]:
     program = server.program
     usage = server.program.usage[()]
     yield gauge("bloompy_fs_datanode_chunks", "Chunks on this DataNode.", len(program.local))
-    yield gauge("bloompy_fs_datanode_chunks_damaged", "Damaged chunks.", len(server.damaged))
-    yield gauge("bloompy_fs_datanode_disk_failed", "1 while it cannot write to its disk.", int(bool(server.disk.fault)))
-    yield gauge("bloompy_fs_datanode_free_bytes", "Free space on its disk.", usage.free)
-    yield gauge("bloompy_fs_datanode_used_bytes", "Used space on this disk, by chunks and everything else.", usage.used)
+    yield gauge("bloompy_fs_datanode_chunks_damaged", "Damaged chunks on this DataNode.", len(server.damaged))
+    yield gauge("bloompy_fs_datanode_disk_failed", "1 while this DataNode can't write to its disk.", int(bool(server.disk.fault)))
+    yield gauge("bloompy_fs_datanode_free_bytes", "Free space on this DataNode's disk.", usage.free)
+    yield gauge("bloompy_fs_datanode_used_bytes", "Used space on this DataNode's disk, including other data.", usage.used)
     yield gauge("bloompy_fs_datanode_orders", "Chunks that this DataNode has yet to copy, delete or check.", len(program.doing))
-    yield gauge("bloompy_fs_datanode_namenodes", "NameNodes that know this DataNode.", len(program.member))
+    yield gauge("bloompy_fs_datanode_namenodes", "NameNodes that have registered this DataNode.", len(program.member))
     bytes_by_direction = {"in": server.plane.bytes_in, "out": server.plane.bytes_out}
     yield counter("bloompy_fs_datanode_data_bytes_total", "Bytes of chunks received and sent.", bytes_by_direction, "direction")
 

@@ -14,14 +14,14 @@ def log_metrics(log: MultiPaxos) -> Iterator[Metric]:
     applied = log.applied[()].slot
     decided = max((entry.slot for entry in log.decided), default=0)
     members = log.config[()].coming
-    yield gauge("bloompy_log_leads", "1 at the leader, 0 at other replicas.", len(log.leading))
-    yield gauge("bloompy_log_follows", "1 while this replica knows a leader, or is the leader.", len(log.leader))
-    yield gauge("bloompy_log_ballot", "The round of the highest ballot. Each election increases it.", log.promised[()].ballot[0])
+    yield gauge("bloompy_log_leads", "1 if this replica is the leader, otherwise 0.", len(log.leading))
+    yield gauge("bloompy_log_follows", "1 if this replica is the leader or knows who is.", len(log.leader))
+    yield gauge("bloompy_log_ballot", "The round of the highest ballot, which increases with each election.", log.promised[()].ballot[0])
     yield gauge("bloompy_log_decided_slot", "The last slot that this replica knows to be decided.", max(decided, applied, 0))
     yield gauge("bloompy_log_applied_slot", "The last slot that this replica has applied to its state.", max(applied, 0))
     yield gauge("bloompy_log_members", "The number of members of the group.", len(members))
     lag_by_member = {peer.node: max(applied - peer.applied, 0) for peer in log.peer if peer.node in members} if log.leading else {}
-    yield gauge("bloompy_log_lag_slots", "At the leader: how many slots each member is behind.", lag_by_member, "member")
+    yield gauge("bloompy_log_lag_slots", "How many slots each member is behind, reported only by the leader.", lag_by_member, "member")
     # Only the log of a user's class has verdicts.
     failed = sum(count.total for count in our_member(log, "verdict_count", ()))
-    yield counter("bloompy_log_failed_commands_total", "Log entries that have failed, because your rules raised an error.", failed)
+    yield counter("bloompy_log_failed_commands_total", "Log entries that failed because your rules raised an error.", failed)

@@ -155,7 +155,7 @@ class MonitorHandler:
         scrape = exposition(metrics, errors.append)
         if errors:
             self._log_failure(errors[0])
-        return scrape + exposition([gauge(_ERRORS, "Errors that have kept metrics out of this scrape. The log says why.", len(errors))])
+        return scrape + exposition([gauge(_ERRORS, "Errors that kept metrics out of this scrape. See the log for details.", len(errors))])
 
 
 class Monitor(BackgroundServer):

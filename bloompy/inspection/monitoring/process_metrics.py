@@ -20,9 +20,9 @@ def process_metrics() -> Iterator[Metric]:
     if not hasattr(os, "sysconf") or not _SELF.exists():
         return
     yield gauge("process_start_time_seconds", "When this process started, in seconds since 1970.", _start_time())
-    yield gauge("process_resident_memory_bytes", "Memory of this process.", own_resident_bytes())
+    yield gauge("process_resident_memory_bytes", "Resident memory of this process.", own_resident_bytes())
     yield gauge("process_open_fds", "Open files and connections.", len(os.listdir(_SELF / "fd")))
-    yield gauge("process_max_fds", "The most files and connections that can be open.", os.sysconf("SC_OPEN_MAX"))
+    yield gauge("process_max_fds", "The limit on open files and connections.", os.sysconf("SC_OPEN_MAX"))
 
 
 @cache
