@@ -17,7 +17,7 @@ from typing import Any, TypeVar
 from attrs import evolve, frozen
 
 from bloompy.language.ir.lookup_key_expressions import columns_of, row_of
-from bloompy.language.ir.nodes import Expression, Field, Get, Lookup, Program, Python, Rule
+from bloompy.language.ir.nodes import Condition, Expression, Field, Get, Lookup, Program, Python, Rule
 from bloompy.language.ir.rewrite import replaced
 from bloompy.values.aggregates import AGGREGATES
 
@@ -64,7 +64,7 @@ def unless_missing(compute: Callable[[], Any]) -> Any:
         return ()
 
 
-def is_inlined_subquery(node: Expression) -> bool:
+def is_inlined_subquery(node: Expression | Condition) -> bool:
     """Return whether an expression is an inlined subquery."""
     return type(node) is Python and node.template in TEMPLATES
 
