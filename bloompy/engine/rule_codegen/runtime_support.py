@@ -66,12 +66,14 @@ def indexed(rows: Mapping[Any, PlainRow], columns: tuple[int, ...]) -> dict[Any,
 
     If `rows` is an `InvariantRows`, the index is cached there.
     """
+    index: dict[Any, list[PlainRow]]
+    if rows.__class__ is not InvariantRows:
+        index = {}
+    elif columns in rows.indexes:
+        return rows.indexes[columns]
+    else:
+        index = rows.indexes[columns] = {}
     pick = itemgetter(*columns)
-    index: dict[Any, list[PlainRow]] = {}
-    if type(rows) is InvariantRows:
-        if columns in rows.indexes:
-            return rows.indexes[columns]
-        rows.indexes[columns] = index
     for row in rows.values():
         index.setdefault(pick(row), []).append(row)
     return index

@@ -539,8 +539,10 @@ class TickFunctionWriter:
             return
         rows = ", ".join(f"*{variable}.values()" for variable in variables.values())
         if len(variables) > 1:
-            # Several statements may derive the same message, which is sent only once.
-            rows = f"*dict.fromkeys([{rows}])"
+            # Several statements may derive the same message, which is sent only once. In a sink with several columns, each row is its
+            # own key, so merging the sinks drops the duplicates without hashing any row again.
+            merged_sinks = ", ".join(f"**{variable}" for variable in variables.values())
+            rows = f"*{{{merged_sinks}}}" if self.lowered.relations[transient[0]].schema.width > 1 else f"*dict.fromkeys([{rows}])"
         send = f"_sent[{channel!r}] = [{rows}]"
         if not standing:
             self._add(transient, [_SENT], [self._any_has_rows([*variables.values()])], send)
