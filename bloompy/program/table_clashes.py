@@ -34,8 +34,7 @@ class TableClash(NamedTuple):
 
 def warn_of_table_clashes(cls: type[ProgramClass]) -> None:
     """Warn once of each table that clashes in a class, unless it already does in a base class."""
-    # Only multiple inheritance brings unrelated classes together.
-    if len(cls.__bases__) == 1 or not table_clashes(cls) or _is_unpickling_a_class():
+    if not table_clashes(cls) or _is_unpickling_a_class():
         return
     inherited = {clash for base in cls.__bases__ if hasattr(base, "_declared") for clash in table_clashes(base)}
     reported = {(name, frozenset(classes)) for name, *classes in inherited}
@@ -89,4 +88,4 @@ def _writers_of(cls: type[ProgramClass], name: str) -> set[type]:
     """Return the classes whose rule methods change a table. Methods that `cls` has lost to an override don't count."""
     head = collection_name(cls, name)
     methods = (key for key, declaration in cls._declared.items() if isinstance(declaration, RuleMethod))
-    return {cls._owners[key] for key in methods if any(rule.head == head for rule in compiled_method(cls, key).rules)}
+    return {cls._owners[key] for key in methods for rule in compiled_method(cls, key).rules if rule.head == head}

@@ -61,7 +61,7 @@ def _paths_if_read(cls: type[Bloom], program: Program) -> Program:
     bases = [base for base in cls.__mro__ if issubclass(base, Bloom) and "_own_rules" in vars(base)]
     statements = [statement for base in bases for method in base._own_rules.values() for statement in method.rules]
     other_statements = (statement for statement in statements if statement.head != NAME)
-    if any(reference.collection == NAME for statement in other_statements for reference in references(statement, {})):
+    if NAME in {reference.collection for statement in other_statements for reference in references(statement, {})}:
         return program
     rules = tuple(statement for statement in program.rules if statement.head != NAME)
     # `bloompy check` must not take the view without rules for a mistake, and `why` must not take it for empty.

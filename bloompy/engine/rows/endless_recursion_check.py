@@ -24,7 +24,6 @@ from math import factorial
 
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import EndlessRecursion
-from bloompy.language.analysis.unbounded_recursion import RecursiveStratum
 from bloompy.language.ir.nodes import Rule
 from bloompy.schema import Key, Schema
 
@@ -57,6 +56,9 @@ def check_can_end(
     Raises:
         EndlessRecursion: the recursion cannot end.
     """
+    # Few programs recurse for long enough to get here, and the others should not pay for this import.
+    from bloompy.language.analysis.unbounded_recursion import RecursiveStratum
+
     recursion = RecursiveStratum(rules, schemas)
     steady = recursion.steady()
     addition = next((flow for flow in recursion.flows if flow.way == "added"), None)

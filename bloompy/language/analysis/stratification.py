@@ -19,6 +19,7 @@ from bloompy.language.analysis.lattice_monotonicity import misused
 from bloompy.language.ir.inlined_subqueries import ROWS
 from bloompy.language.ir.nodes import Aggregate, Expression, Program, Rule, Scan, Select
 from bloompy.language.ir.program import has_places, shown_name
+from bloompy.language.ir.query_cache import cached_per_query
 from bloompy.language.ir.walk import walk
 from bloompy.schema import Schema
 
@@ -47,19 +48,25 @@ def strata(program: Program) -> list[list[Rule]]:
     """
     rules = [rule for rule in program.rules if rule.head and rule.operator in ("<=", "=")]
     reads = [(rule, reference) for rule in rules for reference in references(rule, program.schemas)]
-    dependencies: dict[str, list[str]] = {name: [] for name in program.by_name}
-    for rule, reference in reads:
-        dependencies[rule.head].append(reference.collection)
-    order = strongly_connected(dependencies)
-    stratum_of = {name: i for i, component in enumerate(order) for name in component}
+    stratum_of = _stratum_numbers(program)
     for rule, reference in reads:
         if not reference.monotone and stratum_of[reference.collection] == stratum_of[rule.head]:
             edges = [DependencyEdge(read, other.head, other) for other, read in reads if stratum_of[other.head] == stratum_of[rule.head]]
             raise _cycle_error(DependencyEdge(reference, rule.head, rule), edges, program)
-    groups: list[list[Rule]] = [[] for _ in order]
+    groups: dict[int, list[Rule]] = {}
     for rule in rules:
-        groups[stratum_of[rule.head]].append(rule)
-    return [group for group in groups if group]
+        groups.setdefault(stratum_of[rule.head], []).append(rule)
+    return [groups[number] for number in sorted(groups)]
+
+
+@cached_per_query
+def _stratum_numbers(program: Program) -> Mapping[str, int]:
+    """Number the collections so that each comes after those that it depends on within a tick. Mutually recursive ones share a number."""
+    dependencies: dict[str, list[str]] = {name: [] for name in program.by_name}
+    for rule in program.rules:
+        if rule.head and rule.operator in ("<=", "="):
+            dependencies[rule.head] += [reference.collection for reference in references(rule, {})]
+    return {name: number for number, component in enumerate(strongly_connected(dependencies)) for name in component}
 
 
 def stratifiable(program: Program) -> Program:
@@ -68,18 +75,13 @@ def stratifiable(program: Program) -> Program:
     A subquery aggregates the values that its rule passes to it. If these are recursive, that is a cycle, even if the user's own subquery
     reads only tables. `strata` would reject every such program, so a program that it accepts never changes.
     """
-    dependencies: dict[str, list[str]] = {}
-    for rule in program.rules:
-        if rule.operator in ("<=", "="):
-            dependencies.setdefault(rule.head, []).extend(read.collection for read in references(rule, {}))
-    component_of = {name: number for number, component in enumerate(strongly_connected(dependencies)) for name in component}
-
     in_cycles: dict[str, Rule] = {}
     for rule in program.rules:
         match rule.query:
             case Select((*_, Aggregate()), (Scan(_, asked), *_)) if program.by_name[asked].form == "asked":
-                # The rule reads `asked`, so they share a component exactly if `asked` depends on the rule's result.
-                if rule.head in component_of and component_of[rule.head] == component_of.get(asked):
+                # The rule reads `asked`, so they share a stratum exactly if `asked` depends on the rule's result.
+                stratum_of = _stratum_numbers(program)
+                if stratum_of[rule.head] == stratum_of[asked]:
                     in_cycles[rule.head] = rule
     if not in_cycles:
         return program

@@ -12,7 +12,7 @@ import ast
 from collections.abc import Callable, Collection, Iterator
 from typing import TypeAlias, TypeVar
 
-from bloompy.base.syntax_trees import all_nodes, copied
+from bloompy.base.syntax_trees import all_nodes, children, copied
 from bloompy.language.compiler.symbol_table import AsValue, MethodNames
 
 Comprehension: TypeAlias = ast.GeneratorExp | ast.ListComp | ast.SetComp | ast.DictComp
@@ -70,7 +70,7 @@ def free_names(node: ast.AST, bound: frozenset[str] = frozenset()) -> Iterator[s
     if first_iterable is not None:
         # The first iterable of a comprehension is evaluated in the enclosing scope.
         yield from free_names(first_iterable, bound)
-    for child in ast.iter_child_nodes(node):
+    for child in children(node):
         yield from free_names(child, bound_inside)
 
 

@@ -182,7 +182,7 @@ class Program:
 
 def has_places(program: Program) -> bool:
     """Return whether any table or view has an `@` column, and so is spread over several nodes."""
-    return any(collection.place is not None for collection in program.collections)
+    return bool({collection.place for collection in program.collections} - {None})
 
 
 def places_of(program: Program) -> dict[str, int]:

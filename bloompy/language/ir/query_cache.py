@@ -10,17 +10,18 @@ from functools import wraps
 from typing import TypeVar
 from weakref import ref
 
-from bloompy.language.ir.nodes import Select
+from bloompy.language.ir.nodes import Program, Select
 
 Result = TypeVar("Result")
+Tree = TypeVar("Tree", Select, Program)
 
 
-def cached_per_query(function: Callable[[Select], Result]) -> Callable[[Select], Result]:
-    """Cache a function by the identity of its query. A result must not refer to the query itself, or neither is ever freed."""
-    cache: dict[int, tuple[ref[Select], Result]] = {}
+def cached_per_query(function: Callable[[Tree], Result]) -> Callable[[Tree], Result]:
+    """Cache a function by the identity of its query, or of its program. A result must not refer to that object, or neither is freed."""
+    cache: dict[int, tuple[ref[Tree], Result]] = {}
 
     @wraps(function)
-    def cached(query: Select) -> Result:
+    def cached(query: Tree) -> Result:
         entry = cache.get(query_id := id(query))
         if entry is None:
             # The weak reference removes the entry when the query is freed, before another object can get the same id.

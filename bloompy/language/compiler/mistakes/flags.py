@@ -18,7 +18,7 @@ def flags_tested_for_rows(
     for span, name in method.flag_tests.items():
         flag = program.by_name[name]
         has_flag_default = checks_defaults and flag.default is not None and isinstance(flag.default[0], bool | None)
-        if has_flag_default or any(rule.head == name and rule.operator != "<-" and _may_be_off(rule.query.head[0]) for rule in rules):
+        if has_flag_default or any(_may_be_off(rule.query.head[0]) for rule in rules if rule.head == name and rule.operator != "<-"):
             hint = f"write self.{name}.{flag.schema.names[0]} for the value, or `() in self.{name}` to test whether the row exists"
             yield span, f"self.{name} is true if it has a row, whatever its value; {hint}"
 

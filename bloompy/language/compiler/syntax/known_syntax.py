@@ -102,6 +102,9 @@ KNOWN_FIELDS = {
 }
 """The fields of each class of `ast` that can occur in a function. A field with a question mark may be None."""
 
+_NEED_NO_CHECK = frozenset({str, type(None), *(cls for cls in (ast.Load, ast.Store) if not cls._fields)})
+"""The most frequent values of fields that have nothing below them."""
+
 
 def check_syntax_is_known(names: MethodNames, statements: Iterable[ast.stmt]) -> None:
     """Raise UnsupportedStatement if the statements use a class or a field of `ast` that is not in `KNOWN_FIELDS`."""
@@ -119,6 +122,8 @@ def check_syntax_is_known(names: MethodNames, statements: Iterable[ast.stmt]) ->
             is_new = value is None and not may_be_none[field] if field in may_be_none else bool(value)
             if is_new:
                 raise _unknown_syntax_error(names, f"{kind}.{field}", place)
+            if type(value) in _NEED_NO_CHECK:
+                continue
             if isinstance(value, ast.AST):
                 queue.append((value, place))
             elif isinstance(value, list):

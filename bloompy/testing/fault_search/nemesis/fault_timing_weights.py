@@ -152,6 +152,6 @@ class TickWeights:
             weight *= _NOTHING_FRESH_FACTOR
         if scale in ("crash", "amnesia") and not signature.forgets:
             weight *= _NOTHING_TO_LOSE_FACTOR
-        if any(feature.operator == EXTENSION for feature in signature.features):
+        if EXTENSION in {feature.operator for feature in signature.features}:
             weight *= _EXTENSION_FACTOR
         return weight
