@@ -294,11 +294,14 @@ class Run:
         assert not isinstance(caught.value, AssertionError), caught.value
 
 
-def compare(seeds, with_classes=False, takes_one_input=False):
-    """Run the program of each seed, and check the run. Return counts of what the runs have covered."""
+def compare(seeds, with_classes=False, takes_one_input=False, program_seed=None):
+    """Run the program of each seed, and check the run. Return counts of what the runs have covered.
+
+    With `program_seed`, all runs have the program of that seed, and differ only in their timing and faults.
+    """
     counts = Counter()
     for seed in seeds:
-        text, versions, steps = random_versions(seed, with_classes)
+        text, versions, steps = random_versions(seed if program_seed is None else program_seed, with_classes)
         if versions is None:
             continue
         if takes_one_input:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from bloompy_paxos.replication.state import committed
@@ -24,8 +26,6 @@ FIRST_SEEDS = {
     "a deposed leader keeps its rows": 2,
     "a deposed leader keeps its lifetimes": 12,
     "a new term keeps the pieces of the old one": 77,
-    "readers miss a row that is no longer standing": 1053,
-    "readers miss a row of a view that gets input": 1297,
     "a repeated input runs again": 5,
     "time goes back with the clock": 12,
     "a repeated call runs again": 1,
@@ -37,6 +37,9 @@ FIRST_SEEDS = {
     "keys leave out the class": 11,
 }
 """The first seed that shows each mistake, unless that is 0. This only saves time: if the runs change, the search goes on from there."""
+
+RARE_PROGRAMS = {"readers miss a row that is no longer standing": 1053, "readers miss a row of a view that gets input": 1297}
+"""The seed of a program for each mistake that only about one program in a thousand can show. Only the faults of its runs vary."""
 
 
 @pytest.mark.campaign(size=18, regressions=[1053, 1297, 3395, 20069, 20102, 40805, 41124])
@@ -62,8 +65,10 @@ def test_random_programs_whose_snapshots_go_in_slices(seeds, monkeypatch):
 def test_a_planted_mistake_is_found(mistake):
     first = FIRST_SEEDS.get(mistake, 0)
     with MISTAKES[mistake].planted(), pytest.raises(AssertionError, match=r"seed \d+: ") as caught:
-        compare(range(first, first + 400))
+        compare(range(first, first + 400), program_seed=RARE_PROGRAMS.get(mistake))
     print(str(caught.value)[:100])
+    if mistake in RARE_PROGRAMS:  # The campaign's own run of this program may not get there.
+        compare([int(re.match(r"seed (\d+)", str(caught.value))[1])], program_seed=RARE_PROGRAMS[mistake])
 
 
 @pytest.mark.campaign(size=2)
