@@ -175,7 +175,7 @@ def test_a_forked_child_cannot_call_the_nodes_and_clients_of_its_parent():
 def test_an_unexpected_error_in_connecting_does_not_cut_a_peer_off_for_ever(monkeypatch):
     connect_once = OutboundConnection.connect_once
 
-    def fail_once(connection):
+    def fail_once(connection, **timeouts):
         monkeypatch.setattr(OutboundConnection, "connect_once", connect_once)
         raise_planted()
 

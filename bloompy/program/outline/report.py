@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import inspect
-import os
+import linecache
 import textwrap
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import suppress
 from difflib import get_close_matches
 from functools import partial
+from pathlib import Path
 from types import FunctionType
 from typing import TYPE_CHECKING, TypeAlias
 
@@ -243,13 +243,15 @@ def _remarks(usage: Usage, program: type[ProgramClass], author: Author, method: 
 def _method_view(usage: Usage, program: type[ProgramClass], author: Author, method: str) -> Iterator[str]:
     function = inspect.unwrap(_methods_of(author.cls)[method])
     yield f"{author.name}.{method}{_remarks(usage, program, author, method)}{_place(Span.of_code(function.__code__))}"
-    with suppress(OSError):  # The source isn't available.
-        yield textwrap.indent(textwrap.dedent(inspect.getsource(function)).expandtabs().rstrip(), "  ")
+    code = function.__code__
+    if lines := linecache.getlines(code.co_filename, function.__globals__)[code.co_firstlineno - 1 :]:
+        yield textwrap.indent(textwrap.dedent("".join(inspect.getblock(lines))).expandtabs().rstrip(), "  ")
 
 
 def _place(span: Span) -> str:
     """Return ", file:line", with a path that begins at our package or at the working directory. Return "" if the place is unknown."""
-    place = str(span).removeprefix(os.path.join(os.getcwd(), "")).removeprefix(os.path.join(ROOT, ""))
+    path = Path(str(span))
+    place = next((str(path.relative_to(base)) for base in (Path.cwd(), ROOT) if path.is_relative_to(base)), str(span))
     return f", {place}" if span.line else ""
 
 
