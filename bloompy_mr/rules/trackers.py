@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from bloompy import agg, bootstrap, param, periodic, row, rule, scratch, table
 from bloompy.base.stalls import judged_until, lengthened_timeout_s
+from bloompy.engine.rows.tick_types import Tick
+from bloompy.program.private_names import our_member
 from bloompy_mr.rules.relations import Relations
 
 LONGEST_EXPIRY_S = 600.0
@@ -51,6 +53,8 @@ class Trackers(Relations):
     _last_awake = table("-> time: float")
     # The JobTracker itself has stalled for this long, up to the time `ended`. For a group, the time without a leader is a stall, too.
     _own_stall = table("ended: float -> seconds: float")
+    # A test has called this method, so the timeouts keep their usual lengths whatever the clock does.
+    _ticked_by_hand = table("method: str")
     # The timer for finding lost trackers.
     check = periodic(check_s)
     # A tracker that has sent heartbeats in this tick, and the highest `seq` of these heartbeats.
@@ -110,13 +114,20 @@ class Trackers(Relations):
         earlier_s = sum(min(s.seconds, s.ended - seen) for s in self._own_stall if s.ended > seen)
         return float(self.now - seen - earlier_s - sum(s.seconds for s in self.__new_stall))
 
+    def tick(self, now: float | None = None) -> Tick:
+        """Run one tick by hand. Unlike on a node, a jump of the clock means that time has passed, and not that anyone has stalled."""
+        if not (marker := our_member(self, "_ticked_by_hand")):
+            marker.insert(("tick",))
+        return super().tick(now)
+
     @rule
     def __notice_own_stalls(self) -> None:
         # A check records the time only if no heartbeat has done so, because that costs a group an entry in its log.
         self._last_awake <+- ((self.now,) for x in self.latest)
         self._last_awake <+- ((self.now,) for c in self.check
                               if self.last_seen and not any(0 <= self.now - a.time < self.check_s for a in self._last_awake))
-        self.__new_stall <= ((self.now, seconds) for c in self.check if self.last_seen for a in self._last_awake
+        self.__new_stall <= ((self.now, seconds) for c in self.check if self.last_seen and not self._ticked_by_hand
+                             for a in self._last_awake
                              for seconds in [self.now - judged_until(self.now, a.time, self.check_s)] if seconds > 0)
         # The trackers may have to connect again, so later checks must not count the stall either.
         self._own_stall <+- self.__new_stall
@@ -134,7 +145,7 @@ class Trackers(Relations):
                                 for seconds in [lengthened_timeout_s(self.expiry_s, s.seconds, LONGEST_EXPIRY_S)])
         self.__next_timeout <= (row(t, seconds=0.0 if x in self.__restarted else FADING * t.seconds) for x in self.latest
                                 if x not in self.__stalled for t in self._lengthened_timeout(peer=peer_name(x.tracker)))
-        self._lengthened_timeout <+- (t for t in self.__next_timeout if t.seconds > self.expiry_s)
+        self._lengthened_timeout <+- (t for t in self.__next_timeout if t.seconds > self.expiry_s and not self._ticked_by_hand)
         self._lengthened_timeout <- (row(peer=t.peer) for t in self.__next_timeout if t.seconds <= self.expiry_s)
         self._lengthened_timeout <- (t for x in self.lost for t in self._lengthened_timeout(peer=peer_name(x.tracker)))
 

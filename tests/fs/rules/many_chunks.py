@@ -11,7 +11,6 @@ from bloompy.program import machine_of
 from bloompy.sim.clock import CallQueue
 from bloompy.sim.processor import Processor
 from bloompy_fs import NameNode
-from tests.fs.rules.ticks import skip_time
 
 LENGTH = 100
 LAST_INDEX = 10**6
@@ -50,9 +49,6 @@ class ManyChunks:
     def tick(self, after_s: float = 0.0) -> bool:
         """Run one tick with the next reports. Return whether it has done anything."""
         self._now += after_s
-        skip_time(self.namenode, after_s)
-        # A round takes most of `retention_s`, which must not make the DataNodes look slow.
-        self.namenode._lengthened_timeout.delete(*self.namenode._lengthened_timeout)
         for node, chunk, state in self._reports[:REPORTS_PER_TICK]:
             known = self.namenode.datanode[node]
             self.namenode.report.insert(("nn", node, known.incarnation, next(self._numbers), chunk, node, known.registration, LENGTH, state))

@@ -10,7 +10,7 @@ from bloompy.sim.clock import CallQueue
 from bloompy.sim.processor import Processor
 from bloompy_fs.common.paths import ROOT
 from bloompy_fs.namenode import NameNode
-from tests.fs.rules.ticks import lent, skip_time
+from tests.fs.rules.ticks import lent
 
 
 class Metered:
@@ -29,7 +29,6 @@ class Metered:
     def tick(self, after_s: float = 0.0) -> bool:
         """Run a tick, and return whether it has left changes for the next one."""
         self.now += after_s
-        skip_time(self.namenode, after_s)
         tick = self.namenode.tick(self.now)
         self.processor.charge()
         self.answers |= {(session, reqid): (code, result) for _, _, session, reqid, code, result in tick.sent.get("response", ())}

@@ -19,6 +19,7 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
 
+from bloompy import Bloom
 from bloompy_fs.common.two_phase_messages import DECIDE, PREPARE, STEPS
 from bloompy_fs.partitioned import PartitionedNameNode
 from bloompy_fs.placement import partition_of
@@ -115,6 +116,8 @@ USERS = {"ann": "1:ann:staff", "ben": "2:ben:lab", "carl": "3:carl:lab,supergrou
 
 class Told(Stepped):
     """A NameNode that checks replication every second and acts at once, out of safe mode, with DataNodes that beat by themselves."""
+
+    notices_stalls = True
 
     def __init__(self, datanodes: int = 4, **options: Any) -> None:
         options = {"repair_s": 1.0, "sweep_s": 1.0, "retention_s": 5.0, "propagation_s": 0.0, "order_timeout_s": 10.0} | options
@@ -340,7 +343,7 @@ class ToldDataNode:
     def tick(self, seconds: float = 0.0) -> Any:
         """What is reported: to whom, the chunk, its length and state."""
         self.now += seconds
-        self.sent = self.program.tick(self.now).sent
+        self.sent = Bloom.tick(self.program, self.now).sent
         reports = {(nn, chunk, length, state): no for nn, _, _, no, chunk, _, _, length, state in self.sent.get("report", ())}
         self.numbers |= reports
         return sorted(reports)
@@ -367,7 +370,7 @@ class ToldDataNode:
     def ordered(self, nn: str, ballot: tuple[Any, ...], chunk: int) -> Any:
         """A NameNode orders to delete a chunk; returns what is obeyed."""
         self.program.command.insert(("me:1", nn, "delete", chunk, "", ballot))
-        obeyed = self.program.tick(self.now).inserted.get("order", ())
+        obeyed = Bloom.tick(self.program, self.now).inserted.get("order", ())
         self.tick()
         return [tuple(row) for row in obeyed]
 
@@ -422,7 +425,7 @@ class ToldPartition:
     def stalls(self, seconds: float) -> Any:
         """After this time, ticks until nothing moves."""
         self.now += seconds
-        self.messages = [(channel, tuple(row)) for _ in range(5) for channel, rows in self.program.tick(self.now).sent.items() for row in rows]
+        self.messages = [(channel, tuple(row)) for _ in range(5) for channel, rows in Bloom.tick(self.program, self.now).sent.items() for row in rows]
 
     def again(self, op: str, path: str, *args: Any) -> Any:
         """A request, maybe under the number of the last one."""

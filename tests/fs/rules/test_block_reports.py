@@ -13,7 +13,6 @@ from bloompy.sim.clock import CallQueue
 from bloompy.sim.processor import Processor
 from bloompy_fs import DataNode
 from tests.campaigns.seeds import Seeds
-from tests.fs.rules.ticks import skip_time
 
 
 class Reporter:
@@ -43,7 +42,6 @@ class Reporter:
 
     def tick(self, after_s: float = 0.0) -> None:
         self._now += after_s
-        skip_time(self.program, after_s)
         sent = self.program.tick(self._now).sent
         self.processor.charge()
         self.in_flight += [(channel, row) for channel in ("heartbeat", "report") for row in sent.get(channel, ())]

@@ -64,6 +64,8 @@ class Stepped:
     """
 
     kind: type[NameNode] = Watched
+    notices_stalls = False
+    """Whether it ticks as at a server, where a jump of the clock is a stall. `NameNode.tick` switches that off."""
 
     def __init__(self, datanodes: int = 0, **options: Any) -> None:
         self.namenode = lent(self.kind("nn", **options), self)
@@ -82,7 +84,7 @@ class Stepped:
     def tick(self, seconds: float = 0.0) -> Any:
         """One tick, so many seconds after the last."""
         self.now += seconds
-        done = self.namenode.tick(self.now)
+        done = Bloom.tick(self.namenode, self.now) if self.notices_stalls else self.namenode.tick(self.now)
         self.responses += done.sent.get("response", ())
         self.commands += done.sent.get("command", ())
         self.acks += done.sent.get("report_ack", ())

@@ -25,7 +25,7 @@ def test_a_namenode_in_safe_mode_serves_and_says_so() -> None:
     assert (health.healthy, health.why[:9]) == (True, "safe mode")
     found = {one.name: one.samples[0][2] for one in namenode_metrics(namenode)}
     assert found["bloompy_fs_safe_mode"] == found["bloompy_fs_chunks_lost"] == found["bloompy_fs_chunks_short"] == 1
-    for now in range(3, 14):
+    for now in (12, 13):
         namenode.tick(now=float(now))
     assert namenode_health(namenode).why == ""
 

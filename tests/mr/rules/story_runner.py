@@ -13,6 +13,7 @@ from unittest.mock import patch
 
 from attrs import evolve
 
+from bloompy import Bloom
 from bloompy.runtime.machine import REAL_MACHINE
 from bloompy_mr.examples.wordcount import make
 from bloompy_mr.io.splits import Split
@@ -65,7 +66,7 @@ class Stage:
 
     def tick(self, seconds: float = 0.0) -> None:
         self.now += seconds
-        for channel, rows in self.jt.tick(now=self.now).sent.items():
+        for channel, rows in Bloom.tick(self.jt, now=self.now).sent.items():
             self.last[channel] += rows
 
     def settle(self, ticks: int = 12) -> None:

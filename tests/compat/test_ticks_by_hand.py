@@ -1,0 +1,37 @@
+"""A test that ticks one of our servers by hand can let time pass with one jump of the clock, as it could in 0.6.0."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.fs.rules.ticks import Stepped
+from tests.mr.rules.story_runner import Stage
+
+pytestmark = pytest.mark.slow
+
+GAPS = pytest.mark.parametrize("last_gap", [0.0, 0.8], ids=["regular heartbeats", "a gap that would count as a stall"])
+JUMPS = pytest.mark.parametrize(("silence", "is_lost"), [(0.8, False), (1.2, True), (100, True)])
+"""The gap and the silence are multiples of the timeout."""
+
+
+@GAPS
+@JUMPS
+def test_a_namenode_loses_a_datanode_after_the_usual_time(last_gap, silence, is_lost):
+    stepped = Stepped(datanodes=1, retention_s=10.0)
+    stepped.beat("d0")
+    stepped.tick(10 * last_gap)
+    stepped.tick(10 * silence)
+    stepped.tick()
+    assert ("d0" not in stepped.namenode.datanode) == is_lost
+
+
+@GAPS
+@JUMPS
+def test_a_jobtracker_loses_a_tracker_after_the_usual_time(last_gap, silence, is_lost):
+    stage = Stage(expiry_s=10.0)
+    for now in (0.0, 10 * last_gap):
+        stage.beat("t1")
+        stage.jt.tick(now)
+    for _ in range(2):
+        stage.jt.tick(now + 10 * silence)
+    assert ("t1" not in stage.jt.tracker) == is_lost
