@@ -9,6 +9,7 @@ from pathlib import Path
 
 from sphinx.application import Sphinx
 
+# Sphinx runs this file from its own folder, so the imports below have to wait for this line.
 sys.path.insert(0, str(Path(__file__).parents[1]))
 
 from bloompy.base.markup import theme  # noqa: E402
