@@ -17,6 +17,12 @@ LENGTHENED_TIMEOUT = "_lengthened_timeout"
 `peer` is a phrase such as "the leader" or "DataNode d1".
 """
 
+TICKED_BY_HAND = "_ticked_by_hand"
+"""The name of a table `method: str`, which gets a row when a test calls `tick()` on its program, or on a program that has it as a module.
+
+Such a test lets time pass with one jump of the clock, which the rules must not take for a stall.
+"""
+
 
 def lengthened_timeout_s(usual_s: float, stall_s: float, limit_s: float) -> float:
     """Return how long to wait for a peer after a stall of `stall_s`. It is never less than `usual_s`, even if `limit_s` is."""

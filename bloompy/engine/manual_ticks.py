@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable
 from contextlib import AbstractContextManager
 from typing import Any, Protocol
 
+from bloompy.base.stalls import TICKED_BY_HAND
 from bloompy.engine.evaluator_slot import EvaluatorSlot
 from bloompy.engine.listeners import Listeners
 from bloompy.engine.questions import ViewQuestion
@@ -27,6 +28,7 @@ class _Ticking(Protocol):
     def lock(self) -> AbstractContextManager[bool]: ...
     def look_ahead(self, is_on: bool) -> None: ...
     def deliver(self, collection: str, row: PlainRow) -> None: ...
+    def stage_unchecked(self, table: str, operation: str, row: PlainRow) -> None: ...
     def take(self, now: float) -> TickBatch: ...
     def run(self, batch: TickBatch) -> Tick: ...
     def answers(self, view: str, asked: Iterable[ViewQuestion]) -> list[frozenset[Any]]: ...
@@ -39,6 +41,12 @@ class ManualTicks:
         self._machine = machine
         self._unreported: dict[str, list[PlainRow]] = {}  # the messages that ticks of `ask` have sent since the last `tick`
         self._given_now: float | None = None  # the time that the caller passed to the last `tick`, if any
+        # the tables that tell the rules of our servers that no node runs them
+        self.marker_tables = [
+            name
+            for name, declared in machine.program.by_name.items()
+            if TICKED_BY_HAND in name and declared.kind == "table" and declared.schema.names == ("method",)
+        ]
 
     def tick(self, now: float | None) -> Tick:
         """Run a tick without a node, at the time `now`, or at the clock's time if `now` is None.
@@ -49,6 +57,8 @@ class ManualTicks:
         machine.before_stage = None  # The caller has taken the program over from a node that has stopped.
         if machine.evaluator_slot.looks_ahead:
             machine.look_ahead(False)
+        for table in self.marker_tables:
+            machine.stage_unchecked(table, "insert", ("tick",))
         tick = machine.run(machine.take(machine.clock() if now is None else now))
         self._given_now = now
         tick._program = program = machine.program

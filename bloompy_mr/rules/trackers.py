@@ -8,8 +8,6 @@ from __future__ import annotations
 
 from bloompy import agg, bootstrap, param, periodic, row, rule, scratch, table
 from bloompy.base.stalls import judged_until, lengthened_timeout_s
-from bloompy.engine.rows.tick_types import Tick
-from bloompy.program.private_names import our_member
 from bloompy_mr.rules.relations import Relations
 
 LONGEST_EXPIRY_S = 600.0
@@ -53,7 +51,7 @@ class Trackers(Relations):
     _last_awake = table("-> time: float")
     # The JobTracker itself has stalled for this long, up to the time `ended`. For a group, the time without a leader is a stall, too.
     _own_stall = table("ended: float -> seconds: float")
-    # A test has called this method, so the timeouts keep their usual lengths whatever the clock does.
+    # A test has called this method of the program, so the timeouts keep their usual lengths. The engine fills it (`TICKED_BY_HAND`).
     _ticked_by_hand = table("method: str")
     # The timer for finding lost trackers.
     check = periodic(check_s)
@@ -113,12 +111,6 @@ class Trackers(Relations):
         """Return the time since `seen`, without the JobTracker's own stalls."""
         earlier_s = sum(min(s.seconds, s.ended - seen) for s in self._own_stall if s.ended > seen)
         return float(self.now - seen - earlier_s - sum(s.seconds for s in self.__new_stall))
-
-    def tick(self, now: float | None = None) -> Tick:
-        """Run one tick by hand. Unlike on a node, a jump of the clock means that time has passed, and not that anyone has stalled."""
-        if not (marker := our_member(self, "_ticked_by_hand")):
-            marker.insert(("tick",))
-        return super().tick(now)
 
     @rule
     def __notice_own_stalls(self) -> None:

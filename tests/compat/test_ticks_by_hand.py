@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from bloompy import Bloom, module
+from bloompy_fs import DataNode, NameNode
+from bloompy_mr import JobTracker
 from tests.fs.rules.ticks import Stepped
 from tests.mr.rules.story_runner import Stage
 
@@ -35,3 +38,14 @@ def test_a_jobtracker_loses_a_tracker_after_the_usual_time(last_gap, silence, is
     for _ in range(2):
         stage.jt.tick(now + 10 * silence)
     assert ("t1" not in stage.jt.tracker) == is_lost
+
+
+@pytest.mark.parametrize("batch", ["all", "message"])
+@pytest.mark.parametrize("server", [NameNode, DataNode, JobTracker])
+def test_a_server_that_is_an_inner_module_sees_no_stall_either(server, batch):
+    outer = type("Outer", (Bloom,), {"inner": module(server), "__batch__": batch})()
+    for now in (0.0, 1000.0, 2000.0):
+        for _ in range(20):  # With one input in each tick, every timer needs a tick of its own.
+            outer.tick(now)
+    assert outer.inner._ticked_by_hand
+    assert not outer.inner._own_stall if server is JobTracker else not outer.inner._own_stalls

@@ -19,7 +19,6 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
 
-from bloompy import Bloom
 from bloompy_fs.common.two_phase_messages import DECIDE, PREPARE, STEPS
 from bloompy_fs.partitioned import PartitionedNameNode
 from bloompy_fs.placement import partition_of
@@ -27,6 +26,7 @@ from bloompy_fs.rules.datanode import DataNode
 from tests import stories as texts
 from tests.fs.rules.namenode_checks import Replica
 from tests.fs.rules.ticks import LENGTH, Stepped, lent, skip_time
+from tests.stories import with_stalls
 
 WORD = re.compile(r'[();]|"[^"]*"|[^\s();]+')
 NAME = re.compile(r"[A-Z][a-z]\w*")
@@ -331,7 +331,7 @@ class ToldDataNode:
     def __init__(self, **options: Any) -> None:
         groups = (("n0", "n1", "n2"), ("x",))
         program = DataNode("me:1", namenodes=groups, node="d0", incarnation=7, data="me:2", host="h", **{"heartbeat_s": 3.0} | options)
-        self.program = lent(program, self)
+        self.program = with_stalls(lent(program, self))
         self.now, self.acks = 100.0, 0
         self.numbers: dict[tuple[Any, ...], int] = {}  # of the last report that said so of the chunk
         self.tick()
@@ -343,7 +343,7 @@ class ToldDataNode:
     def tick(self, seconds: float = 0.0) -> Any:
         """What is reported: to whom, the chunk, its length and state."""
         self.now += seconds
-        self.sent = Bloom.tick(self.program, self.now).sent
+        self.sent = self.program.tick(self.now).sent
         reports = {(nn, chunk, length, state): no for nn, _, _, no, chunk, _, _, length, state in self.sent.get("report", ())}
         self.numbers |= reports
         return sorted(reports)
@@ -370,7 +370,7 @@ class ToldDataNode:
     def ordered(self, nn: str, ballot: tuple[Any, ...], chunk: int) -> Any:
         """A NameNode orders to delete a chunk; returns what is obeyed."""
         self.program.command.insert(("me:1", nn, "delete", chunk, "", ballot))
-        obeyed = Bloom.tick(self.program, self.now).inserted.get("order", ())
+        obeyed = self.program.tick(self.now).inserted.get("order", ())
         self.tick()
         return [tuple(row) for row in obeyed]
 
@@ -401,7 +401,7 @@ class ToldPartition:
 
     def __init__(self, number: int = 1, partitions: int = 2, **options: Any) -> None:
         groups = tuple((f"p{i}",) for i in range(partitions))
-        self.program = lent(PartitionedNameNode(f"p{number}", partition=number, partitions=groups, **options), self)
+        self.program = with_stalls(lent(PartitionedNameNode(f"p{number}", partition=number, partitions=groups, **options), self))
         self.number, self.now, self.requests, self.tx, self.oldest = number, 0.0, 0, 40, 0
         homes = {name: directory(home, partitions) for home, name in zip(range(partitions), "abc", strict=False)}
         self.program.inode.insert(*((0, name, fid, True, 0, 0.0) for name, fid in homes.items()))
@@ -425,7 +425,7 @@ class ToldPartition:
     def stalls(self, seconds: float) -> Any:
         """After this time, ticks until nothing moves."""
         self.now += seconds
-        self.messages = [(channel, tuple(row)) for _ in range(5) for channel, rows in Bloom.tick(self.program, self.now).sent.items() for row in rows]
+        self.messages = [(channel, tuple(row)) for _ in range(5) for channel, rows in self.program.tick(self.now).sent.items() for row in rows]
 
     def again(self, op: str, path: str, *args: Any) -> Any:
         """A request, maybe under the number of the last one."""

@@ -10,6 +10,7 @@ from bloompy.program import machine_of
 from bloompy_fs.common.paths import ROOT_PARENT, TRASH
 from bloompy_fs.namenode import NameNode
 from tests.pooled_simulations import POOL
+from tests.stories import with_stalls
 
 LENGTH = 100
 """Of chunks, where it does not matter."""
@@ -65,7 +66,7 @@ class Stepped:
 
     kind: type[NameNode] = Watched
     notices_stalls = False
-    """Whether it ticks as at a server, where a jump of the clock is a stall. `NameNode.tick` switches that off."""
+    """Whether it ticks as at a server, where a jump of the clock is a stall."""
 
     def __init__(self, datanodes: int = 0, **options: Any) -> None:
         self.namenode = lent(self.kind("nn", **options), self)
@@ -84,7 +85,9 @@ class Stepped:
     def tick(self, seconds: float = 0.0) -> Any:
         """One tick, so many seconds after the last."""
         self.now += seconds
-        done = Bloom.tick(self.namenode, self.now) if self.notices_stalls else self.namenode.tick(self.now)
+        if self.notices_stalls:
+            with_stalls(self.namenode)
+        done = self.namenode.tick(self.now)
         self.responses += done.sent.get("response", ())
         self.commands += done.sent.get("command", ())
         self.acks += done.sent.get("report_ack", ())

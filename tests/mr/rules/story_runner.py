@@ -13,7 +13,6 @@ from unittest.mock import patch
 
 from attrs import evolve
 
-from bloompy import Bloom
 from bloompy.runtime.machine import REAL_MACHINE
 from bloompy_mr.examples.wordcount import make
 from bloompy_mr.io.splits import Split
@@ -21,6 +20,7 @@ from bloompy_mr.jobs import jobfile
 from bloompy_mr.jobtracker import FcfsJobTracker, JobTracker, LateJobTracker
 from bloompy_mr.policies import make_jobtracker
 from bloompy_mr.rules.slots import Slots
+from tests.stories import with_stalls
 
 SECRET = b"secret of the tests"
 KINDS = {"fcfs": FcfsJobTracker, "late": LateJobTracker, "default": JobTracker, "made": make_jobtracker}
@@ -66,7 +66,8 @@ class Stage:
 
     def tick(self, seconds: float = 0.0) -> None:
         self.now += seconds
-        for channel, rows in Bloom.tick(self.jt, now=self.now).sent.items():
+        with_stalls(self.jt)
+        for channel, rows in self.jt.tick(self.now).sent.items():
             self.last[channel] += rows
 
     def settle(self, ticks: int = 12) -> None:
