@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-__version__ = "0.7.0.dev3"
+__version__ = "0.7.0"
 
 
 def version() -> str:
