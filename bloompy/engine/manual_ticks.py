@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import AbstractContextManager
 from typing import Any, Protocol
 
@@ -28,6 +28,7 @@ class _Ticking(Protocol):
     def lock(self) -> AbstractContextManager[bool]: ...
     def look_ahead(self, is_on: bool) -> None: ...
     def deliver(self, collection: str, row: PlainRow) -> None: ...
+    def read(self, collection: str) -> Mapping[Any, PlainRow]: ...
     def stage_unchecked(self, table: str, operation: str, row: PlainRow) -> None: ...
     def take(self, now: float) -> TickBatch: ...
     def run(self, batch: TickBatch) -> Tick: ...
@@ -58,7 +59,8 @@ class ManualTicks:
         if machine.evaluator_slot.looks_ahead:
             machine.look_ahead(False)
         for table in self.marker_tables:
-            machine.stage_unchecked(table, "insert", ("tick",))
+            if not machine.read(table):
+                machine.stage_unchecked(table, "insert", ("tick",))
         tick = machine.run(machine.take(machine.clock() if now is None else now))
         self._given_now = now
         tick._program = program = machine.program
