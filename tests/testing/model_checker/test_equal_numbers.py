@@ -22,6 +22,7 @@ from bloompy.lattices import lmax, lset  # noqa: F401
 from bloompy.testing.fault_search.random_clients import Ask
 from bloompy.testing.model_checker import Model
 from bloompy.testing.model_checker.search import model_search
+from bloompy.testing.model_checker.semantics.row_forms import RowForms
 from bloompy.values.frozen_mappings import frozendict
 
 
@@ -149,6 +150,16 @@ def test_a_rule_sees_each_of_two_equal_values(way, wrapper):
     for values in in_both_orders(CASES[way, wrapper]):
         assert values[0] == values[1]
         assert texts_in(carrying(way, values)) == set(map(repr, values))
+
+
+@pytest.mark.parametrize("other_rows", [0, 63, 64, 1000])
+@pytest.mark.parametrize("values", in_both_orders(PAIRS), ids=repr)
+def test_one_value_sets_a_table_of_any_size_apart(values, other_rows):
+    forms = RowForms()
+    others = [(f"row {number}", 0.5) for number in range(other_rows)]
+    first, second, first_again = (forms.of(["kept"], [frozenset([*others, ("x", values[index])])]) for index in (0, 1, 0))
+    assert first == first_again != second
+    assert forms.is_mixed()
 
 
 @pytest.mark.slow
