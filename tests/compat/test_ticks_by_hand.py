@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from bloompy import Bloom, module
+from bloompy import Bloom, module, table
 from bloompy_fs import DataNode, NameNode
 from bloompy_mr import JobTracker
 from tests.fs.rules.ticks import Stepped
@@ -44,8 +44,16 @@ def test_a_jobtracker_loses_a_tracker_after_the_usual_time(last_gap, silence, is
 @pytest.mark.parametrize("server", [NameNode, DataNode, JobTracker])
 def test_a_server_that_is_an_inner_module_sees_no_stall_either(server, batch):
     outer = type("Outer", (Bloom,), {"inner": module(server), "__batch__": batch})()
+    if server is JobTracker:  # It notices its own stalls only while it knows a tracker.
+        outer.inner.last_seen.insert(("t1", 1999.0))
     for now in (0.0, 1000.0, 2000.0):
         for _ in range(20):  # With one input in each tick, every timer needs a tick of its own.
             outer.tick(now)
     assert outer.inner._ticked_by_hand
-    assert not outer.inner._own_stall if server is JobTracker else not outer.inner._own_stalls
+    assert not (outer.inner._own_stall if server is JobTracker else outer.inner._own_stalls)
+
+
+def test_a_users_table_with_a_similar_name_stays_empty():
+    program = type("Own", (Bloom,), {"was_ticked_by_hand": table("method: str")})()
+    program.tick()
+    assert not program.was_ticked_by_hand
