@@ -29,7 +29,10 @@ from tests.language.compiler.judge.drawing import random_program
 from tests.language.compiler.judge.outlining import outlined
 from tests.layers.test_overrides import our_classes
 
-ADDED_WORDS = re.compile(r"if not \((.*)\)|(?:not skipped|no return|a return) in \((.*) …\)|not \((case .*)\)|(?:if not|if|not|the \w+ of) (.*)|(.*)")
+ADDED_WORDS = re.compile(
+    r"if not \((.*)\)|(?:not skipped|no return|a return) in \((.*) …\)|not \((case .*)\)|the alternative (.*) (?:matches|does not match)"
+    r"|(?:if not|if|not|the \w+ of) (.*)|(.*)"
+)
 
 
 @lru_cache(maxsize=256)
@@ -115,10 +118,23 @@ def test_the_clauses_of_paxos_are_quoted():
 
 
 @pytest.mark.slow
-@pytest.mark.campaign(size=20, regressions=[810452077])
+@pytest.mark.campaign(size=20, regressions=[810452077, 652232886])
 def test_the_clauses_of_random_methods_are_quoted(seeds):
     for seed in seeds:
         assert not mistakes(judged_random_program(seed)), seed
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "pattern", ["(0, r) | (r, 1)", "(0, r) | (1, r) | (r, 2)", "[r, *_] | int(r)", "(0, 1) as r", "((0 as r) | (1 as r), _)", "(0, r) | r"]
+)
+@pytest.mark.parametrize("use", ["r", "len(self.seen(k=r))"])
+def test_the_alternative_that_gives_a_name_its_value_is_quoted(pattern, use):
+    body = f"match min(((x.k, x.v) for x in self.ask), default=(0, 1)):\n   case {pattern}: self.out <= (1, 2, {use})"
+    program, _ = compiled(f"class Rules(Declared):\n @rule\n def derive(self):\n  {body}\n")
+    all_verdicts = judged([program])
+    assert all_verdicts
+    assert not mistakes(all_verdicts)
 
 
 @pytest.mark.parametrize(("old", "new"), [("if not (", "if ("), ("self.members", "bool(self.members)"), ("for a ", "for some_a ")])

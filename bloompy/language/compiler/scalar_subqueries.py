@@ -121,26 +121,35 @@ def _with_guards(query: QueryBindings, body: _Body, aggregate: nodes.Aggregate) 
     The subquery is computed even if such a test fails. So `len(self.c(k=key))` under `case Put(key):` would read the key of any command.
     Values that depend on outer variables need no copy, because only the bindings that pass the tests give them to the subquery.
     """
-    tests = [*(clause.test for clause in query.clauses_so_far if isinstance(clause, nodes.Condition)), *query.passed_tests]
-    guards = [guard for guard in _guards_among(query, tests, body, aggregate) if not free_names(guard.test, outer_only=True)]
+    conditions = [*(clause for clause in query.clauses_so_far if isinstance(clause, nodes.Condition)), *_passed_conditions(query)]
+    guards = [guard for guard in _guards_among(query, conditions, body, aggregate) if not free_names(guard.test, outer_only=True)]
     # After a first scan, the guards run only if the subquery would evaluate the value anyway.
     start = 1 if isinstance(body[0], nodes.Scan) else 0
     return *body[:start], *guards, *body[start:]
 
 
-def _guards_among(query: QueryBindings, tests: Sequence[nodes.Expression], body: _Body, value: nodes.Aggregate) -> list[nodes.Condition]:
-    """Return a condition for each of these tests that checks the form of something that a subquery uses."""
+def _passed_conditions(query: QueryBindings) -> list[nodes.Condition]:
+    """Return a condition for each test that the expressions around the current one have passed."""
+    return [nodes.Condition(test, test.span) for test in query.passed_tests]
+
+
+def _guards_among(query: QueryBindings, conditions: list[nodes.Condition], body: _Body, value: nodes.Aggregate) -> list[nodes.Condition]:
+    """Return those parts of the conditions that check the form of something that a subquery uses."""
     used = [node for node in expressions(nodes.Select((value,), body)) if not isinstance(node, nodes.Const)]
     # Each use of a name is compiled anew, and a query in its value may get another temporary each time. But its place stays the same.
     places = {node.span for node in used}
-    tested = [(test, _tested_value(query, test)) for test in _conjuncts(tests)]
-    return [nodes.Condition(test, test.span) for test, subject in tested if subject in used or subject.span in places]
+    tested = [(part, _tested_value(query, part.test)) for condition in conditions for part in _conjuncts(condition)]
+    return [part for part, subject in tested if subject in used or subject.span in places]
 
 
-def _conjuncts(tests: Sequence[nodes.Expression]) -> Iterator[nodes.Expression]:
-    """Yield the tests, with each `and` taken apart."""
-    for test in tests:
-        yield from _conjuncts(test.parts) if isinstance(test, nodes.Python) and test.template.startswith("_0 and ") else [test]
+def _conjuncts(condition: nodes.Condition) -> Iterator[nodes.Condition]:
+    """Yield a condition, with each `and` taken apart. A whole condition keeps its span, by which `why` quotes it."""
+    test = condition.test
+    if isinstance(test, nodes.Python) and test.template.startswith("_0 and "):
+        for operand in test.parts:
+            yield from _conjuncts(nodes.Condition(operand, operand.span))
+    else:
+        yield condition
 
 
 def _tested_value(query: QueryBindings, test: nodes.Expression) -> nodes.Expression:
@@ -283,7 +292,7 @@ class _ScalarSubquery:
         values_text = ", ".join(dict.fromkeys(map(self._text, outer_values)))
         display_name = f"{values_text} for {text}"
         # The `a` of `not (a and <subquery>)` is no clause of the query, but it protects the subquery all the same.
-        guards = _guards_among(query, query.passed_tests, body, aggregate) if query.names.is_rewritten else []
+        guards = _guards_among(query, _passed_conditions(query), body, aggregate) if query.names.is_rewritten else []
         select = nodes.Select(tuple(outer_values), (*query.clauses_so_far, *guards), span)
         source = hidden_temporaries.temporary_for(
             query, display_name, hidden_temporaries.ASKED, [Column(name) for name in column_names], select

@@ -200,6 +200,9 @@ def _condition_text(span: Span, is_negated: bool) -> str:
                 text = f"case {_text(pattern, span)}"
                 guard_text = f" if {_text(guard, span)}" if guard else ""
                 return f"not ({text}{guard_text})" if is_negated else text
+            case ast.MatchOr(alternatives) if chosen := [pattern for pattern in alternatives if _is_at(pattern, span)]:
+                # This condition decides which alternative gives a captured name its value.
+                return f"the alternative {_text(chosen[0], span)} {'does not match' if is_negated else 'matches'}"
             case ast.If(head) | ast.Match(head) if _is_at(node, span):
                 return f"not skipped in ({type(node).__name__.lower()} {_text(head, span)}: …)"
             case ast.For(target, source) if _is_at(node, span):  # a search in an inlined helper
