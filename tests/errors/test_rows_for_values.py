@@ -87,10 +87,14 @@ def test_where_it_can_never_be_right_the_error_says_what_to_write(rule, meant):
     assert caught.value.text[caught.value.offset - 1 :].startswith(meant.split(".")[0])
 
 
+BINARY_OPERATORS = ["+", "-", "*", "/", "//", "%", "**", "<<", ">>", "|", "&", "^", "@"]
+
 DOUBTFUL = [
     *((rule, "p.address") for rule in conditions("p == g.x", "g.x != p", "p == LIMIT", "p < g.x", "any(p == n for n in g.names for s in self.peer)")),
     *((rule, "p.address") for rule in conditions("p in g.names", "p in NAMES", "p in self.hosts", "p not in g.t", "'a' in p", "p in (g.x, 1)")),
     *((rule, "p.address") for rule in conditions("p", "not p", "p or g.n", "g.n == (1 if p else 2)", "g.n == (p if g.n else 2)", "g.n == (g.x if g.n else p)", "g.n == (g.n and p)", "p == f(5)", "p in f(5)", "p == g.t[0]", "p + g.x == g.t", "p + q == g.t", "p[:3] == g.t")),
+    *((rule, "p.address") for operator in BINARY_OPERATORS for rule in conditions(f"p == g.x {operator} g.x", f"(g.x + g.x) {operator} 4 >= p")),
+    *((rule, "p.address") for rule in conditions("p == 'a%s' % m", "p == (g.x + g.x if g.n else 1)")),
     *((rule, "self.keyed[1].k or self.keyed[1].on") for rule in conditions("self.keyed[1]", "not self.keyed[1]")),
     *((rule, "p.on") for rule in conditions("any(p for p in self.flag)", "all(p for p in self.flag)")),
     ("self.pair <= ((p, 1) for p in self.peer)", "p.address"),
@@ -117,6 +121,7 @@ RIGHT = [
     *conditions("p == tuple(q)", "p[0] == 5", "f(p) == 5", "len(p) == 1", "f'{p}' == 'a'", "'%s' % p == 'a'", "'%s %s' % m == 'a'"),
     *conditions("p + (1,) == (2, 1)", "p + m == (1, 1, 'a')", "m + g.x == g.t", "1 in m", "any(s for s in self.peer)", "not any(s for s in self.many)"),
     *conditions("p in self.port", "m.a == 5", "p.address == 5", "any(s == p for s in self.peer)", "p == (g.x,)"),
+    *conditions("p == g.t + g.x", "p == g.x + g.x + g.t", "p == g.t * 1", "m == g.x + g.x", "(g.x + g.x + '%s') % p == 'a'"),
     "self.one <= (agg.count_distinct(p) for p in self.peer)",
     "self.one <= (agg.collect(p) for p in self.peer)",
     "self.one <= (agg.collect_set(p) for p in self.peer)",

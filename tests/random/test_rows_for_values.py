@@ -52,7 +52,7 @@ def put(parent: ast.AST, name: str, i: int, node: ast.expr) -> None:
         setattr(parent, name, node)
 
 
-@pytest.mark.campaign(size=20, regressions=[247226605, 247226623, 247226761])
+@pytest.mark.campaign(size=20, regressions=[247226605, 247226623, 247226761, 583487553])
 def test_a_row_is_never_taken_for_its_value_in_silence(seeds):
     counts: Counter[str] = Counter()
     for seed in seeds:

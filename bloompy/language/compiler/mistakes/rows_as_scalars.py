@@ -34,12 +34,13 @@ Part: TypeAlias = tuple[nodes.Expression, ast.expr]
 class _RowContext(Enum):
     """The kinds of operand that a row can be compared or combined with.
 
-    If the other operand cannot be a tuple, using the row is a mistake.
+    If the other operand cannot be a tuple, using the row is a mistake. The members are in order, the most like a tuple first.
     """
 
     LIKELY_TUPLE = "a tuple, or a value that may well be a tuple"
-    NEVER_TUPLE = "a value that is never a tuple, or never a tuple of the row's width"
+    COMPUTED = "the result of arithmetic on values of unknown types, which can lead to a warning but never to an error"
     UNKNOWN = "a value whose type is unknown"
+    NEVER_TUPLE = "a value that is never a tuple, or never a tuple of the row's width"
 
 
 # --- Python expressions -----------------------------------------------------------------------------------------
@@ -196,16 +197,16 @@ def _classify(query: QueryBindings, part: Part, width: int | None = None) -> _Ro
         case ast.IfExp(_, then, otherwise) if isinstance(expression, nodes.Python):
             branches = {_classify(query, (expression.parts[0], then), width), _classify(query, (expression.parts[2], otherwise), width)}
             # The branch that is most like a tuple decides.
-            return next(
-                context for context in (_RowContext.LIKELY_TUPLE, _RowContext.UNKNOWN, _RowContext.NEVER_TUPLE) if context in branches
-            )
+            return next(context for context in _RowContext if context in branches)
         case ast.BinOp(left, operator, right) if isinstance(expression, nodes.Python):
             operands = {_classify(query, operand) for operand in zip(expression.parts, (left, right), strict=True)}
             if isinstance(operator, ast.Mult) and _RowContext.UNKNOWN in operands:
                 return _RowContext.UNKNOWN  # `x * 2` may repeat a tuple.
-            if _RowContext.NEVER_TUPLE in operands and _RowContext.LIKELY_TUPLE not in operands:
+            if _RowContext.LIKELY_TUPLE in operands:
+                return _RowContext.LIKELY_TUPLE if isinstance(operator, ast.Add | ast.Mult) else _RowContext.COMPUTED
+            if _RowContext.NEVER_TUPLE in operands and _RowContext.COMPUTED not in operands:
                 return _RowContext.NEVER_TUPLE
-            return _RowContext.LIKELY_TUPLE
+            return _RowContext.COMPUTED
     match expression:
         case nodes.Python(template, (nodes.Global(name), *_)) if template.startswith("_0("):
             # The template is a call of a global function or class.
