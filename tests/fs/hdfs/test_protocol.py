@@ -368,6 +368,8 @@ def odd(message: ProtobufCodec, draw: random.Random, known: list[int]) -> dict[s
 @pytest.mark.campaign(size=4)
 def test_random_calls_are_answered_and_harm_nothing(namenode: Any, fs: Client, caplog: pytest.LogCaptureFixture, seeds: Seeds) -> None:
     """Each seed calls every method once. A call may meet what the calls of earlier seeds have made."""
+    # In its first `retention_s`, a NameNode waits for an unknown DataNode to register, and a random call may name one (seed 389811038).
+    namenode.node.program.running_since.upsert((0.0,))
     hand = ByHand(namenode.hdfs, "ann")
     fs.put(b"not hers", "/kept")
     fs.chmod("/", 0o1777)
