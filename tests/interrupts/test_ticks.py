@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from random import Random
 
 import pytest
@@ -62,7 +63,76 @@ def differences(seed: int):
                 yield f"{presser.place} {error!r:.100}"
 
 
-@pytest.mark.campaign(size=4)
+@pytest.mark.campaign(size=4, regressions=[38337625])
 def test_random_programs_go_on_after_an_interrupt(seeds):
     for seed in seeds:
         assert list(differences(seed)) == []
+
+
+VIEWS = {
+    "a copy": "((t.k, t.v) for t in self.t)",
+    "several derivations": "((t.v % 2, 0) for t in self.t)",
+    "a negation": "((t.k, t.v) for t in self.t if t.k + 1 not in self.t)",
+    "one aggregate": "((0, agg.sum(t.v)) for t in self.t)",
+    "many aggregates": "((t.v % 3, agg.count()) for t in self.t)",
+    "a lattice": "((t.k % 4, t.v) for t in self.t)",
+    "a recursion": "((t.k, t.v) for t in self.t)\n        self.view <= ((a.k, b.v) for a in self.view for b in self.view(k=a.v))",
+}
+CHANGES = {"insert": [(20, 21), (21, 22)], "delete": [(3,), (4,)], "upsert": [(5, 40)]}
+READERS_OF_A_VIEW = """\
+from bloompy import Bloom, agg, channel, interface, rule, scratch, table
+from bloompy.lattices import lmax
+class P(Bloom):
+    t = table("k -> v")
+    ask = interface.input("k, v")
+    view = scratch("{columns}")
+    mixed = scratch("k, v")
+    out = channel("@to, k, v")
+    @rule
+    def derive(self):
+        self.view <= {query}
+        self.mixed <= ((r.k, r.v) for r in self.view)
+        self.mixed <= self.ask
+        self.out <~ (("peer", r.k, r.v) for r in self.view)
+"""
+
+
+def after_a_change(program, operation: str, presser: Presser):
+    """Change the table in a tick under `presser`. Return the rows afterwards, and the messages unless Ctrl-C came after the commit."""
+    machine = Side(program, "codegen").machine
+    machine.stage("t", "insert", [(key, key + key % 2) for key in range(8)])
+    for _ in range(3):  # The ticks of a large program then take the fast path.
+        machine.run(machine.take(0.0))
+    machine.stage("t", operation, CHANGES[operation])
+    batch = machine.take(1.0)
+    tick = None
+    with suppress(KeyboardInterrupt), presser:
+        tick = machine.run(batch)
+    if machine.step < batch.step:
+        tick = machine.run(batch)
+    rows = {name: set(machine.rows(name)) for name in ("view", "mixed")}
+    return rows, tick and set(tick.sent.get("out", ()))
+
+
+@pytest.fixture(params=[(), ("changes followed", "small groups", "whole ticks")], ids=["small", "as if large"])
+def engine_paths(request):
+    with lowered(*request.param):
+        yield
+
+
+@pytest.mark.usefixtures("engine_paths")
+@pytest.mark.parametrize("operation", CHANGES)
+@pytest.mark.parametrize("view", VIEWS)
+def test_the_readers_of_a_view_miss_no_change_wherever_the_interrupt_comes(view, operation):
+    """A view is recomputed after Ctrl-C, but its readers get only the difference from the rows that the rollback has left."""
+    columns = "k -> v: lmax" if view == "a lattice" else "k, v"
+    program = compiled(READERS_OF_A_VIEW.format(query=VIEWS[view], columns=columns))
+    expected_rows, expected_messages = after_a_change(program, operation, Presser())
+    counter = Presser()
+    after_a_change(program, operation, counter)
+    assert counter.count > 50
+    for moment in range(1, counter.count + 1):
+        presser = Presser(moment)
+        rows, messages = after_a_change(program, operation, presser)
+        assert rows == expected_rows, presser.place
+        assert messages in (None, expected_messages), presser.place

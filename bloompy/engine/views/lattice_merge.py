@@ -107,7 +107,8 @@ class LatticeView(CountedView):
         finally:
             # Even if a merge raises, the inserted rows must be recorded, so that the rollback removes them.
             if new:
-                head.added(new)
+                head.inserted += new
+                head.index_new(new)
 
     def _count(self, row: PlainRow, change: int) -> None:
         """Add `change` to the number of derivations of a contribution, and remove the contribution when that number reaches zero."""
