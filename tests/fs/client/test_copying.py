@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import errno
 import os
 import signal
@@ -10,15 +11,17 @@ import sys
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from threading import Barrier
 
 import pytest
 
+from bloompy.runtime.machine.real import RealMachine
 from bloompy.sim import Simulation
 from bloompy_fs import Client
-from bloompy_fs.client.atomic_local_files import atomic_write
+from bloompy_fs.client.atomic_local_files import LocalWrites, atomic_write
 from bloompy_fs.cluster import QUICK, LocalCluster
 from bloompy_fs.errors import FsExists, FsNotFound
 
@@ -133,6 +136,40 @@ def test_links_and_pipes_stay_what_they_are(tmp_path: Path) -> None:
         target.write(b"new")
     assert (pipe.is_fifo(), os.read(reader, 10)) == (True, b"new")
     os.close(reader)
+
+
+@pytest.mark.parametrize(("name", "replace"), [("new", False), ("new", True), ("file", True), ("link", True)])
+def test_a_cancelled_write_leaves_nothing_behind(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str, replace: bool) -> None:
+    """asyncio abandons the thread of a cancelled task, so that thread may do its work after the task has cleaned up."""
+    (tmp_path / "file").write_bytes(b"old")
+    (tmp_path / "link").symlink_to("file")
+    abandoned_calls = []
+    calls_before_cancel = 0
+
+    async def run_in_thread(machine, function, *arguments, **options):
+        nonlocal calls_left
+        calls_left -= 1
+        if calls_left < 0:
+            abandoned_calls.append(partial(function, *arguments))
+            raise asyncio.CancelledError
+        return function(*arguments)
+
+    async def write() -> None:
+        async with LocalWrites(replace).file_async(str(tmp_path / name)) as file:
+            file.write(b"new")
+
+    monkeypatch.setattr(RealMachine, "run_in_thread", run_in_thread)
+    while True:
+        calls_left = calls_before_cancel
+        with suppress(asyncio.CancelledError):
+            asyncio.run(write())
+            break
+        with suppress(ValueError):  # The task has closed the file.
+            abandoned_calls[-1]()
+        assert {path.name: path.read_bytes() for path in tmp_path.iterdir()} == {"file": b"old", "link": b"old"}
+        calls_before_cancel += 1
+    assert abandoned_calls
+    assert (tmp_path / name).read_bytes() == b"new"
 
 
 def test_an_error_names_the_file_that_was_asked_for(tmp_path: Path) -> None:
