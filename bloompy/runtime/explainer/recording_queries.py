@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from contextlib import ExitStack, suppress
 from typing import Any
 
 from attrs import evolve
@@ -25,7 +26,7 @@ from bloompy.runtime.explainer.requested_tick_resolution import RecordingSegment
 from bloompy.runtime.explainer.tick_index import TickIndex
 from bloompy.runtime.recording.header import RecordingHeader
 from bloompy.runtime.recording.program_lookup import rule_changes_since
-from bloompy.runtime.recording.reader import RecordingFile, RecordingReader
+from bloompy.runtime.recording.reader import FileDeleted, RecordingFile, RecordingReader
 
 _FACT_LIMITS = {"data": why_graph_builder.DEFAULT_FACT_LIMIT, "text": 300}
 """How many facts an answer of each form explains. A text is short, but its folded chains must reach the client's request."""
@@ -68,7 +69,25 @@ class RecordingQueries:
         Raises:
             UsageError: the recording has no such tick, or the program has no such collection or row.
         """
-        segment, tick = find_tick(segments_of(self._reader), arguments.get("at", ""), self._index_of)
+        # A busy node deletes a file in less time than a question may take, so we keep the files open until we have the answer.
+        # We have to start again only if one disappears in the short time between listing and opening it.
+        while True:
+            with suppress(FileDeleted), ExitStack() as open_files:
+                return self._answer(question, arguments, open_files)
+
+    def _answer(self, question: str, arguments: Mapping[str, str], open_files: ExitStack) -> dict[str, Any]:
+        """Answer a question from the files that exist now, and add those that it needs to `open_files`."""
+
+        def keep_open(segment: RecordingSegment) -> None:
+            for file in segment.files:
+                open_files.enter_context(file.kept_open())
+
+        def index_of(segment: RecordingSegment) -> TickIndex:
+            keep_open(segment)
+            return self._index_of(segment)
+
+        segment, tick = find_tick(segments_of(self._reader), arguments.get("at", ""), index_of)
+        keep_open(segment)
         try:
             world, warnings = self._world_of(segment)
         except ProgramMismatch as mismatch:

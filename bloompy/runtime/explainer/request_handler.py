@@ -11,7 +11,6 @@ from bloompy.errors import UsageError
 from bloompy.runtime.explainer.observer_protocol import answer_or_error, as_json
 from bloompy.runtime.explainer.program_pickling import IMPORTABLE, ProgramRecipe, unpack_program
 from bloompy.runtime.explainer.socket_protocol import ExplainerRequest
-from bloompy.runtime.explainer.tick_index import Unreadable
 from bloompy.runtime.explainer.window_transfer import WindowDownloads
 from bloompy.runtime.recording.reader import RecordingReader
 
@@ -46,11 +45,7 @@ class ExplainerHandler:
         reader.wait_for_checkpoint()
         if request.question == "window":
             return as_json(self._downloads.piece(reader, request.arguments))
-        try:
-            answer = self._query(request)
-        except Unreadable:
-            # The node has probably deleted a file during the question. The second attempt lists the files again.
-            answer = self._query(request)
+        answer = self._query(request)
         return json.dumps(answer, default=json_value).encode() if _has_values(request) else as_json(answer)
 
     def _query(self, request: ExplainerRequest) -> dict[str, Any]:

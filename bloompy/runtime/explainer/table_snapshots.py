@@ -95,9 +95,9 @@ class TableSnapshots:
         return self._add_to_cache(self._read_checkpoint(checkpoint_file))
 
     def _read_checkpoint(self, file: RecordingFile) -> TableSnapshot:
-        """Return the checkpoint of a file as a snapshot. Raise Unreadable if the file is damaged or deleted."""
+        """Return the checkpoint of a file as a snapshot. Raise Unreadable if the file is damaged."""
         if (tables := file.checkpoint()) is None:
-            raise Unreadable(f"{file.path} is damaged, or the node has just deleted it", hint="ask again, or about a later moment")
+            raise Unreadable(f"{file.path} is damaged", hint="ask about another moment")
         for name, rows in tables.items():
             if name in self._index.lattices:
                 tables[name] = dict(zip(rows, self._index.with_lattices(name, rows.values()), strict=True))

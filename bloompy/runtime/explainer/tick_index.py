@@ -39,7 +39,7 @@ class BlockPosition(NamedTuple):
 
 
 class Unreadable(UsageError):
-    """A block is damaged, or the node has deleted its file since the question began."""
+    """A block that the question needs is damaged."""
 
 
 class TickIndex:
@@ -47,7 +47,7 @@ class TickIndex:
 
     Args:
         files: consecutive files of the recording. They must contain the rows of their ticks, and not just the times.
-            The first file must have a complete checkpoint.
+            The first file must have a complete checkpoint. If the node is still running, use the index within `RecordingFile.kept_open`.
         lattices: the schemas of the collections that have lattice columns. They are needed because a file stores lattice values without
             their lattice type.
 
@@ -208,9 +208,9 @@ class TickIndex:
 
 
 def _read_block(file: RecordingFile, block: RecordingBlock) -> bytes:
-    """Return the raw bytes of a block. Raise Unreadable if the block is damaged or its file is deleted."""
+    """Return the raw bytes of a block. Raise Unreadable if the block is damaged."""
     if (data := file.data(block)) is None:
-        raise Unreadable(f"{file.path} is damaged, or the node has just deleted it", hint="ask again, or about a later moment")
+        raise Unreadable(f"{file.path} is damaged", hint="ask about another moment")
     return data
 
 

@@ -11,12 +11,14 @@ import math
 import os
 import time
 from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
 from itertools import pairwise
 from pathlib import Path
-from typing import Any
+from typing import Any, BinaryIO
 
-from attrs import Factory, define
+from attrs import Factory, define, field
 
+from bloompy.base.os_compat import portable_os
 from bloompy.errors import UsageError, WireError
 from bloompy.runtime.recording.block_format import MAGIC, BlockKind, RecordingBlock, read_blocks
 from bloompy.runtime.recording.event_tuple_format import STEP, TAG, TICK
@@ -25,6 +27,10 @@ from bloompy.runtime.recording.header import RecordingHeader
 from bloompy.runtime.recording.values import loads
 from bloompy.runtime.recording.window import Tables, Window
 from bloompy.runtime.recording.window_builder import WindowBuilder
+
+
+class FileDeleted(Exception):
+    """The node has deleted a file of its recording since the reader listed that file."""
 
 
 @define(eq=False)
@@ -46,6 +52,7 @@ class RecordingFile:
     pieces: list[RecordingBlock] = Factory(list)
     notes: list[RecordingBlock] = Factory(list)
     complete: bool = False
+    _open_file: BinaryIO | None = field(default=None, init=False, repr=False)
 
     @classmethod
     def open(cls, path: Path) -> RecordingFile | None:
@@ -89,12 +96,33 @@ class RecordingFile:
         is_same_run_and_mode = (self.header.life, self.header.left_out) == (other.header.life, other.header.left_out)
         return is_same_run_and_mode and self.header.step == last_step
 
+    @contextmanager
+    def kept_open(self) -> Iterator[BinaryIO]:
+        """Keep the file open during a `with` block, so that its blocks stay readable even if the node deletes it. Calls may be nested.
+
+        Raises:
+            FileDeleted: the file is already gone.
+        """
+        if self._open_file is not None:
+            yield self._open_file
+            return
+        try:
+            file = open(self.path, "rb", buffering=0, opener=portable_os.open)  # noqa: SIM115
+        except FileNotFoundError:
+            raise FileDeleted(self.path) from None
+        try:
+            self._open_file = file
+            yield file
+        finally:
+            self._open_file = None
+            file.close()
+
     def data(self, block: RecordingBlock) -> bytes | None:
         """Return the raw bytes of a block, or None if the block is damaged or the node has deleted the file."""
         try:
-            with self.path.open("rb", buffering=0) as file:
+            with self.kept_open() as file:
                 return block.content(file)
-        except FileNotFoundError:
+        except FileDeleted:
             return None
 
     def content(self, block: RecordingBlock) -> Any:
@@ -180,7 +208,14 @@ class RecordingReader:
     def windows(self, since: float = -math.inf, until: float = math.inf) -> list[Window]:
         """Return what happened between two times of day. There is a window for each stretch that has notes in that period."""
         stretches = [files for files in self.stretches() if any(file.since <= until and file.until >= since for file in files)]
-        return [window for files in stretches for window in windows_of(files, since, until)]
+        windows = list[Window]()
+        for files in stretches:
+            with ExitStack() as open_files:
+                for file in files:
+                    with suppress(FileDeleted):  # The window then begins at the next checkpoint.
+                        open_files.enter_context(file.kept_open())
+                windows += windows_of(files, since, until)
+        return windows
 
 
 def windows_of(files: list[RecordingFile], since: float, until: float) -> Iterator[Window]:
