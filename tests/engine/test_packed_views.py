@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 import tracemalloc
+from itertools import product
 
 import pytest
 
@@ -11,6 +12,8 @@ from bloompy import Bloom, agg, rule, scratch, table
 from bloompy.engine.rows import packed_pages
 from bloompy.program import machine_of
 from tests.counted_lines import lines_run_by
+from tests.random.compare import compare, lowered
+from tests.random.streams import Input
 
 ROW_COUNT = 2_000
 
@@ -92,3 +95,56 @@ def test_the_first_changes_of_a_loaded_table_do_not_grow_with_it() -> None:
     compiled = new_catalogue(packed=True)
     lines(300)
     assert lines(3_000) < 1.5 * lines(300)
+
+
+READERS_OF_A_TABLE = """\
+from bloompy import Bloom, agg, interface, rule, scratch, table
+class P(Bloom):
+    t = table("a, b -> c", packed=True, durable=True)
+    now_in = interface.input("a, b, c")
+    later_in = interface.input("a, b, c")
+    upsert_in = interface.input("a, b, c")
+    drop = interface.input("a")
+    ask = interface.input("x")
+    by_first = scratch("b, c")
+    by_second = scratch("a, c")
+    by_value = scratch("a, b")
+    by_key = scratch("c")
+    by_view = scratch("a")
+    view = scratch("c -> a")
+    sizes = scratch("a -> size")
+    @rule
+    def write(self):
+        self.t <= self.now_in
+        self.t <+ self.later_in
+        self.t <+- self.upsert_in
+        self.t <- (t for d in self.drop for t in self.t(a=d.a))
+    @rule
+    def read(self):
+        self.view <= ((t.c, t.a) for t in self.t)
+        self.sizes <= ((t.a, agg.count()) for t in self.t)
+        self.by_first <= ((t.b, t.c) for q in self.ask for t in self.t(a=q.x))
+        self.by_second <= ((t.a, t.c) for q in self.ask for t in self.t(b=q.x))
+        self.by_value <= ((t.a, t.b) for q in self.ask for t in self.t(c=q.x))
+        self.by_key <= ((t.c,) for q in self.ask for t in self.t(a=q.x, b=q.x))
+        self.by_view <= ((v.c,) for q in self.ask for v in self.view(a=q.x))
+"""
+ROWS = tuple((a, b, 3 * a + b) for a in range(3) for b in range(3))
+WAYS_TO_FILL = [("insert", name, ROWS) for name in ("t", "now_in", "later_in", "upsert_in")] + [("upsert", "t", ROWS)]
+WAYS_TO_EMPTY = [("delete", "t", ROWS), ("insert", "drop", ((0,), (1,), (2,)))]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("paths", [(), ("whole ticks", "changes followed", "small groups")], ids=str)
+def test_every_index_finds_the_rows_of_a_table_that_was_emptied_and_filled_again(paths: tuple[str, ...]) -> None:
+    """The naive evaluator is the oracle. Each change happens twice, because only a familiar kind of tick takes the fast path."""
+    ask = ("insert", "ask", ((1,), (2,)))
+    for empty, refill, pause, store_fails in product(WAYS_TO_EMPTY, WAYS_TO_FILL, range(3), (False, True)):
+        failed_refill = [([refill, ask], True)] if store_fails else []
+        cycle = [([empty, ask], False), *[([ask], False)] * pause, *failed_refill, ([refill, ask], False), *[([ask], False)] * 2]
+        ticks = [([refill, ask], False), ([ask], False), *cycle, *cycle]
+        stream = tuple(Input(float(now), tuple(operations), store_fails=fails) for now, (operations, fails) in enumerate(ticks))
+        with lowered("pages", *paths):
+            outcome = compare(READERS_OF_A_TABLE, stream)
+        assert outcome.difference is None, (empty[:2], refill[:2], pause, store_fails)
+        assert outcome.counts["changed"] >= 5
