@@ -236,6 +236,9 @@ class PackedPages(MutableMapping[Key, PlainRow]):
             yield from rows
 
     # -- writing
+    #
+    # A write that Ctrl-C interrupts must have no effect, because the caller records it for the rollback only afterwards. Python raises
+    # KeyboardInterrupt only at calls and loops. So each write makes all its calls first, and then changes the rows with operators alone.
 
     def __setitem__(self, key: Key, row: PlainRow) -> None:
         self._put(key, row, True)
@@ -252,10 +255,9 @@ class PackedPages(MutableMapping[Key, PlainRow]):
         # An irregular key can equal a regular key, as 2.0 equals 2. If a page already has the equal key, the row belongs in that page.
         if (self._irregular and key in self._irregular) or (not self._is_regular(row) and self.get(key) is None):
             self._recent.pop(key, None)
-            if not replace:
-                return self._irregular.setdefault(key, row)
-            self._irregular[key] = row
-            return row
+            if replace or key not in self._irregular:
+                self._irregular[key] = row
+            return self._irregular[key]
         key_tuple = row[: self._width]
         number = bisect_right(self._bounds, key_tuple)
         page = self._pages[number]
@@ -268,17 +270,22 @@ class PackedPages(MutableMapping[Key, PlainRow]):
             return existing
         self._mark_changed(number)
         self._unchecked.append(row)
+        is_full = len(page) >= ROWS
+        is_append = is_full and position == len(page) and number == len(self._bounds)
         self._recent[key] = row
         if exists:
             page[position] = row
             return row
-        page.insert(position, row)
+        page[position:position] = [row]
         self._length += 1
-        if len(page) > ROWS:
+        if is_full:
             # If rows arrive in the order of their keys, a split in the middle would leave all pages half empty.
             # So after an append to the last page, that page stays full, and the new row starts the next page.
-            is_append = position == ROWS and number == len(self._bounds)
-            self._split(number, ROWS if is_append else ROWS // 2)
+            split = position if is_append else ROWS // 2
+            bound = page[split][: self._width]
+            self._pages[number : number + 1] = [page[:split], page[split:]]
+            self._bounds[number:number] = [bound]
+            self._changed[bound] = None
         return row
 
     def __delitem__(self, key: Key) -> None:
@@ -289,7 +296,9 @@ class PackedPages(MutableMapping[Key, PlainRow]):
         """Remove and return the row with this key. If there is none, return `default`, or raise KeyError without one."""
         if self._irregular and key in self._irregular:
             self._recent.pop(key, None)
-            return self._irregular.pop(key)
+            row = self._irregular[key]
+            del self._irregular[key]
+            return row
         key_tuple = key if self._width > 1 else (key,)
         try:
             number = bisect_right(self._bounds, key_tuple)
@@ -305,31 +314,28 @@ class PackedPages(MutableMapping[Key, PlainRow]):
                 raise KeyError(key)
             return default
         self._mark_changed(number)
+        if number and len(page) <= ROWS // 4:
+            page = self._merge_into_previous(number)
+            position = bisect_left(page, key_tuple)
         self._recent[key] = None
-        row = page.pop(position)
+        row = page[position]
+        del page[position]
         self._length -= 1
-        if number and len(page) < ROWS // 4:
-            self._merge_into_previous(number)
         return row
 
-    def _split(self, number: int, position: int) -> None:
-        """Split an unpacked page in two. The row at `position` becomes the first row of the second page."""
-        page = self._pages[number]
-        self._pages[number : number + 1] = [page[:position], page[position:]]
-        self._bounds.insert(number, page[position][: self._width])
-        self._mark_changed(number + 1)
-
-    def _merge_into_previous(self, number: int) -> None:
-        """Merge a nearly empty page into the previous page, if the rows of both fit in one page."""
-        previous = self._pages[number - 1]
-        if type(previous) is bytes:
-            previous = self._unpack(number - 1)
-        page = self._pages[number]
-        if len(previous) + len(page) <= ROWS:
-            self._mark_changed(number - 1)
-            previous += page
-            self._forget(self._bounds.pop(number - 1))
-            del self._pages[number]
+    def _merge_into_previous(self, number: int) -> list[PlainRow]:
+        """Merge a page that is about to lose a row into the previous one, if the remaining rows fit. Return the page that has its rows."""
+        stored = self._pages[number - 1]
+        previous: list[PlainRow] = self._unpack(number - 1) if type(stored) is bytes else stored
+        page: list[PlainRow] = self._pages[number]
+        if len(previous) + len(page) - 1 > ROWS:
+            return page
+        self._mark_changed(number - 1)
+        del self._changed[self._bounds[number - 1]]
+        previous += page
+        del self._bounds[number - 1]
+        del self._pages[number]
+        return previous
 
     def _is_regular(self, row: PlainRow) -> bool:
         """Return whether a row is regular: its key has the same types as the keys in the pages.
@@ -354,8 +360,9 @@ class PackedPages(MutableMapping[Key, PlainRow]):
             self._is_packable = self._is_packable and _can_pack(self._unchecked)
             self._unchecked = []
             self._recent = {}
-            self._open.update(dict.fromkeys(self._changed))
-            self._changed = {}
+            # A page must never be in both dictionaries, not even after Ctrl-C, or its next change would not discard its old bytes.
+            changed, self._changed = self._changed, {}
+            self._open.update(changed)
             if len(self._open) > OPEN:
                 self._pack_oldest()
 
@@ -375,11 +382,6 @@ class PackedPages(MutableMapping[Key, PlainRow]):
         if name not in self._changed:
             self._open.pop(name, None)
             self._changed[name] = None
-
-    def _forget(self, name: Name) -> None:
-        """Stop tracking a page that has been merged into another."""
-        self._open.pop(name, None)
-        self._changed.pop(name, None)
 
     def _pack_oldest(self) -> None:
         """Pack the pages that have been unpacked for the longest time, until at most `OPEN * 3 // 4` pages are left unpacked."""
