@@ -12,6 +12,7 @@ from tests.interrupts.presses import Presser
 from tests.random.campaign import case, thresholds
 from tests.random.compare import Side, lowered
 from tests.random.compiling import compiled
+from tests.random.streams import Input
 
 pytestmark = pytest.mark.slow
 
@@ -19,8 +20,12 @@ TICKS = 8
 PRESSES = 10
 
 
+def tables_of(machine):
+    return {collection.name: set(machine.rows(collection.name)) for collection in machine.program.collections if collection.kind == "table"}
+
+
 def states(program, stream, pressed_tick: int, presser: Presser):
-    """Return the rows after each tick. If the interrupt has undone its tick, run that again."""
+    """Return the rows after each tick. If the interrupt has undone its tick, check that no table has changed, and run the tick again."""
     side = Side(program, "codegen")
     machine = side.machine
     seen = []
@@ -29,11 +34,10 @@ def states(program, stream, pressed_tick: int, presser: Presser):
             machine.stage(collection, operation, rows)
         batch = machine.take(given.now)
         if number == pressed_tick:
-            try:
-                with presser:
-                    machine.run(batch)
-            except KeyboardInterrupt:
-                pass
+            tables_before = tables_of(machine)
+            with suppress(KeyboardInterrupt), presser:
+                machine.run(batch)
+            assert machine.step == batch.step or tables_of(machine) == tables_before, "the rollback has changed a table"
         if machine.step < batch.step:
             machine.run(batch)
         seen.append({name: set(machine.rows(name)) for name in machine.program.by_name})
@@ -83,7 +87,7 @@ READERS_OF_A_VIEW = """\
 from bloompy import Bloom, agg, channel, interface, rule, scratch, table
 from bloompy.lattices import lmax
 class P(Bloom):
-    t = table("k -> v")
+    t = table("k -> v", packed={packed})
     ask = interface.input("k, v")
     view = scratch("{columns}")
     mixed = scratch("k, v")
@@ -114,19 +118,22 @@ def after_a_change(program, operation: str, presser: Presser):
     return rows, tick and set(tick.sent.get("out", ()))
 
 
-@pytest.fixture(params=[(), ("changes followed", "small groups", "whole ticks")], ids=["small", "as if large"])
-def engine_paths(request):
-    with lowered(*request.param):
-        yield
+AS_IF_LARGE = ("changes followed", "small groups", "whole ticks")
+ENGINE_PATHS = {"small": (), "as if large": AS_IF_LARGE, "in pages": (*AS_IF_LARGE, "pages"), "by columns": ("columns",)}
 
 
-@pytest.mark.usefixtures("engine_paths")
+@pytest.fixture(params=ENGINE_PATHS)
+def engine_path(request):
+    with lowered(*ENGINE_PATHS[request.param]):
+        yield request.param
+
+
 @pytest.mark.parametrize("operation", CHANGES)
 @pytest.mark.parametrize("view", VIEWS)
-def test_the_readers_of_a_view_miss_no_change_wherever_the_interrupt_comes(view, operation):
+def test_the_readers_of_a_view_miss_no_change_wherever_the_interrupt_comes(view, operation, engine_path):
     """A view is recomputed after Ctrl-C, but its readers get only the difference from the rows that the rollback has left."""
     columns = "k -> v: lmax" if view == "a lattice" else "k, v"
-    program = compiled(READERS_OF_A_VIEW.format(query=VIEWS[view], columns=columns))
+    program = compiled(READERS_OF_A_VIEW.format(query=VIEWS[view], columns=columns, packed=engine_path != "by columns"))
     expected_rows, expected_messages = after_a_change(program, operation, Presser())
     counter = Presser()
     after_a_change(program, operation, counter)
@@ -136,3 +143,39 @@ def test_the_readers_of_a_view_miss_no_change_wherever_the_interrupt_comes(view,
         rows, messages = after_a_change(program, operation, presser)
         assert rows == expected_rows, presser.place
         assert messages in (None, expected_messages), presser.place
+
+
+WRITERS = {
+    "a table without values": ('table("k: int, v: int")', "self.out <= ((t.v, t.k) for t in self.t)"),
+    "a table with a key": ('table("k: int -> v: int")', "self.out <= ((t.k + t.v * 100, t.v) for t in self.t)"),
+    "a recursive table": ('table("k: int, v: int")', "self.out <= self.t; self.out <= ((a.k, b.v) for a in self.out for b in self.t(k=a.v))"),
+    "a growing lattice": ('table("-> v: lmax")', "self.out <= ((t.v,) for t in self.t); self.out <= ((t.k * 9,) for t in self.t)"),
+    "an upsert": ('table("k -> v", packed=True)', "self.out <+- self.t"),
+    "an unread view": ('scratch("k, v")', "self.out <= self.t; self.out <= ((a.k, b.v) for a in self.out for b in self.t(k=a.v))"),
+}
+WRITER = """\
+from bloompy import Bloom, rule, scratch, table
+from bloompy.lattices import lmax
+class P(Bloom):
+    t = table("k: int -> v: int", packed={packed})
+    out = {declaration}
+    @rule
+    def write(self):
+        {rules}
+"""
+
+
+@pytest.mark.parametrize("writer", WRITERS)
+def test_a_rollback_restores_every_table_wherever_the_interrupt_comes(writer, engine_path):
+    declaration, rules = WRITERS[writer]
+    program = compiled(WRITER.format(declaration=declaration, rules=rules, packed=engine_path != "by columns"))
+    first_rows = ("insert", "t", ((0, 1), (1, 2), (2, 3), (3, 3)))
+    changes = (("insert", "t", ((5, 6), (6, 7))), ("delete", "t", ((3,),)), ("upsert", "t", ((1, 9),)))
+    stream = [Input(0.0, (first_rows,)), Input(1.0, ()), Input(2.0, changes), Input(3.0, ()), Input(4.0, ())]
+    expected = states(program, stream, -1, Presser())
+    for tick in (2, 3):  # An upsert takes effect in the second of these.
+        counter = Presser()
+        states(program, stream, tick, counter)
+        for moment in range(1, counter.count + 1):
+            presser = Presser(moment)
+            assert states(program, stream, tick, presser) == expected, presser.place

@@ -83,11 +83,10 @@ class LazyRelation(Relation):
         is_new = _INSERTED.__get__(self)
         first_rank = _RANKS.__get__(self)
         rows = columns.rows()
-        relation = _as_relation(self)
         # If the key is the whole row, there is no need to call the key function for each row.
         keys = rows if rows and self.key(rows[0]) is rows[0] else map(self.key, rows)
-        relation.rows = dict(zip(keys, rows, strict=True))
-        relation.inserted = rows if is_new else []
+        rows_by_key = dict(zip(keys, rows, strict=True))
+        ranks: dict[PlainRow, float] | None = None
         if first_rank is not None:
             # The rows of round n get evenly spaced ranks between `first_rank + n` and the next round's first rank.
             # After a deletion, a row is kept if it can still be derived from rows of lower rank. Distinct ranks within a round let a row
@@ -96,7 +95,12 @@ class LazyRelation(Relation):
                 islice(count(first_rank + round_number, 1 / (row_count + 1)), row_count)
                 for round_number, row_count in enumerate(columns.rounds)
             )
-            relation.ranks = dict(zip(rows, chain.from_iterable(ranks_by_round), strict=True))
+            ranks = dict(zip(rows, chain.from_iterable(ranks_by_round), strict=True))
+        # No call may come between the change of the class and that of the slots, because Ctrl-C could then separate them.
+        relation = _as_relation(self)
+        relation.rows = rows_by_key
+        relation.inserted = rows if is_new else []
+        relation.ranks = ranks
         return relation
 
     def reading(self) -> LazyRowMapping:
