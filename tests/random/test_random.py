@@ -20,7 +20,7 @@ pytestmark = pytest.mark.slow
 
 SIZES = {"programs": 10, "views": 6, "growing": 8, "changing": 5, "shapes": 6, "named": 8, "classes": 8, "existence": 12}
 """How many programs of each family CI compares."""
-REGRESSIONS = {"programs": [649084815], "changing": [951033078, 37978456], "growing": [251019812], "named": [271778156, 624071967]}
+REGRESSIONS = {"programs": [649084815], "changing": [951033078, 37978456], "growing": [251019812], "named": [271778156, 624071967, 924698643]}
 
 
 @pytest.mark.parametrize("family", [pytest.param(family, marks=pytest.mark.campaign(size=size, regressions=REGRESSIONS.get(family, []))) for family, size in SIZES.items()])
