@@ -20,7 +20,7 @@ Kind = TypeVar("Kind")
 
 ROOT = Path(__file__).parents[2]
 
-VERSIONS = {"681e0285": "0.1.0", "b20e3aaa": "0.2.0", "91beeea6": "0.2.0", "50eee616": "0.3.0", "115a4db4": "0.4.0", "011567ec": "0.5.0", "c9bc209f": "0.6.0", "74ec094f": "0.7.0"}
+VERSIONS = {"681e0285": "0.1.0", "b20e3aaa": "0.2.0", "91beeea6": "0.2.0", "50eee616": "0.3.0", "115a4db4": "0.4.0", "011567ec": "0.5.0", "c9bc209f": "0.6.0", "8d5fe049": "0.7.0"}
 """The releases that can be upgraded while they serve, the oldest first."""
 
 

@@ -26,7 +26,7 @@ from tests.docs.pages import ROOT, Block, Ran, blocks, matches, run_blocks
 
 pytestmark = pytest.mark.slow
 
-RELEASES = ["3c82df5", "2ff4188", "681e0285", "b20e3aaa", "91beeea6", "50eee616", "115a4db4", "011567ec", "c9bc209f", "74ec094f"]
+RELEASES = ["3c82df5", "2ff4188", "681e0285", "b20e3aaa", "91beeea6", "50eee616", "115a4db4", "011567ec", "c9bc209f", "8d5fe049"]
 
 FIRST_PAGES = [
     ("3c82df5", "docs/lattices.md"),
@@ -48,7 +48,7 @@ FIRST_PAGES = [
     ("115a4db4", "docs/library.md"),
     ("011567ec", "docs/lattices.md"),
     ("c9bc209f", "docs/lattices.md"),
-    ("74ec094f", "docs/lattices.md"),
+    ("8d5fe049", "docs/lattices.md"),
 ]
 """CI runs these pages. They are cheap, and cover all releases and all four packages."""
 
