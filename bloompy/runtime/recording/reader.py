@@ -106,6 +106,8 @@ class RecordingFile:
         if self._open_file is not None:
             yield self._open_file
             return
+        # The file is opened outside a `with` statement, so that a FileNotFoundError from the caller's block is not taken for ours.
+        # On Windows, only `portable_os.open` lets the node delete a file that we have open.
         try:
             file = open(self.path, "rb", buffering=0, opener=portable_os.open)  # noqa: SIM115
         except FileNotFoundError:

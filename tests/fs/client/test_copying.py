@@ -13,6 +13,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from functools import partial
+from itertools import count
 from pathlib import Path
 from threading import Barrier
 
@@ -144,7 +145,7 @@ def test_a_cancelled_write_leaves_nothing_behind(tmp_path: Path, monkeypatch: py
     (tmp_path / "file").write_bytes(b"old")
     (tmp_path / "link").symlink_to("file")
     abandoned_calls = []
-    calls_before_cancel = 0
+    calls_left = 0  # how many more calls in threads succeed before the task is cancelled
 
     async def run_in_thread(machine, function, *arguments, **options):
         nonlocal calls_left
@@ -159,7 +160,7 @@ def test_a_cancelled_write_leaves_nothing_behind(tmp_path: Path, monkeypatch: py
             file.write(b"new")
 
     monkeypatch.setattr(RealMachine, "run_in_thread", run_in_thread)
-    while True:
+    for calls_before_cancel in count():
         calls_left = calls_before_cancel
         with suppress(asyncio.CancelledError):
             asyncio.run(write())
@@ -167,7 +168,6 @@ def test_a_cancelled_write_leaves_nothing_behind(tmp_path: Path, monkeypatch: py
         with suppress(ValueError):  # The task has closed the file.
             abandoned_calls[-1]()
         assert {path.name: path.read_bytes() for path in tmp_path.iterdir()} == {"file": b"old", "link": b"old"}
-        calls_before_cancel += 1
     assert abandoned_calls
     assert (tmp_path / name).read_bytes() == b"new"
 
