@@ -137,6 +137,6 @@ def _table(headings: Sequence[str], rows: Iterable[Sequence[object]]) -> str:
     """Return a Markdown table whose columns also line up in a terminal. All but the first are aligned to the right."""
     cells = [list(headings), *([str(value) for value in row] for row in rows)]
     name_width, *widths = (max(map(len, column)) for column in zip(*cells, strict=True))
-    lines = [[name.ljust(name_width), *map(str.rjust, values, widths)] for name, *values in cells]
+    lines = [[name.ljust(name_width), *map(str.rjust, values, widths, strict=True)] for name, *values in cells]
     lines.insert(1, ["-" * name_width, *(":".rjust(width, "-") for width in widths)])
     return "\n".join(f"| {' | '.join(line)} |" for line in lines)

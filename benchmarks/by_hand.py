@@ -7,8 +7,8 @@ from typing import Any
 
 from tests.testing.model_checker.models.paxos import ACCEPTORS, VALUES
 
-State = tuple[tuple[str, ...], str, frozenset[str], frozenset[str]]
-Votes = tuple[tuple[int, int, Any], ...]
+type State = tuple[tuple[str, ...], str, frozenset[str], frozenset[str]]
+type Votes = tuple[tuple[int, int, Any], ...]
 """Of each acceptor the highest ballot, and ballot and value of its vote."""
 
 

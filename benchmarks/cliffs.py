@@ -72,7 +72,7 @@ def write_sales(path: Path, prices: list[Any]) -> None:
     if path.suffix == ".parquet":
         parquet.write_table(pyarrow.table({"shop": shops, "price": prices}), path)
     else:
-        path.write_text("shop,price\n" + "".join(map("{},{}\n".format, shops, prices)))
+        path.write_text("shop,price\n" + "".join(map("{},{}\n".format, shops, prices, strict=True)))
 
 
 def running(flow_class: Callable[..., Any], path: Path) -> Contestant:

@@ -6,11 +6,9 @@ import gc
 import sys
 from collections.abc import Callable
 from types import FrameType
-from typing import Any, TypeVar
+from typing import Any
 
 from attrs import define
-
-T = TypeVar("T")
 
 
 @define(order=True)
@@ -25,7 +23,7 @@ class Count:
     bytecodes: int = 0
     calls: int = 0
 
-    def of(self, function: Callable[..., T]) -> Callable[..., T]:
+    def of[T](self, function: Callable[..., T]) -> Callable[..., T]:
         """The same function, whose calls are counted from now on. It runs fifty times slower."""
 
         def trace(frame: FrameType, event: str, _: Any) -> Any:

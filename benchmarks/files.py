@@ -20,7 +20,7 @@ PATH = "/large"
 PIECE_BYTES = 8 * 1024 * 1024
 BLOCK_BYTES = 128 * 1024 * 1024
 
-Opener = Callable[[str], BinaryIO]
+type Opener = Callable[[str], BinaryIO]
 """Opens the file in the mode "wb" or "rb"."""
 
 

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     import numpy
 
-Pair = tuple[int, int]
-Triple = tuple[int, int, int]
+type Pair = tuple[int, int]
+type Triple = tuple[int, int, int]
 
 
 DIGRAPH_PATHS = {100: 5_464, 1250: 1_022_069}

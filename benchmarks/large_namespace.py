@@ -4,13 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from random import Random
-from typing import Any, TypeVar
+from typing import Any
 
 from attrs import frozen
 
 from bloompy_fs.common.paths import ROOT
-
-T = TypeVar("T")
 
 CONTENT = b"small file"
 SERVER_TIMES = {
@@ -71,7 +69,7 @@ class LargeNamespace:
         """Yield the rows of `fchunk`."""
         return ((chunk - 1, 0, chunk, len(CONTENT)) for chunk in self.chunks)
 
-    def placed_on(self, datanodes: Sequence[T]) -> dict[T, list[int]]:
+    def placed_on[T](self, datanodes: Sequence[T]) -> dict[T, list[int]]:
         """Return the chunks of each DataNode."""
         random = Random(0)
         held: dict[T, list[int]] = {datanode: [] for datanode in datanodes}

@@ -35,7 +35,7 @@ RACK_SIZE = 40
 HEARTBEAT_S = 3.0
 TAIL_S = 20.0
 
-Task = Generator[tuple[Any, ...], Any, None]
+type Task = Generator[tuple[Any, ...], Any]
 """Yields each request as (operation, path, arguments…), and gets its result."""
 
 

@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from importlib.util import find_spec
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -18,9 +18,8 @@ from benchmarks.figures import Comparison, Figure
 
 ROOT = Path(__file__).resolve().parents[1]
 
-T = TypeVar("T")
 
-Contestant = Callable[[], "tuple[float, int | Collection[Any]]"]
+type Contestant = Callable[[], tuple[float, int | Collection[Any]]]
 """Does its work once; returns the seconds that count and its result rows, or the number of them."""
 
 
@@ -38,7 +37,7 @@ def require_packages(*names: str) -> None:
         raise Unavailable(f"This benchmark needs {' and '.join(missing)}. Run `pip install -e '.[bench]'`.")
 
 
-def timed_result(work: Callable[..., T], *arguments: Any) -> tuple[float, T]:
+def timed_result[T](work: Callable[..., T], *arguments: Any) -> tuple[float, T]:
     """Call a function, and return the CPU seconds of this process and the result."""
     began_s = time.process_time()
     result = work(*arguments)

@@ -74,7 +74,7 @@ FEATURES = [
     sized(BROADCAST, 6, 1_075_359, reduced=sized(REDUCED_BROADCAST, 6, 1_075_359)),
 ]
 
-Checker = Callable[[Problem], Search]
+type Checker = Callable[[Problem], Search]
 
 
 def checked_search(problem: Problem, name: str, checker: Checker) -> Search:

@@ -37,7 +37,7 @@ TUNINGS = [
 ]
 _WAIT_S = 30.0
 
-Member = subprocess.Popen[str]
+type Member = subprocess.Popen[str]
 
 
 def read_answer(member: Member) -> Any:

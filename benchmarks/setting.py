@@ -28,7 +28,7 @@ def with_version(program: str) -> str:
     """Return the name of a program or package, followed by its version."""
     try:
         match = re.search(r"\d+(\.\d+)+", _version_text(program))
-    except (OSError, metadata.PackageNotFoundError):
+    except OSError, metadata.PackageNotFoundError:
         return f"no {program}"
     return f"{program} {match[0] if match else 'of an unknown version'}"
 
@@ -70,6 +70,6 @@ def _commit() -> str:
     try:
         commit = subprocess.check_output(["git", "rev-parse", "--short=10", "HEAD"], cwd=ROOT, text=True).strip()
         changes = subprocess.check_output(["git", "status", "--porcelain", "--", *sources], cwd=ROOT)
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return f"version {metadata.version('bloompy')}"
     return f"{commit}-dirty" if changes else commit

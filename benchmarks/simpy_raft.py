@@ -22,7 +22,7 @@ _RUN_S = COMMANDS * _COMMAND_INTERVAL_S + 1
 _LATENCY_S = 0.001
 """The default latency of a bloompy simulation."""
 
-Process = Generator[simpy.Event, None, None]
+type Process = Generator[simpy.Event]
 
 
 class Entry(NamedTuple):

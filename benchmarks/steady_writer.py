@@ -13,7 +13,7 @@ from contextlib import suppress
 from functools import partial
 from http.client import HTTPException
 from pathlib import Path
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from tests.hosts.connections import DirectoryConnection, EtcdConnection, StoreConnection
 from tests.hosts.waiting import PATIENCE_S
@@ -21,8 +21,6 @@ from tests.hosts.waiting import PATIENCE_S
 STOP_FILE = "stop-writing"
 _BETWEEN_WRITES_S = 0.01
 _LIFETIME_S = 5 * PATIENCE_S
-
-T = TypeVar("T")
 
 
 class Write(NamedTuple):
@@ -58,7 +56,7 @@ def acknowledged_writes(output: str) -> list[Write]:
     return [Write(*map(float, line.split())) for line in complete_lines]
 
 
-def _retried(request: Callable[[], T]) -> T:
+def _retried[T](request: Callable[[], T]) -> T:
     deadline = time.monotonic() + PATIENCE_S
     while time.monotonic() < deadline:
         with suppress(OSError, HTTPException):

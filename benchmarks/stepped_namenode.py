@@ -4,14 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import count, islice
-from typing import Any, TypeVar
+from typing import Any
 
 from benchmarks.large_namespace import CONTENT, LargeNamespace
 from benchmarks.measure import WrongResult
 from bloompy.program import machine_of
 from bloompy_fs import NameNode
-
-T = TypeVar("T")
 
 _ROWS_AT_ONCE = 1_000
 _FOLLOW_UP_TICKS = 5
@@ -19,7 +17,7 @@ _FOLLOW_UP_TICKS = 5
 _MAX_TICKS = 100_000
 
 
-def pieces(items: Iterable[T]) -> Iterator[list[T]]:
+def pieces[T](items: Iterable[T]) -> Iterator[list[T]]:
     """Yield the items in lists of the size of a block report."""
     remaining = iter(items)
     while piece := list(islice(remaining, _ROWS_AT_ONCE)):

@@ -65,7 +65,7 @@ class BulkMove:
                     self._copy(move)
                 else:
                     self._rename(move, status)
-            except (FsNotFound, FsNotADirectory):
+            except FsNotFound, FsNotADirectory:
                 if move.source in self._named or self._client.exists(move.source):
                     raise
         for source in sorted(last_moves, reverse=True):  # In this order, children precede their parent.

@@ -10,7 +10,7 @@ import os
 from contextlib import suppress
 from hashlib import sha256
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from attrs import field, frozen
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from bloompy.runtime.transports.credentials import Credentials, GivenTLS, Secret
     from bloompy.runtime.transports.tls import TLS
 
-ClusterSecret: TypeAlias = "bytes | Credentials"
+type ClusterSecret = bytes | Credentials
 """The credentials for a cluster: one secret as bytes, b"" for no secret, or `Credentials` for two secrets or TLS."""
 
 
@@ -33,7 +33,7 @@ class AsUser:
     groups: tuple[str, ...]
 
 
-FsSecret: TypeAlias = "ClusterSecret | AsUser"
+type FsSecret = ClusterSecret | AsUser
 """The credentials for a file system: either the process's own credentials, or an `AsUser`."""
 
 _tls_cache: dict[tuple[Path, bytes], TLS] = {}

@@ -7,10 +7,10 @@ overrides `write_quorum`. The argument `custom_size` is the size of a write quor
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 from zlib import crc32
 
-Ballot: TypeAlias = tuple[int, str]
+type Ballot = tuple[int, str]
 """A ballot is (round, node). Ballots are totally ordered, and two nodes never use the same ballot."""
 
 LOWEST: Ballot = (0, "")

@@ -37,7 +37,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_call() -> Generator[None, None, None]:
+def pytest_runtest_call() -> Generator[None]:
     """Skip a test that has failed because a client is not installed."""
     try:
         return (yield)
@@ -88,7 +88,7 @@ def skips_of_run(reporter: pytest.TerminalReporter) -> list[Skip]:
 
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)
-def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> Generator[None, None, None]:
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> Generator[None]:
     """Sum up the skips. As the outermost wrapper, this hook writes below pytest's list of failures."""
     yield
     for line in summary(skips_of_run(terminalreporter)):

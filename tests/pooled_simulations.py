@@ -33,7 +33,7 @@ def close_simulations() -> None:
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_teardown(item: pytest.Item) -> Generator[None, None, None]:
+def pytest_runtest_teardown(item: pytest.Item) -> Generator[None]:
     """Close the simulations of a test once its fixtures have ended, because those may still read the nodes."""
     sim = getattr(item, "funcargs", {}).get("sim")
     if isinstance(sim, Simulation) and pooled_sim_fixture.mark in item.iter_markers():

@@ -14,15 +14,13 @@ from ast import literal_eval
 from collections.abc import Callable
 from fnmatch import fnmatchcase
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from bloompy import Bloom
 from bloompy.program import machine_of
 
-P = TypeVar("P", bound=Bloom)
 
-
-def with_stalls(server: P) -> P:
+def with_stalls[P: Bloom](server: P) -> P:
     """Let a server take a jump of the clock for a stall, as it does on a node, although a story ticks it by hand. Return the server."""
     machine_of(server).by_hand.marker_tables.clear()
     return server

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from benchmarks.measure import Contestant, timed_result
 from bloompy import Bloom
 
-Rows = Sequence[tuple[int, ...]]
+type Rows = Sequence[tuple[int, ...]]
 
 
 def in_rules(make: Callable[[], Bloom], tables: Mapping[str, Rows], result: str) -> Contestant:

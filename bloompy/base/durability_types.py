@@ -5,10 +5,10 @@
 
 from __future__ import annotations
 
-from typing import Literal, TypeAlias
+from typing import Literal
 
-Durability: TypeAlias = bool | Literal["delayed"]
+type Durability = bool | Literal["delayed"]
 """The values of `durable=`: False, True, or "delayed" if a tick need not wait for the disk."""
 
-Was: TypeAlias = str | tuple[str, ...]
+type Was = str | tuple[str, ...]
 """The values of `was=`: a former name of the collection, or a tuple of former names, newest first."""

@@ -8,15 +8,12 @@ several times slower.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TypeVar
-
-T = TypeVar("T")
 
 _RESERVED_SLOTS = 2**14
 """CPython rounds the size of a block up to a power of two. So a frame with this many slots leaves about as many for further frames."""
 
 
-def with_large_frame_stack(function: Callable[[], T]) -> T:
+def with_large_frame_stack[T](function: Callable[[], T]) -> T:
     """Call a function, with 128 KiB of room for its frames and those that it calls. Unused room takes no physical memory."""
     return function()
 

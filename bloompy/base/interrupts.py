@@ -17,9 +17,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import wraps
 from types import FrameType
-from typing import Any, Self, TypeVar, cast
-
-Function = TypeVar("Function", bound=Callable[..., Any])
+from typing import Any, Self, cast
 
 PATIENCE_S = 5.0
 """A single press waits at most this long for a stopping point."""
@@ -83,7 +81,7 @@ class InterruptHold:
             handler.uninstall()
 
 
-def uninterrupted(function: Function) -> Function:
+def uninterrupted[Function: Callable[..., Any]](function: Function) -> Function:
     """Decorate a function that must not stop halfway. Ctrl-C takes effect when it has returned."""
 
     @wraps(function)

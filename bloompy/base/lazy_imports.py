@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from importlib import import_module
 from types import ModuleType
 
-ModuleHooks = tuple[Callable[[str], object], Callable[[], list[str]]]
+type ModuleHooks = tuple[Callable[[str], object], Callable[[], list[str]]]
 """The functions `__getattr__` and `__dir__` of a module."""
 LAZY_IMPORT: type | None = getattr(types, "LazyImportType", None)
 """The type of the placeholder that a `lazy` import binds until the first use of its name. It is None before Python 3.15."""

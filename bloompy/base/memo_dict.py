@@ -3,13 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable
-from typing import Generic, TypeVar
-
-K = TypeVar("K", bound=Hashable)
-V = TypeVar("V")
 
 
-class Memo(dict[K, V], Generic[K, V]):
+class Memo[K: Hashable, V](dict[K, V]):
     """A dictionary that computes a missing value with a function. It empties itself when it has `max_size` values."""
 
     def __init__(self, compute: Callable[[K], V], max_size: float = float("inf")) -> None:

@@ -11,9 +11,6 @@ import re
 import sys
 from collections.abc import Callable
 from functools import cache, lru_cache, wraps
-from typing import ParamSpec
-
-_Arguments = ParamSpec("_Arguments")
 
 _DRAWING = {
     "│": "|", "┊": ":", "⋮": ":", "─": "-", "╌": ".", "├": "+", "┤": "+", "└": "`",
@@ -42,7 +39,7 @@ def plain_text(text: str, encoding: str) -> str:
     return text.encode(encoding, _error_handler()).decode(encoding)
 
 
-def fitted_to_stdout(report: Callable[_Arguments, str]) -> Callable[_Arguments, str]:
+def fitted_to_stdout[**Arguments](report: Callable[Arguments, str]) -> Callable[Arguments, str]:
     """Decorate a method that returns a report, such as `__str__`, so that `print` can write its symbols.
 
     The streams belong to the user, so we adapt our text to them and never reconfigure them.
@@ -50,7 +47,7 @@ def fitted_to_stdout(report: Callable[_Arguments, str]) -> Callable[_Arguments, 
     """
 
     @wraps(report)
-    def fitted(*arguments: _Arguments.args, **options: _Arguments.kwargs) -> str:
+    def fitted(*arguments: Arguments.args, **options: Arguments.kwargs) -> str:
         text = report(*arguments, **options)
         encoding = encoding_of(sys.stdout)
         if text.isascii() or has_unicode(encoding):

@@ -7,15 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import lru_cache
-from typing import Any, TypeVar, cast
-
-Function = TypeVar("Function", bound=Callable[..., Any])
+from typing import Any, cast
 
 _MAX_RESULTS = 2_000
 _CLEARING_FUNCTIONS: list[Callable[[], None]] = []
 
 
-def cached_until_reload(function: Function) -> Function:
+def cached_until_reload[Function: Callable[..., Any]](function: Function) -> Function:
     """Cache the latest results of a module's function, until IPython's `%autoreload` changes classes and functions in place."""
     cached = lru_cache(_MAX_RESULTS)(function)
     _CLEARING_FUNCTIONS.append(cached.cache_clear)

@@ -6,7 +6,6 @@ import ast
 import linecache
 import sys
 from types import CodeType, FrameType
-from typing import TypeAlias
 
 from attrs import frozen
 
@@ -119,7 +118,7 @@ def calls_text(statement: Span) -> str:
     return places and f"call in {places}"
 
 
-_Positions: TypeAlias = "list[tuple[int | None, int | None, int | None, int | None]]"
+type _Positions = list[tuple[int | None, int | None, int | None, int | None]]
 _last_positions: tuple[CodeType | None, _Positions] = (None, [])
 
 

@@ -27,7 +27,7 @@ def stable_repr(value: object) -> str:
         return text
     try:
         return ", ".join(_items(iter(re.findall(_TOKEN, text)), closing=None))
-    except (ValueError, RecursionError):  # A user's `__repr__` need not close its brackets.
+    except ValueError, RecursionError:  # A user's `__repr__` need not close its brackets.
         return text
 
 

@@ -3,12 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Hashable, Mapping, Sequence
-from typing import TypeVar
-
-N = TypeVar("N", bound=Hashable)
 
 
-def strongly_connected(dependencies: Mapping[N, Sequence[N]]) -> list[list[N]]:
+def strongly_connected[N: Hashable](dependencies: Mapping[N, Sequence[N]]) -> list[list[N]]:
     """Return the strongly connected components of a graph. Each component comes after all components that it depends on.
 
     This is Tarjan's algorithm (1972), with an explicit stack instead of recursion.

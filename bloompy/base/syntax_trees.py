@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import ast
-from typing import Any, TypeVar
-
-N = TypeVar("N", bound=ast.AST)
+from typing import Any
 
 LEAVES = (ast.expr_context, ast.operator, ast.cmpop, ast.boolop, ast.unaryop)
 """The nodes that have neither children nor a position. Copies share them, and walks skip them."""
@@ -48,14 +46,14 @@ def all_nodes(*roots: ast.AST) -> list[ast.AST]:
     return queue
 
 
-def changed(node: N, **fields: object) -> N:
+def changed[N: ast.AST](node: N, **fields: object) -> N:
     """Return a node like this one, with other values in some fields. Both share their remaining children."""
     new = ast.AST.__new__(type(node))
     new.__dict__ = node.__dict__ | fields
     return new
 
 
-def copied(node: N) -> N:
+def copied[N: ast.AST](node: N) -> N:
     """Return a deep copy. If the tree has one node in two places, the copy has two nodes."""
     new = ast.AST.__new__(type(node))
     fields = new.__dict__ = node.__dict__.copy()

@@ -49,7 +49,7 @@ def syntax_tree(text: str | bytes, file: str = "<unknown>", mode: Literal["exec"
     parse = _parse_between_collections if may_disturb_parses() else ast.parse
     try:
         return parse(text, file, mode)
-    except (SystemError, RecursionError):
+    except SystemError, RecursionError:
         # Another thread may have caused the error. Retry with the collector off, so that no thread can interrupt the parse.
         with _retry_lock:
             gc_was_enabled = gc.isenabled()

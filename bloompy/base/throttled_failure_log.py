@@ -8,13 +8,9 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 from functools import wraps
-from typing import ParamSpec, TypeVar
 
 from bloompy.base.resource_errors import described, is_shortage
 from bloompy.base.traceback_logger import traceback_logger
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 QUIET_S = 60.0
 """A failure that repeats is logged at most once in this many seconds."""
@@ -47,7 +43,7 @@ class ThrottledFailureLog:
                 self._log.warning("%s: %s", self._prefix, described(error), exc_info=None if is_explained else error)
 
 
-def only_watches(function: Callable[P, T]) -> Callable[P, T | None]:
+def only_watches[**P, T](function: Callable[P, T]) -> Callable[P, T | None]:
     """Decorate a function whose failure must not stop the node that calls it. If the function raises, log the error and return None."""
     log_failure = ThrottledFailureLog(f"{function.__qualname__} failed, and the node goes on without it")
 

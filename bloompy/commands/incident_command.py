@@ -47,7 +47,7 @@ class _TimeOfDayParam(click.ParamType):  # type: ignore[type-arg]  # older versi
             today = datetime.combine(date.today(), time_of_day.fromisoformat(padded))
             # A time that is more than an hour in the future means yesterday.
             return (today if today.timestamp() <= time.time() + 3600 else today - timedelta(days=1)).timestamp()
-        except (ValueError, IndexError):
+        except ValueError, IndexError:
             self.fail(f"{text!r} is not a time: write 14:03:10, or with a date 2025-03-01T14:03:10", param, ctx)
 
 

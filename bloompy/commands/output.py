@@ -98,7 +98,7 @@ def prints_to_stderr() -> Iterator[None]:
         stdout_fd = sys.__stdout__.fileno()  # type: ignore[union-attr]
         stderr_fd = sys.__stderr__.fileno()  # type: ignore[union-attr]
         saved_fd = os.dup(stdout_fd)
-    except (OSError, ValueError, AttributeError):  # The streams are closed, or are not real files.
+    except OSError, ValueError, AttributeError:  # The streams are closed, or are not real files.
         saved_fd = -1
     else:
         os.dup2(stderr_fd, stdout_fd)

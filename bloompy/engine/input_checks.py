@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.engine.location_specifier_checks import check_here
 from bloompy.engine.rows.tick_types import PlainRow
@@ -10,7 +10,7 @@ from bloompy.errors import RowError, UsageError
 from bloompy.language.ir.nodes import Collection
 from bloompy.schema import Key, Schema
 
-StagedRow: TypeAlias = tuple[Key, PlainRow | None]
+type StagedRow = tuple[Key, PlainRow | None]
 """The key and the row that a caller inserts, upserts or deletes. The row is None for a delete by key. Only a table has keys."""
 
 

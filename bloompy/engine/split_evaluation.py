@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import frozen
 
@@ -32,7 +32,7 @@ from bloompy.language.ir.nodes import Aggregate, Collection, Expression, Program
 from bloompy.language.ir.walk import has_aggregate, walk
 from bloompy.values.partial_aggregates import MergeableAggregate, partial_of
 
-State: TypeAlias = Any
+type State = Any
 """The partial result of one group: the state of the rule's only aggregate, or a tuple with the states of several aggregates."""
 
 _EMPTY_SCOPE = Scope({}, {})

@@ -6,12 +6,9 @@ The server's class names a function `__supervisor__`, which gets the class of an
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import NamedTuple, Protocol, TypeVar
+from typing import NamedTuple, Protocol
 
 from bloompy.engine.rows.tick_types import PlainRow, TickBatch
-
-M_contra = TypeVar("M_contra", contravariant=True)
-"""The type of the machine, whose module imports this one."""
 
 
 class Amendment(NamedTuple):
@@ -21,14 +18,17 @@ class Amendment(NamedTuple):
     dead_letters: Sequence[tuple[str, PlainRow, Exception]]
 
 
-class Supervisor(Protocol[M_contra]):
-    """Decides which messages get a tick of their own, and what to give up when a tick fails."""
+class Supervisor[Machine](Protocol):
+    """Decides which messages get a tick of their own, and what to give up when a tick fails.
+
+    The type of the machine is a parameter, because the module of the machine imports this one.
+    """
 
     @property
     def serial_channels(self) -> frozenset[str]:
         """The channels of which each row gets a tick of its own."""
 
-    def amend(self, machine: M_contra, batch: TickBatch, error: Exception, is_start: bool) -> Amendment | None:
+    def amend(self, machine: Machine, batch: TickBatch, error: Exception, is_start: bool) -> Amendment | None:
         """Return what to run in place of a failed tick that has at most one input, or None if nothing helps. Commit no tick.
 
         `is_start` says that the tick is the first of a node, or of a new leader.

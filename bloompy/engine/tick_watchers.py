@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import AbstractContextManager
-from typing import TypeAlias
 
 from bloompy.engine.rows.tick_types import Commit, DurableChanges, Tick, TickBatch
 
-TickWatcher: TypeAlias = Callable[[TickBatch, Tick, DurableChanges | None], None]
+type TickWatcher = Callable[[TickBatch, Tick, DurableChanges | None], None]
 """Gets the input of a tick, its result, and its changes of durable tables if it has any."""
 
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Mapping
-from typing import TypeAlias, cast
+from typing import cast
 
 from bloompy.engine.evaluator_protocols import Evaluator, TallyEvaluator, tally_of
 from bloompy.engine.rows.rule_tally import RuleCounts, RuleTally, grown_rules, is_listed
@@ -20,7 +20,7 @@ from bloompy.language.analysis.stratification import closure_of
 from bloompy.language.ir.nodes import Program, Rule
 from bloompy.schema import Key
 
-TotalsPair: TypeAlias = tuple[RuleCounts, RuleCounts]
+type TotalsPair = tuple[RuleCounts, RuleCounts]
 """The totals of the tally before a tick, and after that tick."""
 
 

@@ -149,7 +149,7 @@ class lset(Lattice):
     @classmethod
     def lift(cls, value: Any) -> Any:
         lifted = frozenset(value) if isinstance(value, set | frozenset) else frozenset((value,))
-        if not all(map(eq, lifted, lifted)):
+        if not all(map(eq, lifted, lifted, strict=True)):
             raise TypeError("NaN equals nothing, so nobody could find it in a set")
         return lifted
 
@@ -221,7 +221,7 @@ class lbag(Lattice):
             lifted = Bag(value)
         else:
             lifted = Bag((value,))
-        if not all(map(eq, lifted._counts, lifted._counts)):
+        if not all(map(eq, lifted._counts, lifted._counts, strict=True)):
             raise TypeError("NaN equals nothing, so nobody could find it in a bag")
         return lifted
 

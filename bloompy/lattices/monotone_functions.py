@@ -6,7 +6,7 @@ A decorator stores a `Growth` on the function. `growth_of` reads it, so that the
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, TypeVar, overload
+from typing import Any, overload
 
 from attrs import frozen
 
@@ -14,8 +14,6 @@ from bloompy.base.source_span import Span
 from bloompy.errors import DeclarationError
 from bloompy.lattices.base import Lattice, is_lattice
 from bloompy.values.type_aliases import spelled_out
-
-F = TypeVar("F", bound=Callable[..., Any])
 
 
 @frozen
@@ -36,9 +34,9 @@ class Growth:
 
 
 @overload
-def monotone(function: F, /) -> F: ...
+def monotone[F: Callable[..., Any]](function: F, /) -> F: ...
 @overload
-def monotone(*parameters: type[Lattice] | None, to: type[Lattice]) -> Callable[[F], F]: ...
+def monotone[F: Callable[..., Any]](*parameters: type[Lattice] | None, to: type[Lattice]) -> Callable[[F], F]: ...
 def monotone(*given: Any, to: type[Lattice] | None = None) -> Any:
     """Declare that a function is monotone: if its arguments grow, its result also grows.
 
@@ -60,9 +58,9 @@ def monotone(*given: Any, to: type[Lattice] | None = None) -> Any:
 
 
 @overload
-def morphism(function: F, /) -> F: ...
+def morphism[F: Callable[..., Any]](function: F, /) -> F: ...
 @overload
-def morphism(*parameters: type[Lattice] | None, to: type[Lattice]) -> Callable[[F], F]: ...
+def morphism[F: Callable[..., Any]](*parameters: type[Lattice] | None, to: type[Lattice]) -> Callable[[F], F]: ...
 def morphism(*given: Any, to: type[Lattice] | None = None) -> Any:
     """Declare that a function is a morphism: f(merge(a, b)) == merge(f(a), f(b)), for each argument. Every morphism is monotone.
 
@@ -92,7 +90,7 @@ def _marked(arguments: tuple[Any, ...], to: type[Lattice] | None, morphism: bool
             "to=lattice.lmax) with the lattice types of the arguments and the result",
         )
 
-    def mark(function: F) -> F:
+    def mark[F: Callable[..., Any]](function: F) -> F:
         function.__bloompy_growth__ = Growth(arguments, to, morphism)  # type: ignore[attr-defined]
         return function
 

@@ -14,7 +14,7 @@ import ast
 from collections.abc import Iterator, Mapping
 from inspect import getattr_static
 from types import FunctionType
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import attrs
 
@@ -32,9 +32,8 @@ from bloompy.program.private_names import ALIAS_SUFFIX, alias_of, is_ours, means
 if TYPE_CHECKING:
     from bloompy.program.class_protocol import ProgramClass
 
-T = TypeVar("T")
 
-View: TypeAlias = frozenset[str]
+type View = frozenset[str]
 """The shared names that stand for our members."""
 
 NO_VIEW: View = frozenset()
@@ -117,7 +116,7 @@ def with_program_names(cls: type[ProgramClass], key: str, method: CompiledMethod
     def of_collection(name: str) -> str:
         return alias_of(name) if name in temporaries else collection_name(cls, _key_in(view, name))
 
-    def rename(node: T) -> T:
+    def rename[T](node: T) -> T:
         return renamed(node, of_collection, lambda name: _key_in(view, name), lambda name: helper_name(cls, name, view))
 
     flag_tests = {span: of_collection(name) for span, name in method.flag_tests.items()}
@@ -210,7 +209,7 @@ def class_in_view(cls: type[ProgramClass], view: View) -> type[ProgramClass]:
     return type(cls.__name__, (_Uncompiled, cls), members | namespace)
 
 
-def values_in_view(values: Mapping[str, T], view: View) -> dict[str, T]:
+def values_in_view[T](values: Mapping[str, T], view: View) -> dict[str, T]:
     """Return params or declarations by the names that a view has for them."""
     others = {name: value for name, value in values.items() if name not in view}
     return others | {name: values[alias_of(name)] for name in sorted(view) if alias_of(name) in values}

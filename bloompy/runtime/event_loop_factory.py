@@ -5,20 +5,18 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Coroutine
 from functools import cache, partial
-from typing import Any, TypeVar
+from typing import Any
 
 from bloompy.base.frame_stack import with_large_frame_stack
 from bloompy.base.traceback_logger import traceback_logger
 from bloompy.runtime.machine import REAL_MACHINE, Machine
-
-T = TypeVar("T")
 
 # These two libraries log the errors of callbacks and of forgotten tasks themselves, in the threads of our loops.
 traceback_logger("asyncio")
 traceback_logger("concurrent.futures")
 
 
-def run(
+def run[T](
     work: Coroutine[Any, Any, T], on_failure: Callable[[BaseException], object] = lambda error: None, machine: Machine = REAL_MACHINE
 ) -> T:
     """Run a coroutine in a new event loop, like `asyncio.run`. With uvloop, a replicated log commits more commands per second.

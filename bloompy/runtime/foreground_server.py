@@ -8,14 +8,11 @@ import signal
 import threading
 from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager, suppress
-from typing import TypeVar
 
 from bloompy.base.exception_groups import sole_error
 from bloompy.errors import UsageError
 from bloompy.runtime.event_loop_factory import run
 from bloompy.runtime.gc_freezing import freezing_growth
-
-T = TypeVar("T")
 
 _FREEZE_AFTER_S = 5.0
 """After this many seconds, all existing objects are exempted from garbage collection.
@@ -30,7 +27,9 @@ moment later anyway. Such collections took 7 % of a busy replica's time.
 """
 
 
-def run_until_signal(server: AbstractAsyncContextManager[T], started: Callable[[T], object], stopped: asyncio.Event | None = None) -> None:
+def run_until_signal[T](
+    server: AbstractAsyncContextManager[T], started: Callable[[T], object], stopped: asyncio.Event | None = None
+) -> None:
     """Run a server until Ctrl-C or SIGTERM. Call this from the main thread.
 
     Args:

@@ -17,7 +17,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import partial
 from types import TracebackType
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 from bloompy.errors import BloomError, NodeStopped, UsageError
 from bloompy.program import Bloom, machine_of
@@ -27,8 +27,6 @@ from bloompy.runtime.counters import Counters
 from bloompy.runtime.driver import Driver
 from bloompy.runtime.foreground_server import run_until_signal
 from bloompy.runtime.not_running import ended_by, warn_caller
-
-T = TypeVar("T")
 
 _AWAIT_WITHIN_S = 1.0
 """How long callbacks wait for a coroutine that has called `start`, and then blocks its event loop without awaiting the node."""
@@ -437,7 +435,7 @@ class NodeLifecycle:
         """Return whether a callback in the node's own thread has started the caller, as `asyncio.to_thread` does."""
         return hasattr(self._executor_thread, "is_ours")
 
-    async def _in_own_loop(self, work: Coroutine[Any, Any, T]) -> T:
+    async def _in_own_loop[T](self, work: Coroutine[Any, Any, T]) -> T:
         """Run a coroutine in the node's event loop, and await it in the caller's."""
         assert self._loop is not None
         try:
@@ -445,7 +443,7 @@ class NodeLifecycle:
         except LoopEnded:
             raise self._not_running_error() from self._error
 
-    def _wait_for_own_loop(self, method: str, work: Callable[[], Coroutine[Any, Any, T]]) -> T:
+    def _wait_for_own_loop[T](self, method: str, work: Callable[[], Coroutine[Any, Any, T]]) -> T:
         """Run `work()` in the node's event loop, and block until it returns. `method` names the public method that `work` calls."""
         self._running()
         self._check_process()

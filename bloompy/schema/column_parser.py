@@ -6,7 +6,7 @@ import re
 import types
 from collections import ChainMap
 from collections.abc import Callable
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.base.comma_splitting import between_commas
 from bloompy.base.lazy_imports import resolve_lazy_import
@@ -19,7 +19,7 @@ from bloompy.schema.type_texts import plain_type_text
 from bloompy.values.frozen_mappings import frozendict
 from bloompy.values.type_aliases import concrete_type
 
-Resolve: TypeAlias = Callable[[str], Any]
+type Resolve = Callable[[str], Any]
 """A function that evaluates the text of a type in the scope of the declaration. It raises whatever `eval` raises, such as NameError."""
 
 _KNOWN_TYPES: dict[str, Any] = {**NAMES, "frozendict": frozendict}

@@ -6,28 +6,25 @@ the operand can say which rows are allowed.
 
 from __future__ import annotations
 
-from typing import Any, Protocol, SupportsAbs, TypeAlias, TypeVar
-
-R = TypeVar("R")
-R_co = TypeVar("R_co", covariant=True)
+from typing import Any, Protocol, SupportsAbs
 
 
-class NewRow(Protocol[R_co]):
+class NewRow[R](Protocol):
     """A row after `<+`, `<+-` or `<~`. It must have the row class of the collection."""
 
-    def row_to_add(self) -> R_co:
+    def row_to_add(self) -> R:
         """Set this type apart from the others."""
         ...
 
 
-class DeletedRow(Protocol[R_co]):
+class DeletedRow[R](Protocol):
     """A row after `<-`. It may have any row class, because it can be just a key."""
 
-    def row_to_delete(self) -> R_co:
+    def row_to_delete(self) -> R:
         """Set this type apart from the others."""
         ...
 
-    def __pos__(self) -> NewRow[R_co]: ...
+    def __pos__(self) -> NewRow[R]: ...
 
 
 class ManyRows(Protocol):
@@ -37,7 +34,7 @@ class ManyRows(Protocol):
     def __pos__(self) -> ManyRows: ...
 
 
-class Selection(list[R]):
+class Selection[R](list[R]):
     """The result of `self.c(…)`: a list that may follow each operator."""
 
     def __pos__(self) -> Selection[R]:
@@ -47,5 +44,5 @@ class Selection(list[R]):
     __invert__ = __pos__
 
 
-Operand: TypeAlias = NewRow[R] | DeletedRow[Any] | ManyRows | SupportsAbs[Any]
+type Operand[R] = NewRow[R] | DeletedRow[Any] | ManyRows | SupportsAbs[Any]
 """What may follow `<` for a collection with rows of the class `R`. The last case is a number, which is a key or a row of one column."""

@@ -7,7 +7,7 @@ import keyword
 from collections.abc import Mapping
 from functools import lru_cache
 from operator import itemgetter
-from typing import Any, TypeVar, get_origin, overload
+from typing import Any, get_origin, overload
 
 from attrs import evolve
 
@@ -34,8 +34,6 @@ _NO_DEFAULT: Any = ...
 _DECLARING_MODULES = ("dataclasses.", "attr.", "msgspec._core.", "pydantic.fields.", "bloompy.language.declarations.")
 """An object from these modules, such as the result of `field(…)` or `param(…)`, declares something. It is never meant as a default."""
 
-T = TypeVar("T")
-
 
 class _FieldFlags:
     """The arguments of `key(…)` or `private()` for one field of a `Row` class."""
@@ -51,7 +49,7 @@ class _FieldFlags:
 @overload
 def key(*, at: bool = False, private: bool = False) -> Any: ...
 @overload
-def key(*, at: bool = False, private: bool = False, default: T) -> T: ...
+def key[T](*, at: bool = False, private: bool = False, default: T) -> T: ...
 def key(*, at: bool = False, private: bool = False, default: Any = _NO_DEFAULT) -> Any:
     """Mark a field of a `Row` class as part of the key.
 
@@ -71,7 +69,7 @@ def key(*, at: bool = False, private: bool = False, default: Any = _NO_DEFAULT) 
 @overload
 def private() -> Any: ...
 @overload
-def private(*, default: T) -> T: ...
+def private[T](*, default: T) -> T: ...
 def private(*, default: Any = _NO_DEFAULT) -> Any:
     """Mark a field of a `Row` class as private.
 

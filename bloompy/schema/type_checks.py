@@ -11,13 +11,13 @@ import typing
 from collections.abc import Callable, Mapping
 from functools import partial
 from operator import ne
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.base.withheld import WithheldObject
 from bloompy.lattices import is_lattice
 from bloompy.values.frozen_mappings import frozendict, is_frozen_mapping
 
-Check: TypeAlias = Callable[[Any], Any]
+type Check = Callable[[Any], Any]
 """A function that checks one value. It returns the value, converted if necessary (an int to a float, say), or raises TypeError."""
 
 
@@ -194,4 +194,4 @@ def is_sound(row: tuple[Any, ...]) -> bool:
     except TypeError:
         return False
     # Only NaN differs from itself.
-    return not any(map(ne, row, row))
+    return not any(map(ne, row, row, strict=True))

@@ -10,7 +10,6 @@ from collections import Counter
 from collections.abc import Callable
 from functools import partial
 from random import Random
-from typing import TypeAlias
 
 from attrs import define, field
 
@@ -18,7 +17,7 @@ from bloompy.sim.clock import CallQueue, NodeClock
 from bloompy.sim.faults import NO_FAULTS, Faults
 from bloompy.sim.schedule import DecisionLog
 
-Jump: TypeAlias = Callable[[float, float | None], None]
+type Jump = Callable[[float, float | None], None]
 """Moves the clock of a running node forward by some seconds, and gives it a new speed unless that is None."""
 
 _EXTREME_CHANCE = 0.5

@@ -112,5 +112,5 @@ def _same_bindings(first: Mapping[str, Any], second: Mapping[str, Any]) -> bool:
 def _equal_constants(first: Any, second: Any) -> bool:
     """Return whether two values are equal constants of the same type, or tuples of such constants (such as a list of members)."""
     if type(first) is tuple and type(second) is tuple:
-        return len(first) == len(second) and all(map(_equal_constants, first, second))
+        return len(first) == len(second) and all(map(_equal_constants, first, second, strict=True))
     return type(first) in _CONSTANT_TYPES and type(first) is type(second) and bool(first == second)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterable
 from random import Random
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import evolve, field, frozen, validators
 
@@ -24,7 +24,7 @@ from bloompy.sim.argument_checks import (
     check_share,
 )
 
-Range: TypeAlias = tuple[float, float]
+type Range = tuple[float, float]
 """The shortest and the longest duration, in seconds."""
 
 RANGES = ("delay_s", "partition_s", "down_s", "pause_s")

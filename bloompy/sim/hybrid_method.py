@@ -5,13 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import wraps
 from types import MethodType
-from typing import Any, Concatenate, Generic, ParamSpec, TypeVar
-
-P = ParamSpec("P")
-R = TypeVar("R")
+from typing import Any, Concatenate
 
 
-class hybrid_method(Generic[P, R]):
+class hybrid_method[**P, R]:
     """Decorates a method so that `SomeClass.method(…)` means `SomeClass().method(…)`. Calls on an instance work as usual."""
 
     def __init__(self, method: Callable[Concatenate[Any, P], R]) -> None:

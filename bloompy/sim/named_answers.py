@@ -106,11 +106,11 @@ def _stored_row(trace: Trace, address: str, collection: str, row: Any) -> Any:
         return next((alias for alias in aliases if is_stored_identity(alias) in kinds), trace.names.with_ids(value))
 
     if type(row) is tuple and len(row) == schema.width:
-        return tuple(map(stored, row, range(schema.width)))
+        return tuple(map(stored, row, range(schema.width), strict=True))
     positions = [0] if schema.width == 1 else schema.key_indexes
     if len(positions) == 1:
         return stored(row, positions[0])
-    return tuple(map(stored, row, positions)) if type(row) is tuple and len(row) == len(positions) else row
+    return tuple(map(stored, row, positions, strict=True)) if type(row) is tuple and len(row) == len(positions) else row
 
 
 def _strings_in(value: Any) -> Iterator[str]:

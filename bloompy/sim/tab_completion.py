@@ -67,5 +67,5 @@ def _item(container: Any, key: object) -> object:
         return container[key] if isinstance(key, str) and key in container._ipython_key_completions_() else None
     try:
         return container[key] if type(container) in (dict, list, tuple) else None
-    except (LookupError, TypeError):
+    except LookupError, TypeError:
         return None

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Coroutine, Generator
 from types import CoroutineType
-from typing import Any, NoReturn, TypeAlias, cast
+from typing import Any, NoReturn, cast
 
 from bloompy.base.exception_groups import sole_error
 from bloompy.base.failed_checks import is_failure
@@ -124,7 +124,7 @@ class _Waker:
         return self._future.done() or self._future.get_loop().is_closed()
 
 
-Work: TypeAlias = Coroutine[Any, Any, Any]
+type Work = Coroutine[Any, Any, Any]
 
 
 class Task(Answer):

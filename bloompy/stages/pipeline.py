@@ -14,7 +14,7 @@ A class may also list `localized` explicitly. Then the list decides which stages
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any, TypeAlias, TypeVar, cast
+from typing import Any, cast
 
 import attrs
 
@@ -27,18 +27,17 @@ from bloompy.stages.added_collections import declaration_of
 from bloompy.stages.generated_rule_helper_calls import called_functions
 from bloompy.stages.stage_output_validation import check_stage_result
 
-Staging: TypeAlias = Callable[[Program], Program]
+type Staging = Callable[[Program], Program]
 """The type of a stage that is a function: it takes a program and returns another."""
 
-AnyStage: TypeAlias = Staging | Callable[[], Staging]
+type AnyStage = Staging | Callable[[], Staging]
 """Anything that a class can list as a stage: a `Staging` function, or a subclass of `Stage`."""
 
-S = TypeVar("S")
 
 _LOCALIZE_PACKAGE = "bloompy.stages.localize"
 
 
-def runs_after_localization(stage: S) -> S:
+def runs_after_localization[S](stage: S) -> S:
     """Mark a stage that needs the final rules, as the nodes will run them. It then runs after `localized` and all unmarked stages."""
     stage.__bloompy_of_nodes__ = True  # type: ignore[attr-defined]
     return stage

@@ -4,17 +4,14 @@ from __future__ import annotations
 
 import types
 from functools import wraps
-from typing import TypeVar
 
 from bloompy.base.computed_docs import written_doc
 from bloompy.errors import StageError, UsageError
 from bloompy.language.ir.nodes import Program
 from bloompy.stages.pipeline import AnyStage, Staging, as_function, name_of
 
-T = TypeVar("T")
 
-
-def staged(program: type[T], *stages: AnyStage) -> type[T]:
+def staged[T](program: type[T], *stages: AnyStage) -> type[T]:
     """Apply stages to a program. This is the same as `class …(program, stages=[…])`, as an expression.
 
         Traced = staged(Routes, traced)

@@ -16,11 +16,11 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from math import exp, fsum, inf, isfinite, log, prod
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.errors import UsageError
 
-Factor: TypeAlias = tuple[tuple[str, ...], tuple[int, ...], tuple[float, ...]]
+type Factor = tuple[tuple[str, ...], tuple[int, ...], tuple[float, ...]]
 """A factor as (variables, sizes, logs).
 
 `variables` are sorted by name, and `sizes` says how many values each has. `logs` has the logarithm of the weight of each combination of

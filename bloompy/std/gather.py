@@ -12,7 +12,7 @@ from bloompy import agg, aggregate, channel, interface, invariant, param, row, r
 from bloompy.errors import ParameterError
 from bloompy.std.trees import Trees
 
-Ranking = tuple[tuple[float, str], ...]
+type Ranking = tuple[tuple[float, str], ...]
 """Pairs of (CPU load, address) for some nodes, with the least loaded node first."""
 
 MOST_CORES = 1e15

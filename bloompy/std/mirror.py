@@ -26,10 +26,10 @@ MOST_PACES = 10
 After a deletion, the sender pauses its insertions, and each further deletion prolongs the pause.
 """
 
-Change = tuple[str, bool, tuple[Any, ...]]
+type Change = tuple[str, bool, tuple[Any, ...]]
 """A change of one row, as (view, is_present, row). `is_present` is True for an insertion, and False for a deletion."""
 
-GroupedChanges = tuple[tuple[str, bool, tuple[Any, ...]], ...]
+type GroupedChanges = tuple[tuple[str, bool, tuple[Any, ...]], ...]
 """The changes in a message, as groups of (view, is_present, rows)."""
 
 

@@ -18,10 +18,10 @@ from typing import Any, ClassVar
 from bloompy.lattices import Lattice, Map
 from bloompy.std.clocks import merged
 
-Version = tuple[str, int, Any]
+type Version = tuple[str, int, Any]
 """One write, as (node, number, value). The node and the number are its dot."""
 
-Versions = tuple[tuple[tuple[str, int], ...], frozenset[Version]]
+type Versions = tuple[tuple[tuple[str, int], ...], frozenset[Version]]
 """The state of a key, as (replaced, live).
 
 `replaced` is a vector clock, as sorted (node, number) pairs, that covers all replaced versions. `live` holds the other versions.

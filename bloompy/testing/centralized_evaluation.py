@@ -12,7 +12,7 @@ fills that scratch, so that a test can copy its rows into the single instance.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any, TypeVar
+from typing import Any
 
 from attrs import evolve
 
@@ -25,10 +25,8 @@ from bloompy.schema import schema_of
 from bloompy.stages import staged
 from bloompy.stages.localize.rule_placement import is_own
 
-T = TypeVar("T", bound=Bloom)
 
-
-def together(program: type[T]) -> type[T]:
+def together[T: Bloom](program: type[T]) -> type[T]:
     """Make a class that evaluates a distributed program in one instance, which holds the rows of all nodes.
 
         central = together(Routing)()
@@ -54,7 +52,7 @@ def together(program: type[T]) -> type[T]:
     return centralized
 
 
-def with_local_parts(program: type[T]) -> type[T]:
+def with_local_parts[T: Bloom](program: type[T]) -> type[T]:
     """Return a variant of `program` in which local rules also put their rows into the scratches `<view>_here`.
 
     Return `program` itself if no view gets rows from both local and global rules.

@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain, permutations
 from random import Random
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import field, frozen
 
@@ -43,11 +43,11 @@ _ALLOWABLE = ("no inputs", "other addresses", "few runs", "errors", "no results"
 Each name turns off one such complaint.
 """
 
-Inputs: TypeAlias = "Mapping[str, Iterable[Any]]"
+type Inputs = Mapping[str, Iterable[Any]]
 """Rows by collection. The collections are inputs, channels, loopbacks, stdio, and tables that get rows from outside."""
 
 
-Plan: TypeAlias = "tuple[tuple[Item, ...], ...]"
+type Plan = tuple[tuple[Item, ...], ...]
 """The inputs of each tick. Messages between the nodes arrive one tick after they were sent."""
 
 

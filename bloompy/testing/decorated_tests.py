@@ -11,7 +11,7 @@ import sys
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Any, ClassVar, TypeAlias
+from typing import Any, ClassVar
 
 from attrs import evolve, frozen
 
@@ -30,7 +30,7 @@ from bloompy.testing.regression_file import Regression
 from bloompy.testing.runner_session import Session, current
 from bloompy.testing.subtest_warnings import watching_subtests
 
-Body: TypeAlias = Callable[[Any], object]
+type Body = Callable[[Any], object]
 """A test whose other arguments are filled in. It takes only the simulation or the model."""
 
 _DECORATION = "bloompy_decoration"

@@ -13,7 +13,7 @@ are those of Bloom^L (section 3).
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any, TypeAlias
+from typing import Any
 
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
@@ -33,7 +33,7 @@ A check complains if its examples were too trivial to break a law. Each name tur
 """
 _MORE_VALUES = "give a strategy with several values as `values`, or more examples"
 
-_Examples: TypeAlias = list[tuple[Any, ...]]
+type _Examples = list[tuple[Any, ...]]
 """The examples that hypothesis has tried. Each is a tuple of arguments for a law."""
 
 

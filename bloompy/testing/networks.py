@@ -11,7 +11,7 @@ any more. At that point the views (the derived collections) of all nodes must be
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import frozen
 
@@ -34,7 +34,7 @@ from bloompy.testing.decorators import random_faults
 from bloompy.testing.empty_view_causes import EmptyTableFinder
 from bloompy.testing.passed_test_display import showing_pass
 
-Changes: TypeAlias = "Callable[[Network], object]"
+type Changes = Callable[[Network], object]
 """A function that changes a `Network` while it runs: it inserts and deletes rows, and lets time pass."""
 
 _ALLOWABLE = ("no views", "empty views", "one node", "undeliverable")

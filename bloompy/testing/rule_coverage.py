@@ -9,7 +9,7 @@ from __future__ import annotations
 import functools
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy import Bloom
 from bloompy.base.human_readable_text import counted
@@ -18,10 +18,10 @@ from bloompy.engine.incremental import evaluator
 from bloompy.language.analysis.repeated_statements import round_remarks
 from bloompy.language.ir.nodes import Rule
 
-Place: TypeAlias = tuple[str, int, int, str, int, str]
+type Place = tuple[str, int, int, str, int, str]
 """Where a rule is written: file, line, column, label ("Class.method"), number of the statement in its method, and source text."""
 
-Data: TypeAlias = "dict[str, list[list[Any]]]"
+type Data = dict[str, list[list[Any]]]
 """Coverage data: the `Place` of every rule under "rules", and the `Place` of each rule that fired under "fired".
 
 Each `Place` is stored as a list, so that pytest-xdist can send it between processes.

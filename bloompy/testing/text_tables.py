@@ -23,7 +23,7 @@ import ast
 import re
 from collections import Counter
 from collections.abc import Iterable, Sequence
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.base.markup.value_format import display_width, one_line
 from bloompy.base.stable_repr import stable_repr
@@ -33,7 +33,7 @@ from bloompy.language.declarations import Collection
 from bloompy.schema import Column, Row, Schema
 from bloompy.schema.type_checks import check_of
 
-Described: TypeAlias = "Collection[Any, *tuple[Any, ...]] | Schema | type[Row]"
+type Described = Collection[Any, *tuple[Any, ...]] | Schema | type[Row]
 """Anything that defines columns: a collection of a class or of an instance, a schema, or a `Row` class."""
 
 _HORIZONTAL_LINE = re.compile(r"[\s|:+-]*-[\s|:+-]*")
@@ -199,7 +199,7 @@ def _parse_cell(column: Column, name: str, cell: str) -> Any:
     for value in (*readings, cell):
         try:
             return check(value)
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             continue
     hint = "quote texts, write other values as Python literals"
     raise RowError(f"{name}.{column.name}: {cell!r} is not of type {column.text}", hint=hint)
@@ -214,7 +214,7 @@ def _literal_or_text(cell: str) -> Any:
     """Return the value of a cell that is a Python literal or a `frozenset({…})`. Return any other cell unchanged."""
     try:
         return _evaluate_literal(syntax_tree(cell, mode="eval").body)
-    except (ValueError, SyntaxError, TypeError, MemoryError, RecursionError):
+    except ValueError, SyntaxError, TypeError, MemoryError, RecursionError:
         return cell
 
 

@@ -7,12 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from functools import partial
-from typing import Any, NoReturn, TypeVar, overload
+from typing import Any, NoReturn, overload
 
 from bloompy.errors import UsageError
-
-T = TypeVar("T")
-R = TypeVar("R")
 
 # --- in rules ---------------------------------------------------------------------------------------------------
 
@@ -33,7 +30,7 @@ def count_distinct(x: object) -> int:
     _raise_outside_rule("count_distinct(x)")
 
 
-def sum(x: T) -> T:
+def sum[T](x: T) -> T:
     """Return the sum of the values in each group.
 
         self.revenue <= ((s.shop, agg.sum(s.price)) for s in self.sale)
@@ -49,12 +46,12 @@ def avg(x: float) -> float:
     _raise_outside_rule("avg(x)")
 
 
-def min(x: T) -> T:
+def min[T](x: T) -> T:
     """Return the smallest value in each group."""
     _raise_outside_rule("min(x)")
 
 
-def max(x: T) -> T:
+def max[T](x: T) -> T:
     """Return the largest value in each group."""
     _raise_outside_rule("max(x)")
 
@@ -69,7 +66,7 @@ def all(x: object) -> bool:
     _raise_outside_rule("all(x)")
 
 
-def choose(x: T) -> T:
+def choose[T](x: T) -> T:
     """Return a single value from each group, for cases where it doesn't matter which one you get.
 
     It always picks the smallest value, so that the result is deterministic.
@@ -77,17 +74,17 @@ def choose(x: T) -> T:
     _raise_outside_rule("choose(x)")
 
 
-def collect(x: T) -> tuple[T, ...]:
+def collect[T](x: T) -> tuple[T, ...]:
     """Return the values in each group as a sorted tuple, including any duplicates."""
     _raise_outside_rule("collect(x)")
 
 
-def collect_set(x: T) -> frozenset[T]:
+def collect_set[T](x: T) -> frozenset[T]:
     """Return the distinct values in each group as a frozenset."""
     _raise_outside_rule("collect_set(x)")
 
 
-def argmin(what: T, by: object) -> T:
+def argmin[T](what: T, by: object) -> T:
     """Return the value of `what` from the row with the smallest value of `by` in each group.
 
     For example, this rule finds the cheapest shop for each item:
@@ -99,7 +96,7 @@ def argmin(what: T, by: object) -> T:
     _raise_outside_rule("argmin(what, by)")
 
 
-def argmax(what: T, by: object) -> T:
+def argmax[T](what: T, by: object) -> T:
     """Return the value of `what` from the row with the largest value of `by` in each group.
 
     For example, this rule finds the most expensive item in each shop:
@@ -111,7 +108,7 @@ def argmax(what: T, by: object) -> T:
     _raise_outside_rule("argmax(what, by)")
 
 
-def percentile(x: T, q: float) -> T:
+def percentile[T](x: T, q: float) -> T:
     """Return the `q`-th percentile by nearest rank, for `q` from 0 to 100.
 
     At least `q` percent of the values are less than or equal to the result.
@@ -119,7 +116,7 @@ def percentile(x: T, q: float) -> T:
     _raise_outside_rule("percentile(x, q)")
 
 
-def top(what: T, by: object, n: int) -> tuple[T, ...]:
+def top[T](what: T, by: object, n: int) -> tuple[T, ...]:
     """Return `what` for each of the `n` rows with the greatest `by`.
 
     The result is in descending order of `by`. In a tie, the least `what` comes first.
@@ -129,7 +126,7 @@ def top(what: T, by: object, n: int) -> tuple[T, ...]:
     _raise_outside_rule("top(what, by, n)")
 
 
-def sample(what: T, by: object, n: int) -> tuple[T, ...]:
+def sample[T](what: T, by: object, n: int) -> tuple[T, ...]:
     """Return `what` for a sample of `n` rows. The choice looks random, but is the same in every run.
 
     The sample consists of the rows with the smallest hashes of `by` (`bloompy.std.stable_hash`). So `by` should be different for each row,
@@ -167,11 +164,11 @@ def rank(order: object, per: object = ()) -> int:
 
 
 @overload
-def aggregate(function: Callable[[list[Any]], R]) -> Callable[..., R]: ...
+def aggregate[R](function: Callable[[list[Any]], R]) -> Callable[..., R]: ...
 
 
 @overload
-def aggregate(*, combine: Callable[[list[Any]], Iterable[Any]]) -> Callable[[Callable[[list[Any]], R]], Callable[..., R]]: ...
+def aggregate[R](*, combine: Callable[[list[Any]], Iterable[Any]]) -> Callable[[Callable[[list[Any]], R]], Callable[..., R]]: ...
 
 
 def aggregate(function: Any = None, *, combine: Callable[[list[Any]], Iterable[Any]] | None = None) -> Any:

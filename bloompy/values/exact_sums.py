@@ -117,7 +117,7 @@ def _float_expansion(floats: list[float]) -> list[float]:
         while error := math.fsum(remainder):
             parts.append(error)
             remainder.append(-error)
-    except (OverflowError, ValueError):
+    except OverflowError, ValueError:
         return []
     return parts
 

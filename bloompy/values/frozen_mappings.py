@@ -5,13 +5,10 @@ from __future__ import annotations
 import builtins
 import sys
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any, TypeVar, cast
-
-K = TypeVar("K")
-V = TypeVar("V", covariant=True)
+from typing import Any, cast
 
 
-class frozendict(Mapping[K, V]):
+class frozendict[K, V](Mapping[K, V]):
     """A dict that cannot change, so a row can hold it. It keeps the order of its keys, but equals any dict with the same items.
 
         from bloompy import Bloom, frozendict, table

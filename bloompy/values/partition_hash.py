@@ -38,7 +38,7 @@ def item_of(value: Any, index: int) -> Any:
     """Return `value[index]`, or None if the value has no such item. So a row of an unexpected form still has an owner."""
     try:
         return value[index]
-    except (TypeError, LookupError):
+    except TypeError, LookupError:
         return None
 
 

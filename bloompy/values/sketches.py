@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache
 from itertools import accumulate
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.errors import UnorderableValues
 from bloompy.values.hashing import digest
@@ -106,7 +106,7 @@ def _empty_register_term(share: float) -> float:
 
 # --- estimating percentiles -------------------------------------------------------------------------------------
 
-Counts: TypeAlias = Mapping[float, int]
+type Counts = Mapping[float, int]
 """A histogram.
 
 While there are few distinct numbers, its keys are these numbers, as floats. With more distinct numbers, its keys are bin numbers, as ints.

@@ -92,7 +92,7 @@ def _replaced(annotation: Any, variables: Mapping[Any, Any], enclosing: tuple[An
         return _value_of(origin, arguments, enclosing)
     if origin in FROZENDICTS and origin is not frozendict:
         origin = frozendict
-    elif len(arguments) == len(written) and all(map(operator.is_, arguments, written)):
+    elif len(arguments) == len(written) and all(map(operator.is_, arguments, written, strict=True)):
         return annotation
     elif origin is typing.Union and _variables_in(annotation):  # Before Python 3.14, `T | None` prints as `Optional[T]`.
         origin = types.UnionType

@@ -10,7 +10,7 @@ import os
 import warnings
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from bloompy.errors import ClientClosed
 from bloompy.runtime.clients.blocking_wrappers import keep_from_collector
@@ -22,7 +22,6 @@ if TYPE_CHECKING:
     from bloompy_fs.blocking import Client
     from bloompy_fs.client.file_writer import AsyncFileWriter
 
-T = TypeVar("T")
 
 _LOG = logging.getLogger("bloompy.client")
 
@@ -47,7 +46,7 @@ class RawFileReader(io.RawIOBase):
         self.name = layout.path
         self._size = layout.size
         self._position = 0
-        self._stream: AsyncGenerator[bytes, None] | None = None  # the open stream of blocks, if any
+        self._stream: AsyncGenerator[bytes] | None = None  # the open stream of blocks, if any
         self._release_stream: Callable[[], object] = lambda: None
         self._stream_in_use = asyncio.Lock()
         self._unread = memoryview(b"")  # the part of the stream's last block that has not been returned yet
@@ -94,7 +93,7 @@ class RawFileReader(io.RawIOBase):
         self._last_read_end = self._position
         return parts
 
-    def _use_stream(self, operation: Callable[..., Awaitable[T]], *args: Any) -> T:
+    def _use_stream[T](self, operation: Callable[..., Awaitable[T]], *args: Any) -> T:
         """Run an operation in the client's event loop, after the previous one has ended.
 
         After Ctrl-C, the cancelled read may still be cleaning up inside the stream, and Python cannot close a generator that runs.
@@ -130,7 +129,7 @@ class RawFileReader(io.RawIOBase):
             return memoryview(block)
         raise ChunkLost(errno.EIO, f"it ends too early, at byte {self._position}; this is a bug in the file system", self.name)
 
-    def _open_stream(self, length: int) -> AsyncGenerator[bytes, None]:
+    def _open_stream(self, length: int) -> AsyncGenerator[bytes]:
         """Return a new stream of `length` bytes that starts at the current position."""
         stream = self._client._client.blocks_in(self.layout, self._position, length)
         self._release_stream = keep_from_collector(stream, self)

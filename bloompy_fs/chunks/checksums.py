@@ -112,5 +112,5 @@ def wrong_piece(data: bytes, sums: bytes) -> int | None:
     """
     if matches_checksums(data, sums):
         return None
-    mismatches = map(ne, array("I", sums_of(data)), array("I", sums))
+    mismatches = map(ne, array("I", sums_of(data)), array("I", sums), strict=False)
     return next((index for index, differs in enumerate(mismatches) if differs), 0)

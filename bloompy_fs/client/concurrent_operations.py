@@ -10,19 +10,17 @@ import asyncio
 from collections import deque
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterable
 from itertools import islice
-from typing import Any, TypeAlias, TypeVar
+from typing import Any
 
 from bloompy_fs.errors import FsTimeout
 
-T = TypeVar("T")
-R = TypeVar("R")
-OnError: TypeAlias = Callable[[OSError], object]
+type OnError = Callable[[OSError], object]
 """A callback that receives the error of a failed item. The work on the other items continues."""
 
 AT_ONCE = 16
 
 
-async def for_each(work: Callable[[T], Coroutine[Any, Any, object]], items: Iterable[T], on_error: OnError | None = None) -> None:
+async def for_each[T](work: Callable[[T], Coroutine[Any, Any, object]], items: Iterable[T], on_error: OnError | None = None) -> None:
     """Run `work` for each item, concurrently and in any order.
 
     Without `on_error`, the first error cancels the other work and is raised. An FsTimeout is raised even with `on_error`.
@@ -47,7 +45,7 @@ async def for_each(work: Callable[[T], Coroutine[Any, Any, object]], items: Iter
         await _cancel_and_wait(tasks)
 
 
-async def in_order(work: Callable[[T], Coroutine[Any, Any, R]], items: Iterable[T]) -> AsyncGenerator[R, None]:
+async def in_order[T, R](work: Callable[[T], Coroutine[Any, Any, R]], items: Iterable[T]) -> AsyncGenerator[R]:
     """Yield the result of `work` for each item, in the order of the items. Work on later items starts ahead of time."""
     remaining = iter(items)
     in_flight = deque[asyncio.Task[R]]()

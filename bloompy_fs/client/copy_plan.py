@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from itertools import groupby
-from typing import Any, Generic, TypeAlias, TypeVar
+from typing import Any
 
 from bloompy.base.aliased_paths import folded
 from bloompy_fs.client.concurrent_operations import OnError, for_each
@@ -20,14 +20,13 @@ from bloompy_fs.client.writes import Progress
 from bloompy_fs.common.paths import parent_of
 from bloompy_fs.errors import FsTimeout
 
-S = TypeVar("S")
-Copy: TypeAlias = Callable[[S, str, Progress | None], Awaitable[object]]
+type Copy[S] = Callable[[S, str, Progress | None], Awaitable[object]]
 """Copies one file. It takes the source, the target path, and a progress callback."""
-CopyAttributes: TypeAlias = Callable[[S, str], Awaitable[object]]
+type CopyAttributes[S] = Callable[[S, str], Awaitable[object]]
 """Copies attributes such as permissions and times from a source to a target path."""
 
 
-class CopyPlan(Generic[S]):
+class CopyPlan[S]:
     """The directories and files to copy, each with its target path. Targets may be local paths, or paths in the distributed file system.
 
     Call `add` for each source, and then `carry_out` once. `S` is the type that describes a source.

@@ -88,7 +88,7 @@ class LinkChecks(NamespaceOperations):
         while after < name:
             try:
                 fid, page = await self._metadata.ask("ls", str(directory), after, _PAGE_LIMIT, writes=False)
-            except (FsNotFound, FsNotADirectory):
+            except FsNotFound, FsNotADirectory:
                 return None
             await self._check_pin(directory, fid)
             for listed_name, *fields in page:

@@ -4,14 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import Self, TypeVar
+from typing import Self
 
 import click
 
 from bloompy.commands.output import as_click_error, number_of
 from bloompy_fs.commands.path_arguments import hint_of_home, is_relative
-
-T = TypeVar("T")
 
 
 class ErrorReporter:
@@ -58,13 +56,13 @@ class ErrorReporter:
         """Print an OSError from the `with` block, and continue after the block."""
         try:
             yield
-        except (BrokenPipeError, TimeoutError):  # a closed output or an unresponsive NameNode would make all other paths fail too
+        except BrokenPipeError, TimeoutError:  # a closed output or an unresponsive NameNode would make all other paths fail too
             raise
         except OSError as error:
             self(error)
 
 
-def each(work: Callable[[T], object], items: Iterable[T], hints: Mapping[int, str] | None = None, at_once: int = 1) -> None:
+def each[T](work: Callable[[T], object], items: Iterable[T], hints: Mapping[int, str] | None = None, at_once: int = 1) -> None:
     """Call `work` for each item, with up to `at_once` calls running concurrently.
 
     Print each OSError, and exit with status 1 at the end if there was one.
@@ -78,7 +76,7 @@ def each(work: Callable[[T], object], items: Iterable[T], hints: Mapping[int, st
         _run_all(try_item, items, at_once)
 
 
-def _run_all(work: Callable[[T], object], items: Iterable[T], at_once: int) -> None:
+def _run_all[T](work: Callable[[T], object], items: Iterable[T], at_once: int) -> None:
     """Call `work` for each item, in a pool of `at_once` threads, or in this thread if `at_once` is 1."""
     if at_once == 1:
         for item in items:

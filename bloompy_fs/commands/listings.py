@@ -280,7 +280,7 @@ def test(client: Client, path: str, question: str | None) -> None:
         }.get(question or "e", True)
         if question in ("r", "w"):
             answer = _is_allowed(client, status.path, question)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         answer = False
     except OSError as error:
         click.echo(f"Error: {as_click_error(error).message}", err=True)

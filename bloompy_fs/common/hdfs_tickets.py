@@ -9,7 +9,7 @@ from __future__ import annotations
 import hmac
 import time
 from collections.abc import Callable, Iterable
-from typing import Any, TypeAlias
+from typing import Any
 
 import msgspec
 
@@ -20,7 +20,7 @@ MARK_BYTES = 32
 VALID_S = 86_400
 """How long a ticket is valid: a day, as in HDFS. A client that writes a file piece by piece uses one ticket for all pieces."""
 
-Keys: TypeAlias = bytes | Callable[[], Iterable[bytes]]
+type Keys = bytes | Callable[[], Iterable[bytes]]
 """One key, or a function that returns the current keys."""
 
 

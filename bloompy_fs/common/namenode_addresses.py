@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from typing import TypeAlias
 
 from bloompy.errors import UsageError
 from bloompy.runtime.transports.addresses import split_address
 
 _SCHEME = re.compile(r"(?:fs|bloompy)://")
 _SLASH_BEFORE_ADDRESS = re.compile(r"/(?=[^,;/]+:\d+\s*(?:[,;/]|$))")
-Groups: TypeAlias = tuple[tuple[str, ...], ...]
+type Groups = tuple[tuple[str, ...], ...]
 """For each partition, the "host:port" of each of its NameNodes. Partition 0 comes first."""
 
 

@@ -7,9 +7,9 @@ A replica is *intact* if it is known to have lost none.
 
 from __future__ import annotations
 
-from typing import Any, TypeAlias
+from typing import Any
 
-Answers: TypeAlias = tuple[tuple[str, int, bool], ...]
+type Answers = tuple[tuple[str, int, bool], ...]
 """For each DataNode that has answered: its name, the length of its replica, and whether that replica is intact."""
 
 UNDER_RECOVERY = "its last writer is gone, and the NameNode is recovering what it had flushed; try again when its DataNodes have answered"

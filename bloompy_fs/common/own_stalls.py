@@ -8,14 +8,13 @@ again before it has read the messages that have piled up.
 from __future__ import annotations
 
 from math import inf
-from typing import TypeAlias
 
 from bloompy.base.stalls import judged_until
 
-Stall: TypeAlias = tuple[float, float]
+type Stall = tuple[float, float]
 """When a stall began, and when it ended."""
 
-OwnStalls: TypeAlias = tuple[float, float, tuple[Stall, ...]]
+type OwnStalls = tuple[float, float, tuple[Stall, ...]]
 """The row of `_own_stalls`: the time of the last check, the period of the checks, and the stalls until then, with the latest first."""
 
 NO_STALLS: OwnStalls = (inf, 0.0, ())

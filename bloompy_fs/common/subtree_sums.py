@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Sequence
 from operator import add, sub
 
-Totals = tuple[int, ...]
+type Totals = tuple[int, ...]
 
 NO_TOTALS = (0, 0, 0, 0, 0)
 """A walk sums (directories, files, length, space, unfinished files). Unfinished files count only for `space`."""
@@ -19,7 +19,7 @@ def summed_upwards(directories: Sequence[tuple[int, int, Totals]], outdated: Seq
     sums = {fid: totals for fid, _, totals in directories}
     for fid, totals in outdated:
         if fid in sums:
-            sums[fid] = tuple(map(sub, sums[fid], totals))
+            sums[fid] = tuple(map(sub, sums[fid], totals, strict=True))
     awaited_children = Counter(parents.values())
     ready = [fid for fid in parents if not awaited_children[fid]]
     finished = []
@@ -28,7 +28,7 @@ def summed_upwards(directories: Sequence[tuple[int, int, Totals]], outdated: Seq
         parent = parents[fid]
         finished.append((fid, parent, sums[fid]))
         if parent in sums:
-            sums[parent] = tuple(map(add, sums[parent], sums[fid]))
+            sums[parent] = tuple(map(add, sums[parent], sums[fid], strict=True))
             awaited_children[parent] -= 1
             if not awaited_children[parent]:
                 ready.append(parent)

@@ -10,7 +10,7 @@ certificate, so a stolen ticket is worthless.
 from __future__ import annotations
 
 import hmac
-from typing import Any, TypeAlias
+from typing import Any
 
 from msgspec import msgpack
 
@@ -33,7 +33,7 @@ Read tickets must last long, because a reader gets all tickets of a file at once
 
 _SIGNATURE_BYTES = 32
 
-Keys: TypeAlias = tuple[tuple[str, bytes], ...]
+type Keys = tuple[tuple[str, bytes], ...]
 """The names of DataNodes, each with its key."""
 
 

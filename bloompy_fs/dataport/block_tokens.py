@@ -64,7 +64,7 @@ class BlockTickets:
         """Return the base chunks that a token names, without verifying the token. Use `may_write` to verify them."""
         try:
             _, _, _, _, *bases = json.decode(token.get("identifier", b""), type=list[int | str])
-        except (DecodeError, ValueError):
+        except DecodeError, ValueError:
             return []
         return [base for base in bases if isinstance(base, int) and base >= 0]
 

@@ -10,7 +10,7 @@ import socket
 import struct
 from collections.abc import Iterable
 from functools import lru_cache
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from bloompy_fs.chunks.file_format import ChunkReader
 from bloompy_fs.dataport.connection import DataConnection, WireFault
@@ -65,7 +65,7 @@ _SYNCS = {b"": False, b"\x28\0": False, b"\x28\1": True}
 _MAX_HEADER_BYTES = _HEADER.size + 2
 _MORE = getattr(socket, "MSG_MORE", 0)
 
-Buffer: TypeAlias = bytes | memoryview
+type Buffer = bytes | memoryview
 
 
 class Packet(NamedTuple):

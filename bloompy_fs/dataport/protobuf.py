@@ -18,7 +18,7 @@ from __future__ import annotations
 import struct
 from collections.abc import Callable, Mapping
 from functools import lru_cache, partial
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import define, field
 
@@ -37,8 +37,8 @@ _BITS = 2**64 - 1
 _Fixed64 = struct.Struct("<q")
 _Fixed32 = struct.Struct("<i")
 
-Write: TypeAlias = Callable[[Any], bytes]
-Read: TypeAlias = Callable[[Any], Any]
+type Write = Callable[[Any], bytes]
+type Read = Callable[[Any], Any]
 
 
 @lru_cache(1024)

@@ -28,7 +28,7 @@ async def block_locations(call: RpcCall, request: MessageFields) -> Answer:
     path = path_of(request["src"])
     try:
         return {"located": await _located_blocks(call, path, request["offset"], request["offset"] + max(request["length"], 1))}
-    except (FsNotFound, FsNotADirectory):
+    except FsNotFound, FsNotADirectory:
         raise RemoteException("FileNotFoundException", f"File does not exist: {path}") from None
     except FsIsADirectory:
         raise RemoteException("FileNotFoundException", f"Path is not a file: {path}") from None

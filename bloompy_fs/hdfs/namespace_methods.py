@@ -54,7 +54,7 @@ async def file_info(call: RpcCall, request: MessageFields) -> Answer:
     """Answer `getFileInfo`: return the status of a path, or an empty response if the path does not exist."""
     try:
         return {"status": response_builders.status(await call.ask("stat", old_path(request["src"])))}
-    except (FsNotFound, FsNotADirectory):
+    except FsNotFound, FsNotADirectory:
         if is_under(request["src"], RESERVED):  # HDFS supports such paths, so "not found" would be misleading
             raise RemoteException(
                 "UnsupportedOperationException", f"This file system has no paths below {RESERVED}: {request['src']}"
@@ -66,7 +66,7 @@ async def listing(call: RpcCall, request: MessageFields) -> Answer:
     """Answer `getListing`: return the next page of a directory. For a file, the listing has only that file."""
     try:
         entries = await _page(call, old_path(request["src"]), request["after"].decode())
-    except (FsNotFound, FsNotADirectory):
+    except FsNotFound, FsNotADirectory:
         return _NOTHING
     entry = partial(_located_entry, call) if request["locates"] else response_builders.entry
     return response_builders.listing(map(entry, entries[:PAGE]), max(0, len(entries) - PAGE))
@@ -282,7 +282,7 @@ async def concat(call: RpcCall, request: MessageFields) -> Answer:
         )
     try:
         await call.ask("concat", path, sources)
-    except (FsNotFound, FsIsADirectory):
+    except FsNotFound, FsIsADirectory:
         # The error names the target even if a source caused it. Check each path, so that the error names the right one.
         for candidate in (path, *sources):
             await _file_status(call, candidate)

@@ -11,7 +11,7 @@ import time
 from collections import deque
 from collections.abc import Callable, Coroutine, Generator, Mapping
 from types import coroutine
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import define, field
 
@@ -22,15 +22,15 @@ from bloompy_fs.errors import error_of
 
 log = traceback_logger("bloompy.server")
 
-Row: TypeAlias = tuple[str, str, tuple[Any, ...]]
+type Row = tuple[str, str, tuple[Any, ...]]
 """A request to the rules: (operation, path, arguments)."""
-Outcome: TypeAlias = tuple[str, Any]
+type Outcome = tuple[str, Any]
 """The answer of the rules: (error code or "", result)."""
-MessageFields: TypeAlias = Mapping[str, Any]
+type MessageFields = Mapping[str, Any]
 """The fields of a client's request message."""
-Answer: TypeAlias = Mapping[str, Any]
+type Answer = Mapping[str, Any]
 """The fields of a response message."""
-Responder: TypeAlias = Callable[[Answer | Exception | None], None]
+type Responder = Callable[[Answer | Exception | None], None]
 """Ends a call, and sends the response or the error to the client. For None, it sends nothing."""
 
 ANSWERS_S = 600.0

@@ -1,9 +1,6 @@
 """Splits the NameNode's long work into small pieces, so that it does not hold up the requests of clients."""
 
 from collections.abc import Iterable
-from typing import TypeVar
-
-Item = TypeVar("Item")
 
 PIECE = 200
 """The maximum number of names, leases or sessions that one tick of background work handles."""
@@ -16,7 +13,7 @@ def clearing_size() -> int:
     return min(PIECE, 40)
 
 
-def portions(sizes: Iterable[tuple[Item, int]], limit: int) -> tuple[tuple[Item, int], ...]:
+def portions[Item](sizes: Iterable[tuple[Item, int]], limit: int) -> tuple[tuple[Item, int], ...]:
     """Return the first (item, size) pairs until their sizes add up to `limit`. The last size is cut to fit, and none is less than 1."""
     taken = []
     for item, size in sizes:

@@ -24,7 +24,7 @@ def wait_for_adoption(members: Sequence[str], program: type, count_rows: Callabl
     def is_adopted() -> bool:
         try:
             return all(count_rows(member, "adoption.adopted", CLASS) >= len(features) for member in members)
-        except (CallTimeout, NodeStopped):
+        except CallTimeout, NodeStopped:
             return False
 
     wait_for(is_adopted, f"the NameNodes to adopt {program.__name__}", machine=machine_for(members))

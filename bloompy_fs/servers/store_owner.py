@@ -177,7 +177,7 @@ def is_small_store(path: Path) -> bool:
     """Return whether the store at `path` has the owner file of a small NameNode."""
     try:
         return bool(json.loads(owner_file_of(path).read_bytes())["kind"] == SMALL_KIND)
-    except (OSError, ValueError, TypeError, KeyError, RecursionError):  # `owner_of` reports a damaged file.
+    except OSError, ValueError, TypeError, KeyError, RecursionError:  # `owner_of` reports a damaged file.
         return False
 
 

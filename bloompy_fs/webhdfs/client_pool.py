@@ -108,7 +108,7 @@ class ShortCircuitClient(UserClient):
         self._plane = plane
         self._unresponsive_datanodes = unresponsive
 
-    async def _chunk_blocks(self, layout: Layout, chunk: Chunk, offset: int, length: int) -> AsyncGenerator[bytes, None]:
+    async def _chunk_blocks(self, layout: Layout, chunk: Chunk, offset: int, length: int) -> AsyncGenerator[bytes]:
         """Yield a byte range of a chunk. Read from the local disk as far as possible, and fetch the rest over the network."""
         async with aclosing(self._plane.blocks(chunk.number, offset, length)) as local_blocks:
             async for block in local_blocks:
@@ -129,7 +129,7 @@ class ShortCircuitClient(UserClient):
                         release.cancel()
 
 
-async def _close_after_pause(blocks: AsyncGenerator[bytes, None]) -> None:
+async def _close_after_pause(blocks: AsyncGenerator[bytes]) -> None:
     """End a read from another DataNode after `_RELEASE_S`. Closing never waits, so the reader cannot find `blocks` half closed."""
     await asyncio.sleep(_RELEASE_S)
     await blocks.aclose()

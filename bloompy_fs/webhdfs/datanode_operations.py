@@ -36,7 +36,7 @@ async def open_(fs: UserClient, path: str, request: HttpRequest, offset: int, le
     return HttpResponse(_log_read_errors(fs.blocks_in(layout, offset, length), path), type=BYTES, length=length)
 
 
-async def _log_read_errors(blocks: AsyncGenerator[bytes, None], path: str) -> AsyncGenerator[bytes, None]:
+async def _log_read_errors(blocks: AsyncGenerator[bytes], path: str) -> AsyncGenerator[bytes]:
     """Yield the blocks of a file, and log the error if reading fails.
 
     When a read fails, the HTTP status has already been sent, so the client only sees the body end early.

@@ -50,7 +50,7 @@ async def page(fs: UserClient, path: str, startAfter: str) -> Any:  # noqa: N803
     """Return one page of a directory listing, starting after the name `startAfter`. Also report how many entries remain."""
     try:
         entries, remaining = await fs.page(path, startAfter, PAGE)
-    except (FsNotADirectory, FsNotFound):  # For a file or a missing path, the answer is that of a whole listing.
+    except FsNotADirectory, FsNotFound:  # For a file or a missing path, the answer is that of a whole listing.
         return {"DirectoryListing": {"partialListing": await listing(fs, path), "remainingEntries": 0}}
     partial = {"FileStatuses": {"FileStatus": [json_responses.file_status(entry, entry.name) for entry in entries]}}
     return {"DirectoryListing": {"partialListing": partial, "remainingEntries": remaining}}

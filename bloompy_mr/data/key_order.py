@@ -133,7 +133,7 @@ def kind_of(keys: Collection[Any], depth: int = DEPTH) -> str:
     kinds = {_kind(key_type, MIXED) for key_type in types}
     if len(kinds) != 1:
         return MIXED if kinds else EMPTY
-    return MIXED if float in types and any(map(operator.ne, keys, keys)) else kinds.pop()
+    return MIXED if float in types and any(map(operator.ne, keys, keys, strict=True)) else kinds.pop()
 
 
 def _kind_of_tuples(keys: Collection[tuple[Any, ...]], depth: int) -> str:

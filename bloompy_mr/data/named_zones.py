@@ -158,7 +158,7 @@ def _converted_view(view: Any) -> Any:
 
 def _rebuilt(build: Callable[[Any], Any], items: Any) -> Any:
     converted = list(map(_converted, items))
-    return items if all(map(is_, converted, items)) else build(converted)
+    return items if all(map(is_, converted, items, strict=True)) else build(converted)
 
 
 def _converted_fields(names: list[str], value: Any) -> Any:
@@ -180,7 +180,7 @@ def _converted_time(value: datetime) -> datetime:
     if name:
         try:
             return in_zone(value, name)
-        except (OverflowError, LookupError):  # UTC has no such year, or `zoneinfo` does not know the name.
+        except OverflowError, LookupError:  # UTC has no such year, or `zoneinfo` does not know the name.
             pass
     offset = value.utcoffset()
     return value if offset is None else value.replace(tzinfo=timezone(offset), fold=0)

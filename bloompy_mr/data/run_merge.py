@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import chain, islice
 from operator import itemgetter, length_hint
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy_mr.data.key_order import (
     MIXED,
@@ -24,7 +24,7 @@ from bloompy_mr.data.key_order import (
 from bloompy_mr.data.private_files import create_private
 from bloompy_mr.data.sorted_run_format import Entry, SortedRunReader, Source, values_of, write_run
 
-Group: TypeAlias = tuple[Any, Iterator[Any]]
+type Group = tuple[Any, Iterator[Any]]
 
 AHEAD_BYTES = 4 << 20
 """A merge reads ahead by about this many bytes, for all runs together. It always decodes at least one block of each run."""

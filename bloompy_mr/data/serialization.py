@@ -19,7 +19,7 @@ from functools import cache, lru_cache, partial
 from itertools import chain
 from sys import getsizeof
 from types import NoneType
-from typing import TYPE_CHECKING, Any, TypeAlias, cast
+from typing import TYPE_CHECKING, Any, cast
 
 import msgspec
 from msgspec.msgpack import Ext
@@ -33,7 +33,7 @@ from bloompy_mr.errors import DataError
 if TYPE_CHECKING:
     from bloompy.schema import Row
 
-Packed: TypeAlias = Any
+type Packed = Any
 """A scalar, a flat tuple of scalars, or an `Ext`."""
 
 SCALARS = frozenset({NoneType, bool, int, float, str, bytes})
@@ -77,8 +77,8 @@ def are_plain(values: Collection[Any], depth: int = 3) -> bool:
     return depth > 0 and types - _ROWS <= _CELLS and are_plain(list(chain.from_iterable(tuples)), depth - 1)
 
 
-_Cell: TypeAlias = str | int | float | bool | None
-Nested: TypeAlias = _Cell | tuple[_Cell | tuple[_Cell | tuple[_Cell, ...], ...], ...]
+_Cell = str | int | float | bool | None
+Nested = _Cell | tuple[_Cell | tuple[_Cell | tuple[_Cell, ...], ...], ...]
 """Any scalar except bytes, or tuples of such scalars, nested at most three deep."""
 
 
@@ -107,7 +107,7 @@ def encoded(entries: list[Any]) -> bytes:
     """Encode a list as MessagePack. Its items are packed values, or lists and tuples of packed values."""
     try:
         return _encode(entries)
-    except (OverflowError, UnicodeEncodeError):
+    except OverflowError, UnicodeEncodeError:
         # Huge integers and lone surrogates are rare, so we search for them only after encoding has failed.
         return _encode([_escape_unencodable(entry) for entry in entries])
 
@@ -159,7 +159,7 @@ def _pack_tuple(value: tuple[Any, ...]) -> Ext:
     if _ROWS.issuperset(map(type, value)) and _CELLS.issuperset(map(type, chain.from_iterable(value))):
         try:
             return Ext(_TABLE, _encode(value))
-        except (OverflowError, UnicodeEncodeError):  # long integers and lone surrogates
+        except OverflowError, UnicodeEncodeError:  # long integers and lone surrogates
             pass
     return Ext(_TUPLE, _encode_items(value))
 

@@ -4,14 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence, ValuesView
 from functools import cached_property
-from typing import Any, TypeVar
+from typing import Any
 
 from bloompy_mr.data.key_order import MIXED, kind_of, ordered, place
 
-R = TypeVar("R")
 
-
-def in_order(rows: Sequence[R], key_of: Callable[[R], Any]) -> list[R]:
+def in_order[R](rows: Sequence[R], key_of: Callable[[R], Any]) -> list[R]:
     """Return the rows in ascending order of their keys, which must be distinct.
 
     Raises:
@@ -30,7 +28,7 @@ def in_order(rows: Sequence[R], key_of: Callable[[R], Any]) -> list[R]:
         raise
 
 
-class SortedRowMap(Mapping[Any, R]):
+class SortedRowMap[R](Mapping[Any, R]):
     """A read-only mapping from keys to rows, which keeps the order of the rows. It builds its dict at the first lookup.
 
     Args:
@@ -59,7 +57,7 @@ class SortedRowMap(Mapping[Any, R]):
         return _SortedRowsView(self._rows)
 
 
-class _SortedRowsView(ValuesView[R]):
+class _SortedRowsView[R](ValuesView[R]):
     """The values of a `SortedRowMap`. Unlike the default view, it reads the rows directly and looks up no keys."""
 
     def __init__(self, rows: Sequence[R]) -> None:

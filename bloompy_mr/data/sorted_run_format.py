@@ -17,7 +17,7 @@ from contextlib import suppress
 from itertools import islice
 from operator import itemgetter
 from pathlib import Path
-from typing import Any, BinaryIO, TypeAlias
+from typing import Any, BinaryIO
 from zlib import crc32
 
 import msgspec
@@ -27,8 +27,8 @@ from bloompy_mr.data.key_order import MIXED
 from bloompy_mr.data.serialization import encoded, pack, unpack
 from bloompy_mr.errors import DataError
 
-Entry: TypeAlias = tuple[Any, list[Any]]
-Source: TypeAlias = Callable[[], BinaryIO]
+type Entry = tuple[Any, list[Any]]
+type Source = Callable[[], BinaryIO]
 """A function that opens a run at its beginning. The returned file ends where the run ends."""
 
 BLOCK_BYTES = 1 << 16
@@ -36,11 +36,11 @@ BLOCK_BYTES = 1 << 16
 LONG_BYTES = 4 * BLOCK_BYTES
 """If the estimated size of a batch of entries exceeds this many bytes, the batch is cut into several blocks."""
 
-_Scalar: TypeAlias = str | int | float | bool | None
-_Flat: TypeAlias = _Scalar | tuple[_Scalar, ...]
+_Scalar = str | int | float | bool | None
+_Flat = _Scalar | tuple[_Scalar, ...]
 _decode_scalars = msgspec.msgpack.Decoder(list[tuple[_Scalar, list[_Scalar]]]).decode
 _decode_flat = msgspec.msgpack.Decoder(list[tuple[_Flat, list[_Flat]]]).decode
-_Nested: TypeAlias = _Scalar | tuple[_Scalar | tuple[_Scalar | tuple[_Flat, ...], ...], ...]
+_Nested = _Scalar | tuple[_Scalar | tuple[_Scalar | tuple[_Flat, ...], ...], ...]
 """A scalar, or tuples that are nested up to `key_order.DEPTH` levels deep."""
 _decode_nested = msgspec.msgpack.Decoder(list[tuple[_Nested, list[Any]]]).decode
 _decode = msgspec.msgpack.Decoder(list[tuple[Any, list[Any]]]).decode

@@ -16,7 +16,7 @@ from collections.abc import Callable
 from concurrent.futures import Executor, Future
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, ParamSpec, TypeVar
+from typing import TYPE_CHECKING
 
 from bloompy.base.human_readable_text import counted
 from bloompy.base.traceback_logger import traceback_logger
@@ -33,8 +33,6 @@ from bloompy_mr.executor.serialization import packed
 if TYPE_CHECKING:
     from bloompy_mr.executor.client_interface import JobClient
 
-P = ParamSpec("P")
-T = TypeVar("T")
 _log = traceback_logger("bloompy.client")
 
 WATCH_S = 0.25
@@ -75,7 +73,7 @@ class CallDispatcher:
         self._thread = threading.Thread(target=self._run, name="executor", daemon=True)
         self._thread.start()
 
-    def submit(self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
+    def submit[**P, T](self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
         """Pickle and queue a call, as `ClusterExecutor.submit` describes."""
         self._check_open()
         self._client.check_running()

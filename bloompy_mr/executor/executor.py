@@ -9,15 +9,12 @@ import itertools
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Executor, Future
 from functools import partial
-from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from bloompy_mr.executor.call_dispatcher import CallDispatcher
 
 if TYPE_CHECKING:
     from bloompy_mr.executor.client_interface import JobClient
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
 class ClusterExecutor(Executor):
@@ -27,7 +24,7 @@ class ClusterExecutor(Executor):
         self._client = client
         self.dispatcher = CallDispatcher(self, client, listen, name, priority)
 
-    def submit(self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
+    def submit[**P, T](self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
         """Run `fn(*args, **kwargs)` on the cluster; return its future. The arguments are pickled before this returns.
 
         Raises:
@@ -37,7 +34,7 @@ class ClusterExecutor(Executor):
         """
         return self.dispatcher.submit(fn, *args, **kwargs)
 
-    def map(
+    def map[T](
         self, fn: Callable[..., T], *iterables: Iterable[Any], timeout: float | None = None, chunksize: int = 1, **options: Any
     ) -> Iterator[T]:
         """Like the built-in `map`, but the calls run on the cluster, and start at once.
@@ -59,7 +56,7 @@ class ClusterExecutor(Executor):
         chunks = iter(lambda: list(itertools.islice(rows, chunksize)), [])
         return (result for results in self.map(partial(_call_each, fn), chunks, timeout=timeout, **options) for result in results)
 
-    def _kept_alive_by(self, results: Iterator[T]) -> Iterator[T]:
+    def _kept_alive_by[T](self, results: Iterator[T]) -> Iterator[T]:
         """Yield the results, and meanwhile refer to this executor. With `buffersize`, `map` silently stops if its executor is garbage."""
         yield from results
 
@@ -81,6 +78,6 @@ class ClusterExecutor(Executor):
         return max(sum(tracker.map_slots for tracker in self._client.trackers()), 1)
 
 
-def _call_each(function: Callable[..., T], rows: list[tuple[Any, ...]]) -> list[T]:
+def _call_each[T](function: Callable[..., T], rows: list[tuple[Any, ...]]) -> list[T]:
     """Call `function` with each tuple of arguments in a chunk, and return the results."""
     return [function(*row) for row in rows]

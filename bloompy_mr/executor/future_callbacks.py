@@ -17,7 +17,7 @@ from bloompy.errors import ClientClosed
 
 _log = traceback_logger("bloompy.client")
 
-Callback = Callable[[Future[Any]], object]
+type Callback = Callable[[Future[Any]], object]
 
 
 class FutureCallbackRunner:

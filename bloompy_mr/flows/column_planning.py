@@ -9,7 +9,7 @@ import builtins
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from importlib.util import find_spec
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 from bloompy.base.user_code.impure_calls import ImpurityWalk
 from bloompy.base.user_code.kept_state import changed_variables, state_in
@@ -36,9 +36,9 @@ NO_PYARROW = "pyarrow is not installed (pip install 'bloompy[parquet]')"
 COUNTS = "calls a function that increments a counter"
 """The counts are right only if the function is called for each row."""
 
-PlanOrReason: TypeAlias = "ColumnPlan | str"
+type PlanOrReason = ColumnPlan | str
 """The columnar plan of a rule, or the reason why the rule must run by rows."""
-Partners: TypeAlias = "Callable[[str], JoinTable | LargeInput]"
+type Partners = Callable[[str], JoinTable | LargeInput]
 """A function that returns the collection with a given name, for a rule to join with."""
 
 

@@ -113,7 +113,7 @@ def concise_user_errors() -> Iterator[None]:
     """
     try:
         yield
-    except (BloomError, OSError):
+    except BloomError, OSError:
         raise
     except Exception as error:
         raise click.ClickException(printable(reason(error), "\n\t")) from None

@@ -9,7 +9,7 @@ from __future__ import annotations
 import ast
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import evolve
 
@@ -28,7 +28,7 @@ from bloompy.schema import Column, schema_of
 from bloompy_mr.flows.read_sets import columns_read, read_by
 from bloompy_mr.jobs import task_context
 
-_Test: TypeAlias = Callable[[Mapping[int, Any]], bool | None]
+type _Test = Callable[[Mapping[int, Any]], bool | None]
 """Given the values of some columns by position, says whether a condition holds. None means that it depends on something else."""
 
 

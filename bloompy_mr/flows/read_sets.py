@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from functools import partial
-from typing import TypeVar
 
 from attrs import evolve
 
@@ -12,8 +11,6 @@ from bloompy.language.ir import nodes
 from bloompy.language.ir.rewrite import rebuild
 from bloompy.language.ir.walk import walk
 from bloompy.schema import Schema
-
-T = TypeVar("T")
 
 
 def reads(query: nodes.Select) -> Iterator[str]:
@@ -31,7 +28,7 @@ def mentioned(rule: nodes.Rule) -> Iterator[str]:
     """
     names: dict[str, None] = {}
 
-    def look(node: T) -> T:
+    def look[T](node: T) -> T:
         if name := getattr(node, "collection", None):
             names[name] = None
         return node
@@ -73,7 +70,7 @@ def columns_read(rule: nodes.Rule, driver: nodes.Scan, width: int) -> frozenset[
     positions = set[int]()
     whole_row_uses = 0
 
-    def look(node: T) -> T:
+    def look[T](node: T) -> T:
         """Count the uses of the whole row.
 
         In a field access such as `row.x`, the variable `row` is visited first and counted. That is not a use of the whole row, so visiting
@@ -97,7 +94,7 @@ def columns_read_by(rules: Iterable[nodes.Rule], name: str, schema: Schema) -> f
     positions: list[Iterable[int]] = []
     whole_lookups = 0
 
-    def look(rule: nodes.Rule, node: T) -> T:
+    def look[T](rule: nodes.Rule, node: T) -> T:
         nonlocal whole_lookups
         match node:
             case nodes.Scan(_, collection) if collection == name:

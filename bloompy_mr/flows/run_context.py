@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 from attrs import field, frozen
 
@@ -39,9 +39,9 @@ class FinishedFlowJob:
     slowest: tuple[int, float] | None = None
 
 
-Submit: TypeAlias = "Callable[[Work, list[PlacedSplit], EarlyOutputWatcher | None], FinishedFlowJob]"
+type Submit = Callable[[Work, list[PlacedSplit], EarlyOutputWatcher | None], FinishedFlowJob]
 """A function that runs a job over some splits, with an optional watcher for partial results."""
-Early: TypeAlias = "Callable[[RuleWork, list[PlacedSplit], FlowEvaluation], EarlyOutputWatcher | None]"
+type Early = Callable[[RuleWork, list[PlacedSplit], FlowEvaluation], EarlyOutputWatcher | None]
 """A function that returns the watcher for a job's partial results. It returns None if the job has no partial results."""
 
 

@@ -17,7 +17,7 @@ from functools import partial
 from itertools import repeat
 from pathlib import Path
 from sys import getsizeof
-from typing import Any, BinaryIO, TypeAlias
+from typing import Any, BinaryIO
 
 from attrs import evolve, frozen
 
@@ -31,7 +31,7 @@ from bloompy_mr.flows.formats.intermediate_rows import write_rows
 from bloompy_mr.jobs.job import Job, Pair
 from bloompy_mr.worker.map_task import MapOutputBuffer
 
-KeyGroups: TypeAlias = Iterator[tuple[Any, Iterator[Any]]]
+type KeyGroups = Iterator[tuple[Any, Iterator[Any]]]
 """The input of a reducer: each key with its values from all map tasks."""
 
 LOOKED_AT = 200_000

@@ -12,7 +12,7 @@ from __future__ import annotations
 import ast
 from collections.abc import Iterator, Mapping, Sequence
 from copy import copy
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import evolve, frozen
 
@@ -28,7 +28,7 @@ from bloompy.language.ir.walk import free_names, target_names, walk
 from bloompy.schema import Schema
 from bloompy_mr.flows.read_sets import read_by, read_in
 
-JoinCondition: TypeAlias = Mapping[int, nodes.Expression]
+type JoinCondition = Mapping[int, nodes.Expression]
 """The join condition for a collection: for each column position, the expression that the column must equal."""
 
 

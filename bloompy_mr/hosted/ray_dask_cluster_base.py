@@ -13,7 +13,7 @@ from collections.abc import Callable
 from concurrent.futures import Future, wait
 from functools import partial
 from importlib import import_module
-from typing import Any, ClassVar, NamedTuple, TypeVar
+from typing import Any, ClassVar, NamedTuple
 
 from attrs import define, field
 
@@ -26,7 +26,6 @@ from bloompy_mr.errors import ClusterError
 from bloompy_mr.hosted.tracker_launcher import TrackerLaunchSpec
 from bloompy_mr.tracker.worker_pool import Limits
 
-T = TypeVar("T")
 _log = logging.getLogger("bloompy.client")
 
 LOOK_S = 1.0
@@ -282,7 +281,7 @@ def _address_towards(hosts: list[HostedNode]) -> str:
     return join_address(local_host_towards([join_address(host.machine, 1) for host in remote_first]), 0)
 
 
-def _in_thread(work: Callable[[], T]) -> Future[T]:
+def _in_thread[T](work: Callable[[], T]) -> Future[T]:
     """Run `work` in a new daemon thread, and return a future for its result.
 
     Each call gets its own thread, so that a hung node delays neither the other nodes nor the exit of the program.

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
 from logging import WARNING
-from typing import BinaryIO, TypeAlias
+from typing import BinaryIO
 
 import msgspec
 from attrs import define, field, frozen
@@ -25,7 +25,7 @@ from bloompy_mr.text.encodings import Encoding, parse_encoding
 from bloompy_mr.text.file_format_detection import TextFormat, form_of
 from bloompy_mr.text.input_warnings import InputWarnings
 
-Examine: TypeAlias = Callable[[BinaryIO, str, Encoding | None, InputWarnings], TextFormat]
+type Examine = Callable[[BinaryIO, str, Encoding | None, InputWarnings], TextFormat]
 """A function that detects the format of a file. It gets the open file, its path, the requested encoding, and a collector for warnings."""
 
 LEAST_BYTES = 1 << 20

@@ -15,15 +15,13 @@ import sys
 import time
 from collections.abc import Callable
 from contextlib import ExitStack, chdir, suppress
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 import msgspec
 
 from bloompy.base.os_compat import reload_time_zone
 from bloompy.runtime.machine import current_machine
 from bloompy_mr.jobs import task_context
-
-T = TypeVar("T")
 
 LACKING_COUNTER = "tasks without your "
 """The start of the name of a counter. It counts the tasks on machines that lack a time zone, locale or variable of the caller."""
@@ -124,7 +122,7 @@ class CallerState(msgspec.Struct, frozen=True):
         """
         return msgspec.json.encode(msgspec.structs.replace(self, directory=b"", recursion_limit=0))
 
-    def run(self, function: Callable[[], T]) -> T:
+    def run[T](self, function: Callable[[], T]) -> T:
         """Call a function with these settings, and return its result. Count the settings that this machine lacks."""
         with ExitStack() as undo:
             for setting in self.apply(undo):

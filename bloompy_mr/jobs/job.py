@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 import os
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import field, fields, frozen
 
@@ -14,13 +14,13 @@ from bloompy_mr.data.partition import stable_partition
 from bloompy_mr.errors import JobError
 from bloompy_mr.text.encodings import parse_encoding
 
-Pair: TypeAlias = tuple[Any, Any]
-Mapper: TypeAlias = Callable[[Any, Any], Iterable[Pair]]
-Reducer: TypeAlias = Callable[[Any, Iterator[Any]], Iterable[Pair]]
-Partitioner: TypeAlias = Callable[[Any, int], int]
-Moment: TypeAlias = Callable[[], Iterable[Pair] | None]
+type Pair = tuple[Any, Any]
+type Mapper = Callable[[Any, Any], Iterable[Pair]]
+type Reducer = Callable[[Any, Iterator[Any]], Iterable[Pair]]
+type Partitioner = Callable[[Any, int], int]
+type Moment = Callable[[], Iterable[Pair] | None]
 """A hook that runs at the beginning or end of a task, and may yield pairs."""
-OutputFormat: TypeAlias = Callable[[Any, Any], str]
+type OutputFormat = Callable[[Any, Any], str]
 
 INPUT_FORMATS = ("lines", "files")
 _OPTIONAL = ("combine", "reduce", "begin_map", "end_map", "begin_reduce", "end_reduce")

@@ -66,7 +66,7 @@ def late_terms(settings: bytes) -> list[LateTerms]:
     """Return one item if these are the settings of a job with late input, and none otherwise."""
     try:
         needed = msgspec.json.decode(settings, type=_ListingSettings)
-    except (msgspec.DecodeError, RecursionError):  # The tasks of this job fail with the same error.
+    except msgspec.DecodeError, RecursionError:  # The tasks of this job fail with the same error.
         return []
     if needed.late_input is None:
         return []

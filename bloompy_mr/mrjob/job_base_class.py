@@ -280,7 +280,7 @@ class MRJobDefinition:
         """Return the file that defines the class, or None in a notebook."""
         try:
             return inspect.getsourcefile(cls)
-        except (TypeError, OSError):
+        except TypeError, OSError:
             return None
 
     def _resolve_paths(self, attribute: str) -> list[str]:

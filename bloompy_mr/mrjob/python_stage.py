@@ -31,7 +31,7 @@ class MRJobStage:
     step: int
     role: str
 
-    def __call__(self, lines: Iterator[bytes]) -> Generator[bytes, None, None]:
+    def __call__(self, lines: Iterator[bytes]) -> Generator[bytes]:
         """Run the mapper, combiner or reducer on `lines`, and yield its output lines."""
         _make_side_files_importable()
         _follow_pythonpath()

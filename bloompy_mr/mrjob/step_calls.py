@@ -9,7 +9,7 @@ import os
 from collections.abc import Callable, Generator, Iterable, Iterator
 from itertools import groupby
 from operator import itemgetter
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy_mr.jobs import task_context
 from bloompy_mr.jobs.job import Pair
@@ -18,8 +18,8 @@ from bloompy_mr.mrjob.step import MRStep
 from bloompy_mr.streaming.hadoop_properties import INPUT_FILE
 from bloompy_mr.worker.output_pairs import no_pair
 
-Read: TypeAlias = Callable[[bytes], Pair]
-Write: TypeAlias = Callable[[Any, Any], bytes]
+type Read = Callable[[bytes], Pair]
+type Write = Callable[[Any, Any], bytes]
 
 # Unpacking bytes gives integers, so these are the byte values of CR and LF.
 _CR, _LF = b"\r\n"
@@ -90,7 +90,7 @@ def decoded(read: Read, lines: Iterable[bytes]) -> Iterator[Pair]:
         yield pair
 
 
-def encoded(write: Write, pairs: Iterable[Pair]) -> Generator[bytes, None, None]:
+def encoded(write: Write, pairs: Iterable[Pair]) -> Generator[bytes]:
     """Encode each pair with a protocol's `write` method, and yield the lines. A result with newlines becomes several lines."""
     for key, value in pairs:
         try:

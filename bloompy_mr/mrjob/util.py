@@ -8,9 +8,7 @@ import secrets
 import shlex
 import sys
 from collections.abc import Hashable, Iterable, Iterator
-from typing import IO, Any, TypeVar
-
-T = TypeVar("T", bound=Hashable)
+from typing import IO, Any
 
 
 def cmd_line(args: Iterable[Any]) -> str:
@@ -55,7 +53,7 @@ def to_lines(chunks: Iterable[bytes]) -> Iterator[bytes]:
         yield bytes(partial_line)
 
 
-def unique(items: Iterable[T]) -> Iterator[T]:
+def unique[T: Hashable](items: Iterable[T]) -> Iterator[T]:
     """Yield each item the first time that it occurs."""
     return iter(dict.fromkeys(items))
 

@@ -144,7 +144,7 @@ class EarlyOutputWatcher:
         """Return the files with partial results, as `JobOutput.early` does, or an empty dict if they cannot be listed."""
         try:
             return self.output.early()
-        except (OSError, BloomError):
+        except OSError, BloomError:
             return {}
 
     def end(self) -> None:

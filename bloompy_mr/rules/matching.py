@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from heapq import heapify, heappop, heappush, heapreplace
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy import aggregate
 
@@ -18,7 +18,7 @@ FAILED, LOCAL, ANY, REDUCE, SPECULATIVE = range(5)
 PAGE = 64
 """A page of a queue holds the waiting tasks among this many consecutive task numbers."""
 
-Rank: TypeAlias = tuple[int, float, int, int, int, int]
+type Rank = tuple[int, float, int, int, int, int]
 """The sort key of a page; the page with the lowest rank goes first.
 
 It begins with the job's priority, submission time and number. Then come the class of the tasks, a distance (0 if near the input, otherwise

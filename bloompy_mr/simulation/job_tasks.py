@@ -9,7 +9,7 @@ from attrs import define, field
 
 from bloompy_mr.simulation.simulation_inputs import SimulatedCluster, SimulatedJob
 
-Key = tuple[int, int, int]
+type Key = tuple[int, int, int]
 """Identifies an attempt: (job id, task id, attempt number)."""
 
 

@@ -64,7 +64,7 @@ class StreamingCommand:
     def __str__(self) -> str:
         return f"the {self.role} `{self.text}`"
 
-    def __call__(self, lines: Iterator[bytes]) -> Generator[bytes, None, None]:
+    def __call__(self, lines: Iterator[bytes]) -> Generator[bytes]:
         """Run the program on `lines`, and yield its output lines. Raise CommandFailed if it cannot start, fails, or leaves input unread."""
         with ExitStack() as stack:
             feeder = stack.enter_context(_open_feeder(lines))

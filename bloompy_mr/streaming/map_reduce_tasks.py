@@ -12,7 +12,7 @@ from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Se
 from contextlib import AbstractContextManager, ExitStack, closing
 from itertools import chain, islice, repeat
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, BinaryIO, ClassVar, Literal, TypeAlias
+from typing import TYPE_CHECKING, Any, BinaryIO, ClassVar, Literal
 
 from attrs import evolve, field, frozen
 
@@ -29,8 +29,8 @@ from bloompy_mr.worker.map_task import MapOutputBuffer
 if TYPE_CHECKING:
     from bloompy_mr.jobs.fetched_runs import FetchedRuns
 
-Lines: TypeAlias = Generator[bytes, None, None]
-Stage: TypeAlias = Callable[[Iterator[bytes]], Lines]
+type Lines = Generator[bytes]
+type Stage = Callable[[Iterator[bytes]], Lines]
 """A `StreamingCommand`, or Python code that turns lines into lines. Lines do not include their newline."""
 
 LINES_AT_ONCE = 1024

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import TypeVar
 
 from attrs import evolve
 
@@ -12,8 +11,6 @@ from bloompy.engine.rows.tick_types import DurableChanges, KeyChange, PlainRow, 
 from bloompy.runtime.ticks.rehearsals import rehearse
 from bloompy.runtime.transports.row_codec import RowCodec
 from bloompy_mr.supervision.guards import SKIPS
-
-T = TypeVar("T")
 
 _MARK = ("", -1, 0.0, False, "")
 """A row of `statement_skip` that no real tick has. With it, each trial changes a durable table, and so calls its commit."""
@@ -41,7 +38,7 @@ class TrialTicks:
             RowCodec(table, self._machine.program.schemas[table]).encode(rows)
 
 
-def needed_items(items: list[T], suffice: Callable[[list[T]], bool]) -> list[T]:
+def needed_items[T](items: list[T], suffice: Callable[[list[T]], bool]) -> list[T]:
     """Return few items that suffice, and prefer earlier ones. All items together must suffice, and no items must not.
 
     Each round finds the shortest prefix that suffices together with the items found so far. The last item of that prefix is needed.

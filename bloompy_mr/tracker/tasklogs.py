@@ -13,11 +13,10 @@ from collections import Counter
 from contextlib import suppress
 from pathlib import Path
 from threading import Lock
-from typing import TypeAlias
 
 from bloompy_mr.data.private_files import create_private, make_private
 
-Key: TypeAlias = tuple[int, int, int]
+type Key = tuple[int, int, int]
 """An attempt's job, task and number."""
 
 LEFT_OUT_BYTES = 8

@@ -12,7 +12,7 @@ from math import inf
 
 from bloompy.runtime.explainer.page_data import Read
 
-Key = tuple[int, int, int]
+type Key = tuple[int, int, int]
 """The key of an attempt: (job, task, attempt number)."""
 _FETCHING = 1 / 3
 """The progress of a reduce task when it has fetched the output of all map tasks."""

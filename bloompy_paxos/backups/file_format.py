@@ -98,7 +98,7 @@ def has_partitions(path: Path) -> bool:
     """Return whether a file is a backup of partitions. Raise BadBackup if it is damaged."""
     try:
         return bool(json.loads(bytes(next(_blocks(_checked_body(path)))))["origin"]["system"] == PARTITIONED)
-    except (ValueError, TypeError, KeyError, StopIteration):
+    except ValueError, TypeError, KeyError, StopIteration:
         return False  # `read_backup` reports that
 
 

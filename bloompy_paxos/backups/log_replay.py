@@ -6,7 +6,7 @@ The module ticks a replica's rules directly, without a network or a clock. So no
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any, TypeAlias, cast
+from typing import Any, cast
 
 from bloompy.engine.machine import Machine
 from bloompy.program import Bloom, machine_of
@@ -17,7 +17,7 @@ from bloompy_paxos.common.batches import NO_OP
 from bloompy_paxos.common.class_features import users_classes
 from bloompy_paxos.state_tables import StateTables, state_tables
 
-Entry: TypeAlias = tuple[float, bytes, int, tuple[Any, ...]]
+type Entry = tuple[float, bytes, int, tuple[Any, ...]]
 """The value of a log slot: (time, encoded commands, number of commands, membership change). See `bloompy_paxos.common.batches`."""
 
 

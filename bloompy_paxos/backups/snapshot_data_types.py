@@ -5,7 +5,6 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime
-from typing import TypeAlias
 
 from attrs import frozen
 
@@ -15,7 +14,7 @@ from bloompy.runtime.transports.value_codec import encoded
 from bloompy.schema import PlainRow, Schema
 from bloompy_paxos.common.value_boxes import Boxes
 
-Tables: TypeAlias = Mapping[str, Sequence[PlainRow]]
+type Tables = Mapping[str, Sequence[PlainRow]]
 """The rows of several tables, by the full name of the table."""
 
 _NAMENODE_IDENTITY_TABLES = ("address", "epoch", "partition_roster", "confirmed_division")
@@ -127,5 +126,5 @@ def last_change_s(tables: Tables) -> float:
 def _time_text(time_s: float) -> str:
     try:
         return f"{datetime.fromtimestamp(time_s, UTC):%Y-%m-%d %H:%M:%S} UTC"
-    except (OverflowError, OSError, ValueError):  # the leader's clock was absurd
+    except OverflowError, OSError, ValueError:  # the leader's clock was absurd
         return f"{time_s:g} s after 1970"

@@ -14,14 +14,14 @@ Each command is encoded separately when it is proposed. So a command that cannot
 
 from __future__ import annotations
 
-from typing import Any, TypeAlias
+from typing import Any
 
 from msgspec import Raw, ValidationError
 from msgspec.msgpack import Decoder
 
 from bloompy.runtime.transports.value_codec import ENCODER, PlainValue, unpack
 
-Command: TypeAlias = tuple[str, int, bytes]
+type Command = tuple[str, int, bytes]
 """A command with its identity: (session of the client, number of the request, encoded command)."""
 
 NO_OP: tuple[float, bytes, int, tuple[Any, ...]] = (0.0, b"", 0, ())

@@ -19,12 +19,12 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Sequence
 from itertools import compress, count, pairwise
 from operator import itemgetter, sub
-from typing import Any, TypeAlias
+from typing import Any
 from zlib import crc32
 
 from msgspec import Struct, msgpack
 
-Span: TypeAlias = tuple[int, int, float, float, int]
+type Span = tuple[int, int, float, float, int]
 """(first slot, last slot, earliest time, latest time, hash). The times are 0 if all entries are no-ops.
 
 It is a plain tuple, so that builtins can make and compare thousands without a Python call for each. Lists are sorted, without overlaps.
@@ -132,7 +132,7 @@ def _thinned(spans: list[Span], landmarks: list[int]) -> list[Span]:
         return spans
     lasts: list[int] = list(map(_last_slot, spans))
     # A merged span begins at each of these positions. It never bridges a gap, where this replica has not seen the entries.
-    steps = map(sub, map(_first_slot, spans[1:]), lasts)
+    steps = map(sub, map(_first_slot, spans[1:]), lasts, strict=False)
     starts = {0, *compress(count(1), map((1).__ne__, steps))}
     for power in range(lasts[-1].bit_length()):
         multiple = lasts[-1] >> power << power

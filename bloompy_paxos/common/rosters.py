@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Any, TypeAlias
+from typing import Any
 
-Roster: TypeAlias = tuple[tuple[str, str, int], ...]
+type Roster = tuple[tuple[str, str, int], ...]
 """The sorted rows (node, store, admitted) of a replica's table `veteran`. The replica itself is in it once it has made a promise."""
 
-Credentials: TypeAlias = tuple[str, str, Roster]
+type Credentials = tuple[str, str, Roster]
 """What a replica says about itself: its address, the token of its current start, and its roster."""
 
 UNKNOWN_STORE = ""

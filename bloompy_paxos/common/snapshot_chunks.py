@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator
 from itertools import islice
 from operator import itemgetter
-from typing import Any, TypeAlias
+from typing import Any
 
 from msgspec import Raw, ValidationError
 from msgspec.msgpack import Decoder
@@ -13,7 +13,7 @@ from msgspec.msgpack import Decoder
 from bloompy.engine.rows.frozen_rows import FEW_ROWS, FrozenRows
 from bloompy.runtime.transports.value_codec import ENCODER, PlainValue, encoded, unpack
 
-State: TypeAlias = tuple[tuple[str, Collection[tuple[Any, ...]]], ...]
+type State = tuple[tuple[str, Collection[tuple[Any, ...]]], ...]
 """Pairs of (table name, rows). Iterating over the same object always gives the same order, so each row has a fixed position."""
 
 PIECE_ROWS = 5_000

@@ -7,7 +7,7 @@ import shutil
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
@@ -26,8 +26,6 @@ from bloompy_paxos.replication.fencing import NOT_ADMITTED
 from bloompy_paxos.replication.operator_client import OperatorClient, operator_client
 from bloompy_paxos.rules.sequencer import ReplicaStatus
 from bloompy_paxos.status import split_warning
-
-T = TypeVar("T")
 
 _NEW_STORE = "new store"
 """The role of a member that runs without the store with which it was added."""
@@ -97,7 +95,7 @@ class RunningProgramGroup(RunningSystem):
             click.echo(f"warning: the group's address lists none of these members, so a new client may not find them; {remedy}", err=True)
         return members
 
-    def _connected(self, work: Callable[[OperatorClient], Awaitable[T]]) -> T:
+    def _connected[T](self, work: Callable[[OperatorClient], Awaitable[T]]) -> T:
         """Call `work` with a client of the group."""
         servers = self.servers
 

@@ -74,7 +74,7 @@ _PROMISE = f"{LOG}.p1b"
 
 _decode_ticket = msgspec.msgpack.Decoder(Ticket).decode
 
-Letters = list[tuple[str, list[PlainRow]]]
+type Letters = list[tuple[str, list[PlainRow]]]
 
 
 class DrivenReplica(Protocol):

@@ -40,7 +40,7 @@ from bloompy_paxos.rules.sequencer import LOG, ReplicaLog
 
 _LOG = logging.getLogger("bloompy.store")
 
-StoredRows = Mapping[str, list[PlainRow]]
+type StoredRows = Mapping[str, list[PlainRow]]
 
 
 @frozen

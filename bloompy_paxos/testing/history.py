@@ -6,7 +6,7 @@ from typing import Any, NamedTuple
 
 from bloompy.sim import Simulation
 
-Request = tuple[str, int, Any]
+type Request = tuple[str, int, Any]
 """A row of `propose`."""
 
 

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing, suppress
 from math import inf
 from string import ascii_lowercase
-from typing import Any, TypeVar
+from typing import Any
 
 from attrs import evolve, field, frozen
 
@@ -24,8 +24,6 @@ from bloompy_paxos.testing.group import Group, Times
 from bloompy_paxos.testing.history import BrokenClause
 from bloompy_paxos.testing.liveness import require_decision, require_leader, require_recovery
 from bloompy_paxos.testing.log_user import user_of
-
-_Result = TypeVar("_Result")
 
 _START_S = 1_000.0
 """A real clock does not begin at 0, so a decree with the time 0 must stand out."""
@@ -92,7 +90,7 @@ class _Runner:
     user: type[Bloom]
     pool: EvaluatorPool = field(factory=EvaluatorPool)
 
-    def run(self, script: Callable[[Group], _Result], size: int, times: Times, seed: int) -> _Result:
+    def run[Result](self, script: Callable[[Group], Result], size: int, times: Times, seed: int) -> Result:
         """Return the script's result. If it finds a broken clause, add the run to that error."""
 
         def new_group(**options: Any) -> Group:

@@ -51,7 +51,7 @@ _WITH_DOCSTRINGS = ("_pyodide/", "pyodide/")
 _UNCHECKED_HEADER = MAGIC_NUMBER + (1).to_bytes(4, "little") + bytes(8)
 """The header of a bytecode file that Python uses without comparing it with a source (PEP 552)."""
 
-Members = Iterator[tuple[str, bytes]]
+type Members = Iterator[tuple[str, bytes]]
 """The files of an archive: their names and their content."""
 
 

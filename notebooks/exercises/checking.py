@@ -6,12 +6,9 @@ import functools
 import traceback
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import ParamSpec
 
 from bloompy.base.markup import html_markup, result_cards
 from bloompy.base.notebook_cells import cell_name, place_text
-
-_Arguments = ParamSpec("_Arguments")
 
 _OPEN_LINES = 20
 """A card shows this many lines of a report, and folds the rest."""
@@ -37,11 +34,11 @@ class Result:
         return result_cards.card("failed", "Not solved yet.", *parts)
 
 
-def exercise(check: Callable[_Arguments, object]) -> Callable[_Arguments, Result]:
+def exercise[**Arguments](check: Callable[Arguments, object]) -> Callable[Arguments, Result]:
     """Let a check return a `Result`. The exercise is solved if the check raises no error."""
 
     @functools.wraps(check)
-    def judge(*args: _Arguments.args, **kwargs: _Arguments.kwargs) -> Result:
+    def judge(*args: Arguments.args, **kwargs: Arguments.kwargs) -> Result:
         try:
             check(*args, **kwargs)
         except Exception as error:  # The reader's code may raise anything, and "Run all" must go on.

@@ -3,11 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from typing import TypeVar
 
 from attrs import define, field
-
-Case = TypeVar("Case")
 
 
 @define
@@ -42,7 +39,7 @@ class Seeds:
         yield from self._noting(seed for seed in self.regressions if seed not in consecutive)
         yield from self._noting(consecutive)
 
-    def cases(self, cases: Sequence[Case]) -> Iterator[Case]:
+    def cases[Case](self, cases: Sequence[Case]) -> Iterator[Case]:
         """Yield one case for each seed, but none twice. CI gets the first cases of the list, and the long form walks through all."""
         self.limit = len(cases)
         for seed in self._noting(range(self.first, self.first + min(self.size, len(cases)))):

@@ -13,11 +13,10 @@ import os
 import shutil
 from collections.abc import Iterable
 from pathlib import Path
-from typing import TypeAlias
 
 from tests.disk_faults.injection import FAULTS, Call
 
-Tree: TypeAlias = dict[str, "Tree | bytes"]
+type Tree = dict[str, Tree | bytes]
 """The contents of a directory, by name."""
 
 

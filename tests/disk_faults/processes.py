@@ -14,11 +14,11 @@ import tempfile
 import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from typing import Self, TypeAlias
+from typing import Self
 
 from bloompy.commands.commands import main
 
-Work: TypeAlias = str | Callable[[], object]
+type Work = str | Callable[[], object]
 """The arguments of a `bloompy` command, or a function."""
 LIMIT_S = 90.0
 """Whatever takes longer than this is taken to hang. Nothing takes more than a few seconds on an idle machine."""

@@ -14,13 +14,13 @@ import subprocess
 import sys
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any
 
 import psutil
 
 ROOT = Path(__file__).parents[2]
 
-Output: TypeAlias = dict[str, Any]
+type Output = dict[str, Any]
 """What a cell shows, in the form of nbformat 4."""
 
 

@@ -106,7 +106,7 @@ def run_page(page: str, folder: Path) -> Iterator[Shown]:
                 yield Shown(ran.block.text, ran.wanted, ran.printed)
 
 
-def run_blocks(found: list[Block], folder: Path) -> Generator[Ran, None, None]:
+def run_blocks(found: list[Block], folder: Path) -> Generator[Ran]:
     """Run the blocks of a page in a folder, also after one has failed; yields what each program and shell block did."""
     port = free_addresses(1)[0].partition(":")[2]
 

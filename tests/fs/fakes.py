@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
-from typing import Any, Self, TypeAlias
+from typing import Any, Self
 
 from bloompy import Node
 from bloompy_fs.protocol import Protocol
 
 SECRET = b"of the test"
 
-Answer: TypeAlias = Callable[[Any], tuple[str, tuple[Any, ...]] | None]
+type Answer = Callable[[Any], tuple[str, tuple[Any, ...]] | None]
 """Code and result for a request row; None: silence."""
 
 

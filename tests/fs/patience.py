@@ -3,13 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
-from typing import TypeVar
 
 from bloompy.commands.serving.launchers import wait_for
 from bloompy_fs import Client, NameNode
 from bloompy_fs.cluster import LocalCluster
-
-T = TypeVar("T")
 
 PATIENT = {"retention_s": 60.0}
 """With these params, a NameNode does not take a stall of the machine for the death of its DataNodes."""
@@ -41,7 +38,7 @@ def await_registrations(cluster: LocalCluster) -> None:
     wait_for(lambda: all({row.address for row in list(table)} == running for table in tables), "all DataNodes to be there")
 
 
-def between_elections(cluster: LocalCluster, look: Callable[[], T]) -> tuple[str, T]:
+def between_elections[T](cluster: LocalCluster, look: Callable[[], T]) -> tuple[str, T]:
     """Return the leader, and the result of `look` from a time in which all running replicas followed it. They must run in threads.
 
     A busy machine can cause an election at any time. Only then is `look` called again, whatever it has returned.

@@ -7,7 +7,7 @@ import os
 from collections.abc import Callable, Iterator
 from functools import partial
 from getpass import getuser
-from typing import Any, TypeAlias
+from typing import Any
 
 import pyhdfs
 import pytest
@@ -25,7 +25,7 @@ from tests.fs.rules.ticks import Stepped
 
 pytestmark = pytest.mark.slow
 
-Way: TypeAlias = Callable[..., Any]
+type Way = Callable[..., Any]
 """Carries out a request, of an operation, a path and maybe more; returns what is found, or the name of an error, or None if it has no such."""
 
 

@@ -8,14 +8,14 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import frozen
 
 from bloompy import Bloom, exec_source
 from bloompy.sim import Simulation
 
-Row: TypeAlias = tuple[Any, ...]
+type Row = tuple[Any, ...]
 
 HEADER = """
 from bloompy import Bloom, agg, lattice, rule, scratch, table

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator
-from typing import TypeAlias
 
 from attrs import evolve
 
 from tests.random.source import Source, Statement
 from tests.random.streams import Input
 
-Stream: TypeAlias = tuple[Input, ...]
+type Stream = tuple[Input, ...]
 
 
 def shrunk(source: Source, stream: Stream, fails: Callable[[Source, Stream], bool], limit_s: float = 30) -> tuple[Source, Stream]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from copy import deepcopy
 from random import Random
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import frozen
 
@@ -25,8 +25,8 @@ ODD_TIMES = (None, "a", NAN, float("inf"), -float("inf"), 10**400, 1e17, True)
 CLOCKS = ((0.1, 0.1, 0.2, 1.0), (0.5, 1.0, 0.0), (0.1, 0.7, 0.0, -0.3, -1.0), (1, 0, 2, -1, -50, 60))
 """Steps of clocks that stand and go back, for programs that compare times with the tick's."""
 
-Row: TypeAlias = tuple[Any, ...]
-Operation: TypeAlias = tuple[str, str, tuple[Any, ...]]
+type Row = tuple[Any, ...]
+type Operation = tuple[str, str, tuple[Any, ...]]
 """What, where, rows (or, for a delete, keys)."""
 
 

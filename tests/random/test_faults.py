@@ -57,7 +57,7 @@ FAULTS: dict[str, tuple[str, Any, str, str, str]] = {
     "a view of keys ignores the conditions of its loop": ("existence", unused_loops, "_with_key_view", "(*loop, *not_nan)", "(scan, *not_nan)"),
     "the unused loop of a request loses its conditions": ("existence", rule_function, "plan_of_rule", " or names & _names_in([clause]))", ")"),
     "a set's elements are looked up the wrong way round": ("existence", set_memberships, "_reading_elements", '"not" in template', "False"),
-    "names that mean something else are overlooked": ("changing", NameWatch, "is_unchanged", "not all(map(is_, map(getitem, *self._bound), self._values)) or ", ""),
+    "names that mean something else are overlooked": ("changing", NameWatch, "is_unchanged", "not all(map(is_, map(getitem, *self._bound, strict=True), self._values, strict=True))", "False"),
 }
 """Each with the programs that find it, the function that has it, and what is written there in the place of what."""
 

@@ -6,9 +6,8 @@ import heapq
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
 from random import Random
-from typing import TypeAlias
 
-Graph: TypeAlias = "dict[tuple[str, str], int]"
+type Graph = dict[tuple[str, str], int]
 """The cost of each link, in both directions."""
 
 NAMES = ["a", "b", "Ä b", "", "'", "10.0.0.1:7", "z\n", "n?", "x<"]

@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterable, Mapping
 from fractions import Fraction
 from functools import reduce
 from itertools import product
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import frozen
 
@@ -17,10 +17,10 @@ from bloompy.std import Inference
 from bloompy.std.factors import factor, shares
 from bloompy.testing.networks import Network
 
-Written: TypeAlias = "tuple[tuple[str, ...], Any]"
+type Written = tuple[tuple[str, ...], Any]
 """Variables of a factor, and its weights."""
 
-Shares: TypeAlias = "dict[str, tuple[float, ...] | None]"
+type Shares = dict[str, tuple[float, ...] | None]
 """By variable; None where all combinations have the weight 0."""
 
 

@@ -49,7 +49,7 @@ class Put(Command):
 
 
 @dataclass(frozen=True)
-class Box(Generic[T]):
+class Box(Generic[T]):  # noqa: UP046  # Users write this form too, and `new_python` tests the other.
     content: T
 
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from html import escape
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from bloompy.base.human_readable_text import printable
 from bloompy.base.markup import html_markup, report_titles
 
-Verdict: TypeAlias = Literal["passed", "failed", "undecided"]
+type Verdict = Literal["passed", "failed", "undecided"]
 """A search is "undecided" if it found no failure, but ended early or checked less than it was meant to."""
 
 _MARKS = {"passed": "✓", "failed": "✗", "undecided": "?"}

@@ -10,12 +10,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from bloompy.base.markup.value_format import one_line, value_text
 from bloompy.base.stable_repr import stable_repr
 
-ValueFormat: TypeAlias = Callable[[Any], str]
+type ValueFormat = Callable[[Any], str]
 
 _CHARACTER = re.compile(r"\\.|.")
 _CLOSING = {"(": ")", "[": "]", "{": "}", "'": "'", '"': '"'}

@@ -67,7 +67,7 @@ def try_lock_database(file: int, *, shared: bool = False) -> bool:
             _lock_sqlite_range(file, _fcntl().F_RDLCK if shared else _fcntl().F_WRLCK)
         else:  # On macOS, unlike Linux, `flock` excludes POSIX locks too.
             lock(file, shared=shared)
-    except (BlockingIOError, PermissionError):
+    except BlockingIOError, PermissionError:
         return False
     return True
 

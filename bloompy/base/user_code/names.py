@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Any, Literal, NamedTuple, TypeAlias
+from typing import Any, Literal, NamedTuple
 
-Path: TypeAlias = tuple[str, ...]
+type Path = tuple[str, ...]
 """A name, followed by the attributes that are read from it. `a.b.c` is `("a", "b", "c")`."""
 
-Origin: TypeAlias = Literal["global", "closure", "self", "import"]
+type Origin = Literal["global", "closure", "self", "import"]
 """Where a name comes from. Builtins count as globals. The first parameter of a function counts as `self`."""
 
 WRITING_METHODS = frozenset({"add", "append", "appendleft", "clear", "discard", "extend", "insert", "remove", "update"})

@@ -111,7 +111,7 @@ class Slot:
         """Return the value, or `default` if the slot or cell is empty."""
         try:
             return self._descriptor.__get__(self._owner)
-        except (AttributeError, TypeError, ValueError):
+        except AttributeError, TypeError, ValueError:
             return default
 
     def __getitem__(self, name: str) -> Any:

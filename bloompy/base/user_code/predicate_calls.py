@@ -9,14 +9,12 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable
 from types import CodeType, FrameType
-from typing import Any, TypeVar
-
-F = TypeVar("F", bound=Callable[..., Any])
+from typing import Any
 
 _CALLERS: set[CodeType] = set()
 
 
-def calls_predicate(function: F) -> F:
+def calls_predicate[F: Callable[..., Any]](function: F) -> F:
     """Mark a function that calls a predicate or goal of the user, and return it unchanged."""
     _CALLERS.add(function.__code__)
     return function

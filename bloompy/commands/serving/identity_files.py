@@ -11,7 +11,7 @@ import os
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from attrs import frozen
 
@@ -20,8 +20,6 @@ from bloompy.base.version import version
 from bloompy.errors import UsageError
 from bloompy.runtime.machine import current_machine
 from bloompy.runtime.machine.files import Files
-
-T = TypeVar("T")
 
 
 @frozen
@@ -40,7 +38,7 @@ class MetadataFileFormat:
     remedy: str
     version: int = 1
 
-    def read(self, path: Path, parse: Callable[[Any], T]) -> T | None:
+    def read[T](self, path: Path, parse: Callable[[Any], T]) -> T | None:
         """Return the parsed content of a file, or None if the file does not exist.
 
         Args:

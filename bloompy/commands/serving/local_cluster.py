@@ -9,7 +9,7 @@ from contextlib import ExitStack, nullcontext
 from functools import partial, wraps
 from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeVar, cast
+from typing import TYPE_CHECKING, Any, ClassVar, Self, cast
 
 from bloompy.base.aliased_paths import WrittenPaths
 from bloompy.base.frame_stack import with_large_frame_stack
@@ -44,10 +44,7 @@ _HANDLE_DESCRIPTORS = 2
 """This process holds two descriptors for a worker, for a server that is a process, and for a simulated server."""
 
 
-Method = TypeVar("Method", bound=Callable[..., Any])
-
-
-def changes_servers(method: Method) -> Method:
+def changes_servers[Method: Callable[..., Any]](method: Method) -> Method:
     """Decorate a method that starts or stops servers. In a simulation, Ctrl-C waits for it, so that the cluster's lists stay true."""
 
     @wraps(method)

@@ -13,13 +13,13 @@ import traceback
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from datetime import datetime
-from typing import Literal, TypeAlias, get_args
+from typing import Literal, get_args
 
 import click
 
 from bloompy.base.human_readable_text import printable
 
-Form: TypeAlias = Literal["text", "json"]
+Form = Literal["text", "json"]
 FORMS = get_args(Form)
 LEVELS = ("debug", "info", "warning", "error")
 _LOG = logging.getLogger("bloompy.server")

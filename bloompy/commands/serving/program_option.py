@@ -13,7 +13,7 @@ import traceback
 from collections.abc import Mapping
 from pathlib import Path
 from pkgutil import resolve_name
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import click
 
@@ -25,8 +25,6 @@ from bloompy.errors import ParameterError, UsageError
 
 if TYPE_CHECKING:
     from bloompy.program import Bloom
-
-Base = TypeVar("Base")
 
 
 def program_option(server: str, base: str, *, section: str = "", about: str = "", name: str = "--program", also: str = "") -> Decorator:
@@ -89,7 +87,7 @@ def _extend_import_path(context: click.Context, option: click.Parameter, folders
         sys.path[:0] = folders.split(os.pathsep)
 
 
-def checked_program(program: object, base: type[Base]) -> type[Base]:
+def checked_program[Base](program: object, base: type[Base]) -> type[Base]:
     """Return `program` if it is `base` or a subclass of it. Otherwise raise a ParameterError."""
     if isinstance(program, type):
         if issubclass(program, base):

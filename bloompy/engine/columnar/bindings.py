@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from abc import abstractmethod
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, Protocol, TypeAlias
+from typing import Any, Protocol
 
 import numpy as np
 from attrs import frozen
@@ -32,7 +32,7 @@ from bloompy.engine.columnar.pipeline_steps import (
 from bloompy.engine.columnar.relations import SortedIndex
 from bloompy.engine.columnar.unsupported import ColumnarUnsupported
 
-Value: TypeAlias = "Array | int"
+type Value = Array | int
 """The result of an operand: an array with one value for each binding, or a single int that holds for all bindings."""
 
 

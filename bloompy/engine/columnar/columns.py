@@ -13,7 +13,7 @@ from attrs import define, evolve, frozen
 from bloompy.base.gc_pause import gc_paused
 from bloompy.engine.columnar.dictionary_encoding import Array, ValueCodes, whole_numbers
 
-Rows = Sequence[tuple[Any, ...]]
+type Rows = Sequence[tuple[Any, ...]]
 
 
 @frozen(eq=False)

@@ -194,7 +194,7 @@ def _with_parts(layouts: Layouts, parts: Sequence[DeclaredRelation]) -> Layouts:
     return evolve(layouts, relations={**layouts.relations, **parts_by_name}, sizes=size)
 
 
-Names = dict[str, "tuple[ScanState, int | None]"]
+type Names = dict[str, tuple[ScanState, int | None]]
 """Maps each variable of a rule to the scan that binds it, and to the position of its column.
 
 A position of None means that the variable holds the whole row.

@@ -10,14 +10,14 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from typing import Any, TypeAlias
+from typing import Any
 
 import numpy as np
 import numpy.typing as npt
 
 from bloompy.engine.columnar.unsupported import ColumnarUnsupported
 
-Array: TypeAlias = npt.NDArray[Any]
+type Array = npt.NDArray[Any]
 
 _PLAIN = frozenset({int, str, bytes, bool, type(None)})
 """For these types, two equal values are always indistinguishable. `float` is not listed, because `0.0` and `-0.0` are equal but differ."""
@@ -128,7 +128,7 @@ def _indistinguishable(first: Any, second: Any) -> bool:
     if type(first) is not type(second):
         return False
     if type(first) is tuple:
-        return all(map(_indistinguishable, first, second))
+        return all(map(_indistinguishable, first, second, strict=True))
     if type(first) is float:
         return math.copysign(1.0, first) == math.copysign(1.0, second)
     return first is second or type(first) in _PLAIN

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import define
 
@@ -37,7 +37,7 @@ _OVERHEAD_ALLOWANCE = 1 << 14
 The engine then evaluates the rules row by row.
 """
 
-GrowingRelation: TypeAlias = "HeadRelation | MinMaxRelation"
+type GrowingRelation = HeadRelation | MinMaxRelation
 """A relation that the rules of the component fill."""
 
 

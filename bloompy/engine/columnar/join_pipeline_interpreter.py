@@ -8,7 +8,7 @@ They are removed by a projection step, called `Narrow`. A *slot* is a numbered a
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import Any, TypeAlias
+from typing import Any
 
 import numpy as np
 from attrs import define
@@ -29,7 +29,7 @@ _TRIAL_BINDINGS = 1 << 13
 _MAX_NEW_SHARE = 0.9
 """A `Narrow` step stops removing duplicates if more than this share of its bindings turn out to be new."""
 
-Sink: TypeAlias = Callable[[Binding], None]
+type Sink = Callable[[Binding], None]
 """A callback that receives each chunk of bindings that reaches the end of a pipeline."""
 
 

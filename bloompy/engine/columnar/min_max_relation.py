@@ -181,7 +181,8 @@ class _SparseValues:
         improved[old_positions] = False
         for new_column, old_column in zip(self._values, old_values, strict=True):
             improved[old_positions] |= new_column[old_positions] < old_column
-        return self._keys[improved]
+        improved_keys: Array = self._keys[improved]
+        return improved_keys
 
     def keys(self) -> Array:
         """Return all keys that have values, sorted."""

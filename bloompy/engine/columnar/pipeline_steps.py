@@ -10,11 +10,11 @@ A pipeline scans one relation, joins other relations to it, filters the result, 
 
 from __future__ import annotations
 
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import field, frozen
 
-Attribute: TypeAlias = tuple[str, int]
+type Attribute = tuple[str, int]
 """The name of a relation and the position of one of its columns."""
 
 
@@ -64,7 +64,7 @@ class AggregateResult:
     number: int
 
 
-Operand: TypeAlias = Slot | Literal | Arithmetic | AggregateResult
+type Operand = Slot | Literal | Arithmetic | AggregateResult
 
 
 @frozen
@@ -116,7 +116,7 @@ class ExistsTest:
     negated: bool
 
 
-Test: TypeAlias = ColumnComparison | Truth | Logic | MembershipTest | ExistsTest
+type Test = ColumnComparison | Truth | Logic | MembershipTest | ExistsTest
 
 
 # --- steps ------------------------------------------------------------------------------------------------------
@@ -172,7 +172,7 @@ class Narrow:
     distinct: bool
 
 
-Step: TypeAlias = ColumnScan | ColumnJoin | Filter | Narrow
+type Step = ColumnScan | ColumnJoin | Filter | Narrow
 
 
 @frozen

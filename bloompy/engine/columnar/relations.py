@@ -15,7 +15,7 @@ from bloompy.engine.columnar.distinct import KeySet
 from bloompy.engine.columnar.key_packing import KeyPacking, value_range
 from bloompy.engine.columnar.unsupported import ColumnarUnsupported
 
-ColumnReader = Callable[[int], Array]
+type ColumnReader = Callable[[int], Array]
 """A function that takes the position of a column, and returns the column's values."""
 
 _BITMAP_LIMIT = 1 << 30

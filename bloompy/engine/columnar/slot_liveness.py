@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TypeAlias
 
 from attrs import frozen
 
@@ -58,7 +57,7 @@ class UnresolvedScan:
     key: tuple[Operand, ...]
 
 
-PlacedStep: TypeAlias = "tuple[Step | UnresolvedScan, ScanState | None]"
+type PlacedStep = tuple[Step | UnresolvedScan, ScanState | None]
 """A step after the first pass, paired with the state of its scan. For a filter, the state is None."""
 
 _POSITION = Slot(0, ("", 0))

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from typing import TypeAlias
 
 from bloompy.language.analysis.dependencies import expressions
 from bloompy.language.ir.equality_condition_classes import compared_column, is_plain
@@ -11,7 +10,7 @@ from bloompy.language.ir.lookup_key_expressions import parts_of
 from bloompy.language.ir.nodes import Clause, Condition, Exists, Expression, Get, Lookup, Member, Python, RowVariable, Scan, Select
 from bloompy.language.ir.walk import bound_names, expressions_of_clauses, free_names
 
-Text: TypeAlias = Callable[[Expression], str]
+type Text = Callable[[Expression], str]
 """Returns an expression as the user would write it."""
 
 _MIRRORED = {"<": ">", "<=": ">=", ">": "<", ">=": "<=", "==": "=="}

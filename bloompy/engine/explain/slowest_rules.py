@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from typing import TypeAlias
 
 from bloompy.engine.explain.explanation import Counts
 from bloompy.engine.explain.explanation_builder import EvaluatorInternals, place_of
@@ -11,7 +10,7 @@ from bloompy.engine.explain.profile import Identity, rule_identity
 from bloompy.language.compiler.quoting.one_line_source import rule_source_text
 from bloompy.language.ir.nodes import Rule
 
-Hot: TypeAlias = tuple[Rule, str, str, Counts]
+type Hot = tuple[Rule, str, str, Counts]
 """A rule, its file and line, its source text, and the profiler's measurements for it."""
 
 

@@ -7,7 +7,6 @@ Their caller must then finish the `Transaction`, or roll it back.
 from __future__ import annotations
 
 from collections.abc import Mapping, Set
-from typing import TypeAlias
 
 from bloompy.engine.incremental.instance_state import InstanceState
 from bloompy.engine.planning.rule_lowering import START
@@ -18,7 +17,7 @@ from bloompy.engine.rows.tick_types import Commit, TickBatch
 from bloompy.engine.rule_codegen.single_rule_runner import muted
 from bloompy.errors import UsageError
 
-NextChanges: TypeAlias = tuple[dict[str, PendingChanges], dict[str, Moved]]
+type NextChanges = tuple[dict[str, PendingChanges], dict[str, Moved]]
 """What a tick leaves for the next one: the pending changes by target, and their effect on each table."""
 
 _NO_ROWS: Moved = {}

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TypeAlias
 
 from bloompy.engine.planning.rule_lowering import LoweredProgram
 from bloompy.engine.rows.relation import Relation
 from bloompy.engine.rows.tick_types import PlainRow
 
-SendParts: TypeAlias = tuple[Relation | None, Relation | None]
+type SendParts = tuple[Relation | None, Relation | None]
 """The two relations of one `<~` statement: its standing rows and its transient rows. Either may be None."""
 
 

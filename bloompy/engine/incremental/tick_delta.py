@@ -7,18 +7,17 @@ This code runs only if a caller reads one of the two attributes, or calls `Tick.
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from typing import TypeAlias
 
 from bloompy.engine.rows.relation import Difference, Relation
 from bloompy.engine.rows.tick_types import PlainRow, RowChanges
 from bloompy.schema import Key
 
-Rows: TypeAlias = dict[Key, PlainRow]
+Rows = dict[Key, PlainRow]
 
-VariableRows: TypeAlias = Mapping[str, Rows]
+type VariableRows = Mapping[str, Rows]
 """The transient rows that the generated tick function kept in its local variables, by the name of their relation."""
 
-Emptied: TypeAlias = "tuple[Relation, Rows | None]"
+type Emptied = tuple[Relation, Rows | None]
 """A relation whose transient rows a tick has dropped, and the rows that it had.
 
 The second item is None if the relation also has standing rows. In that case, the relation's `Difference` already lists the dropped rows.

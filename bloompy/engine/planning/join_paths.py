@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from itertools import chain, repeat
 from operator import itemgetter
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from bloompy.engine.planning.subquery_delta_joins import SubquerySite
 from bloompy.engine.rows.relation import Relation
@@ -24,7 +24,7 @@ class Hop(NamedTuple):
     is_key: bool
 
 
-JoinPath: TypeAlias = tuple[Hop, ...]
+type JoinPath = tuple[Hop, ...]
 
 
 def join_path(site: SubquerySite, goal: Scan, schemas: Mapping[str, Schema]) -> JoinPath | None:

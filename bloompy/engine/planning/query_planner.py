@@ -22,7 +22,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from collections.abc import Set as AbstractSet
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from attrs import evolve, field, frozen
 
@@ -35,7 +35,7 @@ from bloompy.language.ir.equality_condition_classes import column_of, compared_c
 from bloompy.language.ir.nodes import Clause, Condition, Exists, Expression, Iterate, Lookup, Python, Scan
 from bloompy.language.ir.walk import free_names, target_names, walk
 
-Sizes: TypeAlias = Callable[[str, tuple[int, ...]], float]
+type Sizes = Callable[[str, tuple[int, ...]], float]
 """Takes a relation and some of its columns, and estimates how many rows a lookup by these columns finds.
 
 With no columns, it estimates the size of the whole relation.
@@ -91,7 +91,7 @@ class Test:
     condition: Condition
 
 
-Step: TypeAlias = Drive | ScanAll | Find | Probe | Flatten | Test
+Step = Drive | ScanAll | Find | Probe | Flatten | Test
 
 
 def clause_of(step: Step) -> Clause:

@@ -14,7 +14,7 @@ import ast
 import typing
 from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from attrs import field, frozen
 
@@ -44,7 +44,7 @@ from bloompy.language.ir.value_types import ANY, OF_AGGREGATES, OF_TICK, Types, 
 from bloompy.language.ir.walk import target_names
 from bloompy.lattices import is_lattice
 
-ColumnTypes: TypeAlias = Mapping[str, tuple[Types, ...]]
+type ColumnTypes = Mapping[str, tuple[Types, ...]]
 """For each relation, the types of its columns."""
 
 NONE: Types = frozenset()

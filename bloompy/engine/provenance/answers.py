@@ -33,7 +33,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from enum import Enum
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal
 
 from attrs import Factory, field, frozen
 
@@ -47,7 +47,7 @@ from bloompy.engine.provenance.line_wrapping import wrapped
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.language.ir.program import shown_name
 
-How: TypeAlias = Literal[
+type How = Literal[
     "rule",
     "next",
     "merged",

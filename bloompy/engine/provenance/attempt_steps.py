@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.engine.provenance.answers import Step, value_text
 from bloompy.engine.provenance.backward_query import BackwardQuery, DeadEnd, FailedLookup, ReadLogContext, key_values, pattern_text
@@ -18,7 +18,7 @@ from bloompy.language.ir.walk import target_names, walk
 MAX_LISTED_ROWS = 4
 """One sentence lists at most this many rows."""
 
-RowPattern: TypeAlias = "tuple[str, dict[int, Any]]"
+type RowPattern = tuple[str, dict[int, Any]]
 """Describes a wanted row: its collection's name, and a dict from column position to value."""
 
 

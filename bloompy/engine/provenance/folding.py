@@ -11,7 +11,7 @@ other inputs are listed, because a server depends on many of them whatever it is
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import evolve, field, frozen
 
@@ -27,7 +27,7 @@ _MAX_COLLECTIONS = 3
 _MAX_LISTED_INPUTS = 3
 """If a chain depends on more inputs than this, its line counts them instead of listing them."""
 
-_Place: TypeAlias = tuple[str, RuleText] | tuple[str, str, tuple[Any, ...] | None]
+type _Place = tuple[str, RuleText] | tuple[str, str, tuple[Any, ...] | None]
 """Something that a history can pass again and again: (node, rule), or (node, table, key)."""
 
 

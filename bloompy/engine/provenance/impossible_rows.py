@@ -111,7 +111,7 @@ class _Head:
                     return may_give(then if truth else otherwise, value)
                 return may_give(then, value) or may_give(otherwise, value)
             case ast.Tuple(items) if all(map(part, items)):
-                return isinstance(value, tuple) and len(value) == len(items) and all(map(may_give, items, value))
+                return isinstance(value, tuple) and len(value) == len(items) and all(map(may_give, items, value, strict=True))
             case ast.Call(function) if isinstance(cls := constant(function), type) and record_class(cls):
                 return isinstance(value, tuple if issubclass(cls, tuple) else cls)
             case ast.Subscript(source) if type(choices := constant(source)) is dict:

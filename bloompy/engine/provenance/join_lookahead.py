@@ -8,7 +8,7 @@ this is a semi-join reduction. The loops still run in their written order, which
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.engine.provenance.timeline import RowsAtTick
 from bloompy.engine.rows.tick_types import PlainRow
@@ -18,7 +18,7 @@ from bloompy.language.ir.nodes import Clause, Scan
 FEW_ROWS = 4
 """Trying this many rows is cheaper than narrowing them down."""
 
-Joins: TypeAlias = Mapping[tuple[int, int], Mapping[int, int]]
+type Joins = Mapping[tuple[int, int], Mapping[int, int]]
 """For the positions of two scans, maps columns of the second scan to the columns of the first that they must equal."""
 
 

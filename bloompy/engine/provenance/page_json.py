@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Container, Iterable, Sequence
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import define, evolve, field
 from msgspec import Struct
@@ -168,8 +168,8 @@ class PageProvenance(Struct, omit_defaults=True):
     root: int | None = None
 
 
-Derive: TypeAlias = Callable[[Fact], Iterable[Derivation]]
-FindMissedMessage: TypeAlias = Callable[[Absence], PageMissedMessage | None]
+type Derive = Callable[[Fact], Iterable[Derivation]]
+type FindMissedMessage = Callable[[Absence], PageMissedMessage | None]
 
 
 def _no_missed_message(absence: Absence) -> None:

@@ -16,7 +16,7 @@ from bloompy.language.analysis.stratification import DependencyEdge, components
 from bloompy.language.ir.nodes import Rule
 from bloompy.schema import Schema
 
-Row = tuple[str, PlainRow]
+type Row = tuple[str, PlainRow]
 """A collection's name and one of its rows. The tick is known from the context."""
 
 

@@ -8,7 +8,7 @@ clauses and the head still read. A search that skips each state which has once l
 from __future__ import annotations
 
 from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import define, field, frozen
 
@@ -16,7 +16,7 @@ from bloompy.language.compiler.correlated_subquery_variables import outer_uses
 from bloompy.language.ir.nodes import Clause, Condition, Exists, Expression, Field, Get, Lookup, Member, RowVariable, Scan, Variable
 from bloompy.language.ir.walk import target_names, walk
 
-Use: TypeAlias = tuple[str, int | None]
+type Use = tuple[str, int | None]
 """A variable that an expression reads, and its column if it reads only that one."""
 
 

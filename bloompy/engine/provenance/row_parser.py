@@ -55,5 +55,5 @@ def value_of_text(text: str, column_type: Any) -> Any:
         return text
     try:
         return literal_value(text)
-    except (ValueError, SyntaxError, MemoryError, RecursionError):
+    except ValueError, SyntaxError, MemoryError, RecursionError:
         return text

@@ -16,7 +16,7 @@ import math
 from collections.abc import Callable, Iterable, Mapping, Set
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 from attrs import evolve, field, frozen
 
@@ -50,7 +50,7 @@ if TYPE_CHECKING:
 EVENTS = ("channel", "loopback", "periodic", "expired", "stdio")
 """The kinds of collections whose rows can only come from the input of a tick."""
 
-Rows: TypeAlias = dict[PlainRow, None]
+type Rows = dict[PlainRow, None]
 """A set of rows that keeps the order of insertion."""
 
 

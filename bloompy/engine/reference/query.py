@@ -12,7 +12,7 @@ from __future__ import annotations
 import ast
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import field, frozen
 
@@ -52,10 +52,10 @@ from bloompy.language.ir.walk import free_names, has_aggregate, walk
 from bloompy.schema import Key
 from bloompy.values.aggregates import AGGREGATES, ranks
 
-Names: TypeAlias = dict[str, Any]
+type Names = dict[str, Any]
 """A binding: the value of each variable that a `for` has bound. Rows are plain tuples."""
 
-Facts: TypeAlias = Mapping[str, Mapping[Key, PlainRow]]
+type Facts = Mapping[str, Mapping[Key, PlainRow]]
 """The rows of every collection, by key."""
 
 

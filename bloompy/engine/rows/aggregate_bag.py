@@ -15,7 +15,7 @@ from bisect import bisect_left, insort
 from collections.abc import Callable, Iterator, Mapping
 from fractions import Fraction
 from itertools import chain, repeat
-from typing import Any, TypeAlias
+from typing import Any
 
 from sortedcontainers import SortedList  # type: ignore[import-untyped]  # it has no annotations
 
@@ -33,7 +33,7 @@ _EXACT_TYPES = frozenset({int, str, bytes, bool, type(None)})
 _MIXED = object()
 """The value of `_shape` once a bag has switched from counts to a plain list, for example because its values have different types."""
 
-Sorted: TypeAlias = "list[Any] | SortedList"
+type Sorted = list[Any] | SortedList
 
 
 class AggregateBag:
@@ -245,7 +245,7 @@ def _is_exact_match(value: Any, other: Any) -> bool:
     kind = type(value)
     if value is other or kind is not type(other):
         return value is other
-    return kind in _EXACT_TYPES or (kind is tuple and all(map(_is_exact_match, value, other)))
+    return kind in _EXACT_TYPES or (kind is tuple and all(map(_is_exact_match, value, other, strict=True)))
 
 
 def _identical_position(values: list[Any], value: Any) -> int:

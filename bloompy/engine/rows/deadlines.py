@@ -9,18 +9,16 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterable, Mapping
 from heapq import heapify, heappop, heappush
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.schema import Key
-
-T = TypeVar("T")
 
 SMALL = 32
 """For at most this many rows, scanning all of them is faster than using a heap."""
 
 
-class Deadlines(Generic[T]):
+class Deadlines[T]:
     """A heap with the deadlines of the items in a dictionary.
 
     The heap is updated lazily. Each key has one valid entry, whose time is at or before the item's real deadline.

@@ -118,7 +118,7 @@ class OrderedIndex:
                     del group[self._key(row)]
                 if not group:
                     del self._groups[name]
-            except (LookupError, TypeError):
+            except LookupError, TypeError:
                 self.is_stale = True
 
     def ties(self, group_values: PlainRow, side: Side, descending: bool) -> Iterable[Iterable[Key]]:
@@ -169,7 +169,7 @@ class _SortedGroup:
         except TypeError:
             keys = []
         values = list(map(values_by_key.__getitem__, keys))
-        if len(values) < 2 or not all(map(lt, values, islice(values, 1, None))):
+        if len(values) < 2 or not all(map(lt, values, islice(values, 1, None), strict=False)):
             for key, value in values_by_key.items():
                 self.add(value, key)
             return

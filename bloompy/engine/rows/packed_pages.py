@@ -17,7 +17,7 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator, MutableMapping, Sequence, ValuesView
 from itertools import chain, groupby, takewhile
 from operator import itemgetter, ne
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.engine.rows.lazy_rows import LazyRows
 from bloompy.engine.rows.selectivity_estimate import picked
@@ -39,9 +39,9 @@ _ORDERED_TYPES = frozenset({int, str, bytes, bool})
 _NESTED_TYPES = frozenset({tuple, list})
 _PACKABLE_TYPES = _ORDERED_TYPES | _NESTED_TYPES | {float, type(None)}
 
-Page: TypeAlias = Any
+type Page = Any
 """Either a sorted list of rows, or such a list packed into bytes."""
-Name: TypeAlias = "PlainRow | None"
+type Name = PlainRow | None
 """Identifies a page by the lower bound of its keys. Unlike the page's position, the bound stays the same when other pages split or merge.
 
 The first page has no lower bound, so its name is None.
@@ -420,7 +420,7 @@ def _can_pack(rows: list[PlainRow]) -> bool:
         values = list(chain.from_iterable(values))
         types = set(map(type, values))
         # `ne` finds NaN. A row with NaN equals another row only if both hold the same NaN object, and unpacking makes a new object.
-        if not types <= _PACKABLE_TYPES or (float in types and any(map(ne, values, values))):
+        if not types <= _PACKABLE_TYPES or (float in types and any(map(ne, values, values, strict=True))):
             return False
         values = [value for value in values if type(value) in _NESTED_TYPES] if types & _NESTED_TYPES else ()
     return True

@@ -7,7 +7,6 @@ which come from callers. "Keys and conflicts" in docs/meaning.md defines the res
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from typing import TypeAlias
 
 from bloompy.engine.rows.tick_types import Expiry, KeyChange, PendingKeyChange, PlainRow
 from bloompy.errors import KeyConflict
@@ -15,7 +14,7 @@ from bloompy.language.analysis.exact_tables import are_alike
 from bloompy.language.ir.nodes import Rule
 from bloompy.schema import Key, Schema
 
-RightSide: TypeAlias = tuple[Rule, Collection[PlainRow]]
+type RightSide = tuple[Rule, Collection[PlainRow]]
 """A rule with `<+`, `<-` or `<+-`, and the rows that it has derived."""
 
 

@@ -3,9 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
 class RowMeter:
@@ -18,7 +15,7 @@ class RowMeter:
     def __init__(self) -> None:
         self.rows = 0
 
-    def counted(self, rows: Iterable[T]) -> Iterator[T]:
+    def counted[T](self, rows: Iterable[T]) -> Iterator[T]:
         """Yield the rows, and count each. A loop that ends early pays only for the rows that it has read."""
         for row in rows:
             self.rows += 1

@@ -6,12 +6,12 @@ from collections import defaultdict
 from collections.abc import Container, Iterable, Mapping
 from itertools import chain, compress, islice, repeat
 from operator import gt
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.language.ir.nodes import Program, Rule
 
-RuleCounts: TypeAlias = dict[int, int]
+type RuleCounts = dict[int, int]
 """A number of rows by the position of a rule in its program. The key -1 stands for all rules that the evaluator itself adds.
 
 Most rules of a server wait for a rare input. They have no entry until then, so a tick neither copies nor compares their counts.
@@ -39,7 +39,7 @@ class RuleTally:
     @property
     def totals(self) -> list[int]:
         """A new list with the committed count of every rule, by its position. The last item is for the evaluator's own rules."""
-        return [*map(self.committed.get, (*range(len(self.program.rules)), -1), _ZEROS)]
+        return [*map(self.committed.get, (*range(len(self.program.rules)), -1), _ZEROS, strict=False)]
 
     def commit(self) -> None:
         """Include the rows of the current tick in `committed`."""
@@ -72,7 +72,7 @@ def grown_rules(before: RuleCounts, after: RuleCounts) -> list[int]:
         before: the committed counts of a tally.
         after: later counts of the same tally.
     """
-    return sorted(compress(after, map(gt, after.values(), chain(before.values(), _ZEROS))))
+    return sorted(compress(after, map(gt, after.values(), chain(before.values(), _ZEROS), strict=False)))
 
 
 def is_listed(rule: Rule) -> bool:

@@ -9,13 +9,13 @@ import math
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Sequence
 from operator import itemgetter
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.engine.rows.aggregate_bag import take_out
 from bloompy.engine.rows.stale_views import StaleViews
 from bloompy.engine.rows.tick_types import PlainRow
 
-Binding: TypeAlias = tuple[PlainRow, Any]
+type Binding = tuple[PlainRow, Any]
 """One entry of a ranking: a pair of the result row's non-aggregate columns and the sort key."""
 
 SIZE = 128

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any, TypeAlias
+from typing import Any
 
-Side: TypeAlias = Callable[[Any], int]
+type Side = Callable[[Any], int]
 """Describes a range. It returns -1 for an item before the range, 0 for an item within it, and 1 for an item after it."""
 
 

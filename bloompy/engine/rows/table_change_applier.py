@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import TypeAlias
 
 from bloompy.engine.rows.pending_changes import ExactChanges, PendingChanges
 from bloompy.engine.rows.relation import Relation
@@ -15,7 +14,7 @@ from bloompy.engine.rows.tick_types import KeyChange, PlainRow
 from bloompy.language.analysis.exact_tables import are_alike
 from bloompy.schema import Key
 
-Moved: TypeAlias = Mapping[Key, PlainRow | None]
+type Moved = Mapping[Key, PlainRow | None]
 """Changes of a table: the new row of each changed key, or None if the key's row is deleted."""
 
 

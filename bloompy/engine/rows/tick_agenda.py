@@ -7,14 +7,14 @@ A change to a relation *wakes* the updates that depend on it. A tick runs only t
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.engine.rows.relation import Relation
 
-Update: TypeAlias = Callable[[bool], None]
+type Update = Callable[[bool], None]
 """A function on the agenda. If its argument is True, it must compute everything from scratch, as in the first tick."""
 
-Undo: TypeAlias = "list[tuple[Any, ...]]"
+type Undo = list[tuple[Any, ...]]
 """An undo log. Each entry is a function followed by its arguments. A rollback calls the entries in reverse order."""
 
 

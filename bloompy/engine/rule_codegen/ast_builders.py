@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import ast
 from functools import lru_cache
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.base.source_span import Span
 from bloompy.base.syntax_trees import all_nodes, children, copied
@@ -17,7 +17,7 @@ from bloompy.base.thread_safe_parse import syntax_tree
 from bloompy.engine.planning.expressions_to_python_ast import place
 from bloompy.language.ir.nodes import Target
 
-_Position: TypeAlias = tuple[int, int, int, int]
+type _Position = tuple[int, int, int, int]
 """The line, column, end line and end column of a node."""
 _LEAF_CLASSES = frozenset({ast.Name, ast.Constant, ast.arg})
 """Nodes that have a position, but no children. Generated parameters have no annotations."""

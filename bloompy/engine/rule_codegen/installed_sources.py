@@ -74,7 +74,7 @@ def sources_hash(of_all_files: bool = False) -> bytes:
     try:
         paths = sorted(path for module in (OUR_PACKAGES if of_all_files else _RULE_MODULES) for path in _files_of(module))
         return _saved_or_new_hash(paths, ".all.hash" if of_all_files else ".hash") if paths else b""
-    except (OSError, NotImplementedError):  # The latter means that this Python has no place for bytecode.
+    except OSError, NotImplementedError:  # The latter means that this Python has no place for bytecode.
         return b""
 
 

@@ -11,7 +11,7 @@ import math
 from collections.abc import Callable, Iterable, Iterator, Sequence, Sized
 from itertools import groupby
 from operator import ge, gt, itemgetter, le, lt
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.engine.planning.expressions_to_python_ast import to_ast
 from bloompy.engine.rows import ordered_index
@@ -25,7 +25,7 @@ from bloompy.language.ir.nodes import Const, Expression, Field
 from bloompy.language.ir.rules import ORDERED_ROW, RowOrder
 from bloompy.schema import Schema
 
-Limits: TypeAlias = Sequence[tuple[str, int, Any]]
+type Limits = Sequence[tuple[str, int, Any]]
 """The operator, the width and the value of each `RangeLimit` of a page."""
 
 _COMPARISONS = {">": gt, ">=": ge, "<": lt, "<=": le}

@@ -11,7 +11,7 @@ from collections.abc import Callable, Hashable, Iterable
 from functools import partial
 from itertools import islice
 from operator import length_hint
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.base.user_code.objects import SCALARS
 from bloompy.engine.planning.join_paths import rows_along
@@ -27,7 +27,7 @@ FEW = 32
 _SPARE = 1_000
 """A test may remember this many questions and changed rows, however small the relations are."""
 
-Test: TypeAlias = Callable[[Iterable[PlainRow]], bool]
+type Test = Callable[[Iterable[PlainRow]], bool]
 """An existence test for one question, which takes the rows for its first loop."""
 
 

@@ -13,7 +13,7 @@ The rule still evaluates its own condition, so an extra bit only costs time. But
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import frozen
 
@@ -22,7 +22,7 @@ from bloompy.engine.rows.tick_types import Scope
 from bloompy.language.ir.nodes import Condition, Const, Expression, Field, Global, Python, RowVariable, Scan, Select
 from bloompy.language.ir.query_cache import cached_per_query
 
-Column: TypeAlias = "tuple[str, int]"
+type Column = tuple[str, int]
 """The name of a relation, and the position of one of its columns."""
 
 _MAX_CACHED_VALUES = 1_000

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from types import CodeType, FunctionType
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from attrs import Factory, frozen
 
@@ -22,7 +22,7 @@ from bloompy.engine.rule_codegen.runtime_support import TickConstants
 from bloompy.errors import KeyConflict
 from bloompy.schema import Schema
 
-Derive: TypeAlias = Callable[..., Any]
+type Derive = Callable[..., Any]
 """A generated function of a rule. Its parameters depend on its `FunctionForm`."""
 
 PREFIX = "rule "
@@ -81,7 +81,7 @@ class InstanceContext(NamedTuple):
     conflict: Callable[[PlainRow, PlainRow], KeyConflict]
 
 
-Given: TypeAlias = tuple[Any, ...]
+type Given = tuple[Any, ...]
 """The recipe for a closure variable: a getter from `instance_value_getters.py`, followed by the getter's arguments.
 
 `FunctionTemplate.bind` calls `getter(instance, *arguments)` to get the variable's value.

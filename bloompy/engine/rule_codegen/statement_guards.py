@@ -23,11 +23,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from itertools import groupby
 from math import ceil
-from typing import TypeAlias
 
 from attrs import frozen
 
-Implications: TypeAlias = Mapping[str, tuple[str, ...]]
+type Implications = Mapping[str, tuple[str, ...]]
 """For a condition, the others that hold whenever it does. For example, a relation has rows only if the input of its only rule has some."""
 
 _MAX_DEPTH = 40

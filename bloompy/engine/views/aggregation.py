@@ -10,7 +10,7 @@ ranks of all rows after it.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.engine.rows import packed_pages
 from bloompy.engine.rows.aggregate_bag import SMALL, AggregateBag, take_out
@@ -27,7 +27,7 @@ FEW = 4
 LARGE = 1_000
 """In a packed view, a new group with this many arguments gets its bags at once. Otherwise its next small change would pay for them."""
 
-Lists: TypeAlias = "tuple[Any, ...]"
+type Lists = tuple[Any, ...]
 """The arguments of one group: a list or an `AggregateBag` for each distinct argument expression. All have the same length."""
 
 

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from functools import partial
 from itertools import compress, islice, repeat
 from operator import is_not, itemgetter
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.engine.planning.join_paths import rows_along
 from bloompy.engine.planning.keyed_tests import KeyedTest, Stage, scan_test, stages_of
@@ -23,9 +23,9 @@ from bloompy.language.ir.nodes import Clause, Exists
 MANY = 16
 """A changed row is only checked if its join could read more rows than this."""
 
-Changed: TypeAlias = list[tuple[int, Relation]]
+type Changed = list[tuple[int, Relation]]
 """Changed relations, each with the position of its scan or the number of its site."""
-Loops: TypeAlias = list[tuple[Relation, tuple[int, ...]]]
+type Loops = list[tuple[Relation, tuple[int, ...]]]
 """The loops of a join: the relation that each reads, and the columns by which it probes that relation."""
 
 
@@ -120,7 +120,7 @@ class FlipFilter:
                 rows = [*compress(rows, map(is_not, old, repeat(None)))]
                 old = [*filter(partial(is_not, None), old)]
             new = self._runner.answers(None, stage.number, rows, False)
-            rows = [*compress(rows, map(is_not, old, new))]
+            rows = [*compress(rows, map(is_not, old, new, strict=True))]
         return _one_for_each(stage.test.joined, rows)
 
 

@@ -12,7 +12,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, TypeAlias, cast, overload
+from typing import TYPE_CHECKING, Any, cast, overload
 
 from bloompy.engine.rows.relation import Conflict, Difference, Relation
 from bloompy.engine.rows.sorted_partition import Binding, Ranking
@@ -23,7 +23,7 @@ from bloompy.engine.views.rule_delta import changes_of, difference
 from bloompy.language.ir.nodes import Aggregate, Const
 from bloompy.schema import Key
 
-Rankings: TypeAlias = dict[Any, Ranking]
+type Rankings = dict[Any, Ranking]
 """The sorted entries of each partition. Empty partitions are left out."""
 
 _ROWS = vars(Relation)["rows"]

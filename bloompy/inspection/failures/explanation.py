@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from itertools import chain, islice
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import frozen
 
@@ -38,7 +38,7 @@ MAX_ROWS = 2
 _MAX_LINES = 24
 """The report shows at most this many lines of each explanation."""
 
-Fact: TypeAlias = tuple[str, str, Any]
+type Fact = tuple[str, str, Any]
 """A row and where it belongs: (node, collection, row)."""
 
 

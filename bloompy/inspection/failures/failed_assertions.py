@@ -17,7 +17,7 @@ from collections.abc import Set as AbstractSet
 from functools import partial
 from itertools import islice
 from types import FrameType, FunctionType
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal
 
 from attrs import frozen
 
@@ -29,9 +29,9 @@ from bloompy.sim.node import SimNode
 from bloompy.sim.vacuity.check_finder import body_of, names_of, syntax_of
 from bloompy.sim.vacuity.failure_comparison import failing_line
 
-Names: TypeAlias = "Mapping[str, Any]"
+type Names = Mapping[str, Any]
 """The values of the variables that an expression can see, by name."""
-Condition: TypeAlias = "tuple[ast.expr, Names]"
+type Condition = tuple[ast.expr, Names]
 """An expression, and the values of its variables."""
 
 _CONTAINER_BUILTINS = frozenset({"frozenset", "list", "set", "sorted", "tuple"})

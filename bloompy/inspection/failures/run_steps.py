@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterator
 from functools import cache, partial
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from attrs import Factory, define, evolve
 
@@ -42,7 +42,7 @@ _MANY_REPEATS = 4
 
 _NODE_EVENTS = {"crash": "crashes", "restart": "restarts", "stop": "ends"}
 
-Action: TypeAlias = Literal["input", "timer", "receive", "insert", "delete", "expire", "refresh", "output", "send", "forget"]
+type Action = Literal["input", "timer", "receive", "insert", "delete", "expire", "refresh", "output", "send", "forget"]
 """What happens to a row. A "refresh" changes only a time stamp. A node "forgets" the rows that it no longer has after a restart."""
 
 CAUSES = ("input", "receive", "timer")

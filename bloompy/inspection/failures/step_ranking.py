@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
-from typing import TypeAlias
 
 from bloompy.engine.provenance.answers import Fact, RuleText
 from bloompy.inspection.failures.run_steps import CHANGES, RowEvent, RunStep, SteppedRun
@@ -18,7 +17,7 @@ from bloompy.inspection.failures.wrong_rows import WrongRows
 from bloompy.language.ir.nodes import Rule
 from bloompy.runtime.recording.trace_events import Event
 
-Clue: TypeAlias = tuple[float, Iterable[RunStep]]
+type Clue = tuple[float, Iterable[RunStep]]
 """A weight, and steps with the most telling first."""
 
 _MAX_ANCESTORS = 300

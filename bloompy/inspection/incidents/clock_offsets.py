@@ -12,14 +12,12 @@ from __future__ import annotations
 import math
 from bisect import bisect_left
 from collections.abc import Hashable, Iterable, Mapping, Sequence
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from attrs import evolve, frozen
 
 SPAN_S = 10.0
 """The offset between two clocks is estimated once for each span of about this length."""
-
-NodeKey = TypeVar("NodeKey", bound=Hashable)
 
 
 @frozen
@@ -70,7 +68,9 @@ class _OffsetSample(NamedTuple):
     error_s: float
 
 
-def clocks_of(nodes: Sequence[NodeKey], trips: Mapping[tuple[NodeKey, NodeKey], Sequence[MessageTrip]]) -> dict[NodeKey, ClockCorrection]:
+def clocks_of[NodeKey: Hashable](
+    nodes: Sequence[NodeKey], trips: Mapping[tuple[NodeKey, NodeKey], Sequence[MessageTrip]]
+) -> dict[NodeKey, ClockCorrection]:
     """Return the clock correction of each node.
 
     This builds a minimum spanning tree, as Prim's algorithm does. The first node keeps its own clock.

@@ -13,7 +13,7 @@ from collections import deque
 from collections.abc import Iterator, Sequence
 from itertools import count, pairwise
 from operator import itemgetter
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from attrs import frozen
 
@@ -132,7 +132,7 @@ class _FrameArrival(NamedTuple):
     frame: MatchedFrame
 
 
-_Item: TypeAlias = "tuple[float, TickRecord | FailedTickRecord | MatchedFrame | _FrameArrival | str]"
+type _Item = tuple[float, TickRecord | FailedTickRecord | MatchedFrame | _FrameArrival | str]
 """Something that happened in a window, as `(time, record)`. The texts "start" and "down" stand for the two ends of the window."""
 
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Collection, Iterable, Mapping
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import evolve
 
@@ -23,7 +23,7 @@ from bloompy.runtime.recording.program_lookup import class_of
 from bloompy.runtime.recording.program_origin import generated_again
 from bloompy.runtime.recording.window import Window
 
-Programs: TypeAlias = type[Bloom] | Iterable[type[Bloom]] | Mapping[str, type[Bloom]]
+type Programs = type[Bloom] | Iterable[type[Bloom]] | Mapping[str, type[Bloom]]
 """The classes to run instead of the recorded ones.
 
 A class that is given alone or in a list replaces the recorded class of the same name. If no recorded class has that name, it replaces a
@@ -31,7 +31,7 @@ recorded class that is named like one of its base classes. In a mapping, each ke
 name of a recorded class.
 """
 
-Source: TypeAlias = str | os.PathLike[str] | Incident
+type Source = str | os.PathLike[str] | Incident
 """An incident, or the path of its file."""
 
 

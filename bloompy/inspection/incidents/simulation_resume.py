@@ -62,7 +62,7 @@ def _source_key(source: Any) -> Hashable:
     """Return the cache key for an incident or its path. For a path, the key changes whenever the file does."""
     try:
         stat = os.stat(os.fspath(source))
-    except (OSError, TypeError, ValueError):
+    except OSError, TypeError, ValueError:
         # The source is an `Incident`, or it is invalid. `SubstitutedIncident` reports an invalid source.
         return source if isinstance(source, Hashable) else object()
     return stat.st_dev, stat.st_ino, stat.st_mtime_ns, stat.st_size

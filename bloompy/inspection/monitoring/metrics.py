@@ -6,7 +6,7 @@ import math
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from numbers import Integral
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal
 
 from attrs import evolve, frozen
 
@@ -15,7 +15,7 @@ from bloompy.errors import UsageError
 TYPE = "text/plain; version=0.0.4; charset=utf-8"
 """The Content-Type of the Prometheus text format."""
 
-Values: TypeAlias = float | Mapping[Any, float]
+type Values = float | Mapping[Any, float]
 """The values of a metric: one number, or a number for each value of its label. With several labels, the keys are tuples."""
 
 _NAME = re.compile(r"[a-zA-Z_][a-zA-Z0-9_]*")
@@ -138,7 +138,7 @@ def _number_text(name: str, value: Any) -> str:
         number = float(value)
     except OverflowError:
         number = math.inf if value > 0 else -math.inf
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise UsageError(f"the metric {name} has the value {value!r:.80}", hint="give a number, or leave the value out") from None
     if not math.isfinite(number):
         return {math.inf: "+Inf", -math.inf: "-Inf"}.get(number, "NaN")

@@ -5,11 +5,10 @@ from __future__ import annotations
 import math
 from collections import defaultdict
 from collections.abc import Iterator
-from typing import TypeAlias
 
 from attrs import frozen
 
-Point: TypeAlias = tuple[float, float]
+type Point = tuple[float, float]
 
 MARGIN = 2.0
 """Pixels that stay free around a label."""

@@ -19,7 +19,7 @@ def commands_in(value: object) -> list[Any]:
         case (float() | int(), bytes(batch), int(count), ()) if count > 0:  # an entry of `MultiPaxos`
             try:
                 return [_without_session(unpack(command)) for _, _, command in msgpack.decode(batch, type=list[tuple[str, int, Any]])]
-            except (DecodeError, ValueError, WireError):
+            except DecodeError, ValueError, WireError:
                 return []
         case ("command", str(), int(), command, float() | int()):  # an entry of `BoomPaxos`
             return [_without_session(command)]

@@ -7,12 +7,12 @@ A *view* is a mirrored collection. A *frame* is a batch of messages from one nod
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.language.analysis.generated_collections import MIRROR
 from bloompy.language.ir.nodes import Program
 
-Rows: TypeAlias = "Mapping[str, Sequence[Any]]"
+type Rows = Mapping[str, Sequence[Any]]
 """The rows of a frame, by channel."""
 
 

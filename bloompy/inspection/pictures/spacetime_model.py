@@ -11,7 +11,7 @@ import re
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from itertools import accumulate
-from typing import TYPE_CHECKING, Any, Literal, TypeAlias
+from typing import TYPE_CHECKING, Any, Literal
 
 from attrs import Factory, define, evolve, field, frozen
 
@@ -29,8 +29,8 @@ if TYPE_CHECKING:
     from bloompy.language.ir.nodes import Program
     from bloompy.runtime.recording.trace_events import Event, Partition
 
-Fate: TypeAlias = Literal["arrived", "lost", "refused", "held", "under way"]
-Kind: TypeAlias = Literal["tick", "arrival", "lost", "send", "start", "crash", "restart", "stop", "fault", "operation", "failure", "begin"]
+type Fate = Literal["arrived", "lost", "refused", "held", "under way"]
+type Kind = Literal["tick", "arrival", "lost", "send", "start", "crash", "restart", "stop", "fault", "operation", "failure", "begin"]
 """The kinds of moments. "begin" marks the start of the recording, for a node that was already running."""
 
 SHOWN_CHANGES = 12

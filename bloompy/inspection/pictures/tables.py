@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any, Literal, TypeAlias
+from typing import TYPE_CHECKING, Any, Literal
 
 from attrs import field, frozen
 
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 SHOWN_ROWS = 40
 """How many rows of a table are shown by default."""
 
-Change: TypeAlias = Literal["+", "-", "~"]
+type Change = Literal["+", "-", "~"]
 
 
 @frozen

@@ -7,14 +7,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator
-from typing import TypeAlias
 
 from bloompy.engine.provenance.answers import Fact
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.language.ir.aggregate_kinds import CHOOSING
 from bloompy.language.ir.nodes import Aggregate, Const, Expression, Field, Global, Program, Python, TickValue
 
-Column: TypeAlias = tuple[str, str]
+type Column = tuple[str, str]
 """The names of a collection and of one of its columns. The sender and the receiver of a channel agree on both."""
 
 _CONDITIONAL = re.compile(r"_(\d) if _\d else _(\d)")

@@ -21,5 +21,5 @@ def open_in_browser(page: Path | str) -> bool:
     """Open a file or a URL in the browser. Return whether that succeeded."""
     try:
         return webbrowser.open(page if isinstance(page, str) else page.resolve().as_uri())
-    except (webbrowser.Error, OSError):
+    except webbrowser.Error, OSError:
         return False

@@ -22,7 +22,7 @@ other points have been fixed.
 from __future__ import annotations
 
 from collections.abc import Collection
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from attrs import define, evolve, field, frozen
 
@@ -35,8 +35,8 @@ from bloompy.language.ir.equality_condition_classes import column_of
 from bloompy.language.ir.nodes import Aggregate, Condition, Const, Member, Program, Rule, Scan
 from bloompy.language.ir.walk import has_aggregate, walk
 
-Trait: TypeAlias = Literal["grows", "changes", "passes", "repeats", "later"]
-Nature: TypeAlias = frozenset[Trait]
+type Trait = Literal["grows", "changes", "passes", "repeats", "later"]
+type Nature = frozenset[Trait]
 
 CONSTANT: Nature = frozenset()
 PERSISTENT_TRAITS: Nature = frozenset({"grows", "changes"})

@@ -7,7 +7,7 @@ Stratification and most other analyses build on its result.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from attrs import evolve, frozen
 
@@ -39,7 +39,7 @@ _MONOTONE_FORMS = frozenset({"_0 and _1", "_0 or _1"})
 """The templates of `and` and `or`. If an operand turns from false to true, the result can never turn from true to false."""
 
 
-Cause: TypeAlias = Literal["", "negation", "aggregation", "get", "value", "lattice"]
+type Cause = Literal["", "negation", "aggregation", "get", "value", "lattice"]
 """The reason why a read is not monotone, or "" for a monotone read.
 
 - "negation": the rule tests that a row is absent.

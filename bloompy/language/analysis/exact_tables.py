@@ -40,5 +40,5 @@ def are_alike(first: object, second: object) -> bool:
     if first is second or kind is not type(second):
         return first is second
     if isinstance(first, tuple) and isinstance(second, tuple):
-        return all(map(are_alike, first, second))
+        return all(map(are_alike, first, second, strict=True))
     return kind in (str, bytes, int) or stable_repr(first) == stable_repr(second)

@@ -170,7 +170,7 @@ def _called(function: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
         raise _MayRaiseError
     try:
         return function(*arguments, **named)
-    except (TypeError, ValueError, IndexError):
+    except TypeError, ValueError, IndexError:
         raise _MayRaiseError from None
 
 
@@ -196,7 +196,7 @@ def _equality(left: Any, right: Any) -> Any:
     if left is ANY or right is ANY:
         return ANY
     if type(left) is type(right) and type(left) in (tuple, list):
-        return len(left) == len(right) and _combined(map(_equality, left, right), decisive=False)
+        return len(left) == len(right) and _combined(map(_equality, left, right, strict=True), decisive=False)
     return left == right
 
 

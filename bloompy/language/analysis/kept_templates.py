@@ -18,7 +18,7 @@ from bloompy.language.ir.rules import TEMPLATE_CLASS
 _TUPLE = r"\([\w, ]*\)"
 _CHOICE = r"_0 if _1 else _2"
 
-Columns = set[tuple[str, int]]
+type Columns = set[tuple[str, int]]
 """Columns of a program, each as (collection, position)."""
 
 

@@ -38,7 +38,7 @@ from bloompy.language.ir.nodes import (
 )
 from bloompy.language.ir.walk import has_aggregate, parts, target_names
 
-Determines = Callable[[str], bool]
+type Determines = Callable[[str], bool]
 """Tells whether the named collection has only one row for each key.
 
 The caller decides whether this must hold within one tick or for the whole run.

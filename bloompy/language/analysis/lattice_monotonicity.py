@@ -18,7 +18,6 @@ from __future__ import annotations
 import ast
 from collections.abc import Iterable, Mapping
 from functools import lru_cache
-from typing import TypeAlias
 
 from attrs import evolve, field, frozen
 
@@ -46,7 +45,7 @@ from bloompy.language.ir.walk import parts, target_names
 from bloompy.lattices import METHODS, Growth, Lattice, growth_of, lbag, lbool, lmap, lmax, lmin, lset
 from bloompy.schema import Schema
 
-Kind: TypeAlias = type[Lattice]
+type Kind = type[Lattice]
 
 
 @frozen
@@ -84,7 +83,7 @@ def misused(rule: Rule, schemas: Mapping[str, Schema]) -> frozenset[str]:
     return frozenset(checker.misused)
 
 
-Bound: TypeAlias = Mapping[str, ExpressionGrowth]
+type Bound = Mapping[str, ExpressionGrowth]
 """Maps the variables in scope to the growth of their values. A variable that is missing is fixed."""
 
 

@@ -31,7 +31,7 @@ from bloompy.language.ir.aggregate_kinds import OF_SETS
 from bloompy.language.ir.nodes import Aggregate, Collection, Condition, Const, Program, Rule, Scan
 from bloompy.language.ir.walk import walk
 
-Level = Literal["warning", "note"]
+type Level = Literal["warning", "note"]
 
 
 @frozen

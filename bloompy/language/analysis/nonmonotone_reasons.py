@@ -12,7 +12,7 @@ just appear later. A rule is not monotone if it does any of these things:
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from attrs import frozen
 
@@ -24,7 +24,7 @@ from bloompy.language.ir.program import shown_name
 from bloompy.language.ir.walk import target_names
 from bloompy.schema import Schema
 
-Obstruction: TypeAlias = Literal["negation", "aggregation", "get", "value", "lattice", "deletion", "replacement", "clock"]
+Obstruction = Literal["negation", "aggregation", "get", "value", "lattice", "deletion", "replacement", "clock"]
 
 
 @frozen

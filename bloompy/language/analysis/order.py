@@ -20,7 +20,7 @@ and Blazes (Alvaro et al., ICDE 2014).
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from typing import Literal, TypeAlias, get_args
+from typing import Literal, get_args
 
 from attrs import evolve, field, frozen
 
@@ -43,7 +43,7 @@ from bloompy.language.analysis.key_conflict_check import ambiguous, have_disjoin
 from bloompy.language.analysis.nonmonotone_reasons import Obstruction, aggregate_span, clocks, is_compilers_read
 from bloompy.language.ir.nodes import Field, Get, Lookup, Program, RowVariable, Rule, Scan
 
-Kind: TypeAlias = Obstruction | Literal["remote", "expiry", "meeting", "merging", "key"]
+type Kind = Obstruction | Literal["remote", "expiry", "meeting", "merging", "key"]
 KINDS: tuple[str, ...] = (*get_args(Obstruction), "remote", "expiry", "meeting", "merging", "key")
 
 
@@ -55,7 +55,7 @@ class DataflowStep:
     rule: Rule | None = None
 
 
-Way: TypeAlias = tuple[DataflowStep, ...]
+type Way = tuple[DataflowStep, ...]
 """A dataflow path. It starts at a collection that gets rows from outside the program, and follows these rows through the rules."""
 
 

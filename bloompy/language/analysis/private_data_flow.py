@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Iterator
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import Factory, define, frozen
 
@@ -131,7 +131,7 @@ class PrivateValueUse:
     result: ValueLocation | None = None
 
 
-Scope: TypeAlias = dict[str, ValueLocation]
+type Scope = dict[str, ValueLocation]
 """Maps the variables of a query to the locations of their values."""
 
 

@@ -8,7 +8,6 @@ program that has a non-monotonic read in a cycle.
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
-from typing import TypeVar
 
 from attrs import evolve, frozen
 
@@ -22,8 +21,6 @@ from bloompy.language.ir.program import has_places, shown_name
 from bloompy.language.ir.query_cache import cached_per_query
 from bloompy.language.ir.walk import walk
 from bloompy.schema import Schema
-
-N = TypeVar("N", bound=Hashable)
 
 
 @frozen
@@ -98,7 +95,7 @@ def components(names: Sequence[str], edges: Iterable[DependencyEdge]) -> list[li
     return strongly_connected(dependencies)
 
 
-def closure_of(initial: Iterable[N], step: Callable[[set[N]], Iterable[N]]) -> set[N]:
+def closure_of[N: Hashable](initial: Iterable[N], step: Callable[[set[N]], Iterable[N]]) -> set[N]:
     """Return the closure of a set: keep adding the elements that `step` returns, until none of them is new.
 
     Args:

@@ -13,7 +13,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from attrs import define, frozen
 
@@ -40,11 +40,11 @@ from bloompy.language.ir.walk import parts, target_names, walk
 from bloompy.lattices import lmax, lmin
 from bloompy.schema import Schema
 
-Place: TypeAlias = tuple[str, int]
+type Place = tuple[str, int]
 """A column, as the pair (collection name, column index)."""
-Way: TypeAlias = Literal["copied", "added", "computed"]
+type Way = Literal["copied", "added", "computed"]
 """How a value gets into a head column: unchanged ("copied"), as part of a sum or tuple ("added"), or in any other way ("computed")."""
-Sources: TypeAlias = Iterator[tuple[Place, Way]]
+type Sources = Iterator[tuple[Place, Way]]
 
 _TUPLE = re.compile(r"\((\*?_\d+, )*\*?_\d+,?\)")
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import builtins
 import sys
 from types import FunctionType
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import frozen
 
@@ -17,7 +17,7 @@ from bloompy.base.lazy_imports import LAZY_IMPORT
 from bloompy.base.user_code.objects import MISSING as MISSING
 from bloompy.base.user_code.objects import value_in
 
-Function: TypeAlias = Any
+type Function = Any
 """A `FunctionType` in a field of a class. With its real type, mypy would take the field for a method."""
 
 
@@ -65,7 +65,7 @@ class OwnClass:
     """The class of the instance, from which a rule reads constants such as `self.LIMIT`."""
 
 
-Borrowed: TypeAlias = FixedValue | NameOf | ModuleOf | OwnClass
+type Borrowed = FixedValue | NameOf | ModuleOf | OwnClass
 
 
 class _Globals:

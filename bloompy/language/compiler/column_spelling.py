@@ -9,12 +9,9 @@ from __future__ import annotations
 import ast
 from collections.abc import Mapping
 from copy import deepcopy
-from typing import TypeVar
 
 from bloompy.language.ir.program import Collection
 from bloompy.schema.columns import as_identifier
-
-N = TypeVar("N", bound=ast.AST)
 
 
 def declared_spellings(collections: Mapping[str, Collection]) -> dict[str, str]:
@@ -23,7 +20,7 @@ def declared_spellings(collections: Mapping[str, Collection]) -> dict[str, str]:
     return {as_identifier(name): name for name in columns if as_identifier(name) not in columns}
 
 
-def with_declared_spelling(syntax: N, spellings: Mapping[str, str]) -> N:
+def with_declared_spelling[N: ast.AST](syntax: N, spellings: Mapping[str, str]) -> N:
     """Return the syntax of a method, in which attributes and keywords are spelled like the columns in `declared_spellings`.
 
     An attribute that turns out not to be a column is unharmed, because the compiler passes it on as source, which Python normalizes again.

@@ -47,7 +47,7 @@ def rewritten_from(test: ast.expr, written: ast.expr) -> ast.expr:
     """Return a copy of a rewritten condition whose origin is `written`. Each written operand is the origin of its rewritten form."""
     match test, written:
         case ast.BoolOp(_, operands), ast.BoolOp(_, written_operands) if len(operands) == len(written_operands):
-            return changed(test, origin=origin_of(written), values=[*map(rewritten_from, operands, written_operands)])
+            return changed(test, origin=origin_of(written), values=[*map(rewritten_from, operands, written_operands, strict=True)])
         case ast.UnaryOp(ast.Not(), operand), ast.UnaryOp(ast.Not(), written_operand):
             return changed(test, origin=origin_of(written), operand=rewritten_from(operand, written_operand))
     return with_origin(test, origin_of(written))

@@ -7,12 +7,10 @@ values become the temporary's columns.
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from bloompy.language.ir import nodes
 from bloompy.language.ir.rewrite import replaced
-
-N = TypeVar("N")
 
 
 def outer_uses(node: Any, outer: Collection[str], skip: tuple[type, ...] = ()) -> list[nodes.Expression]:
@@ -38,7 +36,7 @@ def outer_uses(node: Any, outer: Collection[str], skip: tuple[type, ...] = ()) -
     return uses
 
 
-def substituted(node: N, replacements: Sequence[tuple[nodes.Expression, nodes.Expression]]) -> N:
+def substituted[N](node: N, replacements: Sequence[tuple[nodes.Expression, nodes.Expression]]) -> N:
     """Return a copy of the node in which expressions are replaced according to the (old, new) pairs."""
 
     def replacement_for(part: Any) -> Any:

@@ -21,7 +21,7 @@ from __future__ import annotations
 
 import ast
 from collections.abc import Callable
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import evolve
 
@@ -63,7 +63,7 @@ _FORBIDDEN = {
 }
 
 
-Check: TypeAlias = "Callable[[ExpressionCompiler, nodes.Expression, ast.expr], None]"
+type Check = Callable[[ExpressionCompiler, nodes.Expression, ast.expr], None]
 """A function that checks a compiled expression for mistakes. It also gets the syntax, so that it can point at the source."""
 
 

@@ -12,7 +12,6 @@ from __future__ import annotations
 
 import ast
 from collections.abc import Container, Iterator, Sequence
-from typing import TypeAlias
 
 from attrs import frozen
 
@@ -39,9 +38,9 @@ class HeadTarget:
     deletes: bool = False
 
 
-Row: TypeAlias = "nodes.RowVariable | nodes.Lookup | nodes.Get"
+type Row = nodes.RowVariable | nodes.Lookup | nodes.Get
 """An expression whose value is a whole row of a collection."""
-_RowArgument: TypeAlias = "tuple[Row, ast.expr]"
+type _RowArgument = tuple[Row, ast.expr]
 """A positional argument of `row(…)`: the compiled row, and its syntax."""
 
 

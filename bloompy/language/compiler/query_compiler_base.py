@@ -10,14 +10,14 @@ from __future__ import annotations
 import ast
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator
-from typing import Any, Self, TypeAlias
+from typing import Any, Self
 
 from bloompy.base.source_span import Span
 from bloompy.language.compiler import subquery_variable_renaming
 from bloompy.language.compiler.symbol_table import MISSING, MethodNames
 from bloompy.language.ir import nodes
 
-Head: TypeAlias = "list[tuple[nodes.Expression, ast.expr]]"
+type Head = list[tuple[nodes.Expression, ast.expr]]
 """The columns of a query's head. Each is a pair: the compiled expression, and the syntax that it came from."""
 
 

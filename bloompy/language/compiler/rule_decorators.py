@@ -9,13 +9,13 @@ import warnings
 from collections.abc import Callable
 from copy import copy
 from types import FunctionType
-from typing import Any, Literal, NoReturn, TypeAlias, overload
+from typing import Any, Literal, NoReturn, overload
 
 from bloompy.base.source_span import Span
 from bloompy.errors import DeclarationError, UsageError
 
-MethodKind: TypeAlias = Literal["rule", "bootstrap", "migration", "invariant"]
-InvariantScope: TypeAlias = Literal["node", "cluster"]
+type MethodKind = Literal["rule", "bootstrap", "migration", "invariant"]
+type InvariantScope = Literal["node", "cluster"]
 
 
 class RuleMethod:

@@ -22,7 +22,7 @@ from __future__ import annotations
 
 import ast
 from collections.abc import Iterator, Sequence
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from attrs import frozen
 
@@ -49,8 +49,8 @@ _AGGREGATES |= {"set": "collect_set", "frozenset": "collect_set", "min_by": "arg
 # The result of each aggregate if there are no rows. `min` and `max` have no such result.
 _EMPTY_RESULTS: dict[str, Any] = {"count": 0, "count_distinct": 0, "sum": 0, "collect": (), "collect_set": frozenset()}
 
-_Body: TypeAlias = "tuple[nodes.Clause, ...]"
-_Keys: TypeAlias = "list[tuple[nodes.Expression, nodes.Expression]]"
+type _Body = tuple[nodes.Clause, ...]
+type _Keys = list[tuple[nodes.Expression, nodes.Expression]]
 """Pairs (inner, outer) for key columns. The subquery groups by `inner`, and the enclosing query looks up `outer`."""
 
 

@@ -19,7 +19,7 @@ from functools import reduce
 from io import StringIO
 from operator import or_
 from types import CodeType, FrameType, FunctionType
-from typing import Any, TypeAlias
+from typing import Any
 from weakref import WeakKeyDictionary
 
 from bloompy.base.notebook_cells import ipython_shell
@@ -28,7 +28,7 @@ from bloompy.base.thread_safe_parse import syntax_tree
 from bloompy.base.user_code.bytecode import vocabulary_of
 from bloompy.errors import SourceNotAvailable
 
-Definition: TypeAlias = ast.FunctionDef | ast.AsyncFunctionDef
+type Definition = ast.FunctionDef | ast.AsyncFunctionDef
 
 _NO_SOURCE_HINT = "put the class into a file or a notebook cell, or run its text with bloompy.exec_source(text)"
 _NO_SOURCE_IN_CELL_HINT = (
@@ -81,7 +81,7 @@ class _SourceFile:
         self._known_codes = dict(_nested_codes(code)) if code is not None and compiled_lines is lines else {}
         try:
             self._tree = quietly_parsed("".join(lines), file)
-        except (SyntaxError, ValueError):
+        except SyntaxError, ValueError:
             return  # The text is not Python, so it cannot be the source of any function.
         for node in _definitions(self._tree):
             if isinstance(node, ast.ClassDef):
@@ -140,7 +140,7 @@ class _SourceFile:
                 with _warnings_lock, warnings.catch_warnings(action="ignore"):
                     module = compile(ast.Module(list(statements), []), self._file, "exec", flags, dont_inherit=True)
                 self._codes[statements] = dict(_nested_codes(module))
-            except (SyntaxError, ValueError):
+            except SyntaxError, ValueError:
                 self._codes[statements] = {}
         return self._codes[statements]
 

@@ -10,16 +10,14 @@ from __future__ import annotations
 
 import ast
 from collections.abc import Callable, Collection, Iterator
-from typing import TypeAlias, TypeVar
 
 from bloompy.base.syntax_trees import all_nodes, children, copied
 from bloompy.language.compiler.symbol_table import AsValue, MethodNames
 
-Comprehension: TypeAlias = ast.GeneratorExp | ast.ListComp | ast.SetComp | ast.DictComp
-C = TypeVar("C", bound=ast.expr)
+Comprehension = ast.GeneratorExp | ast.ListComp | ast.SetComp | ast.DictComp
 
 
-def rename_apart(query: C, outer: Collection[str], fresh: Callable[[str], str]) -> C:
+def rename_apart[C: ast.expr](query: C, outer: Collection[str], fresh: Callable[[str], str]) -> C:
     """Return the expression with a fresh name for each variable that clashes with `outer`.
 
     This covers all variables that the expression binds, at any depth.

@@ -34,7 +34,7 @@ _ITEMS = "_0 if hasattr(_0, '__iter__') and not isinstance(_0, (str, bytes)) els
 For a container, it gives the items. For a text or a number, it gives the single item `_1`.
 """
 
-_Define = Callable[[str, ast.expr], None]
+type _Define = Callable[[str, ast.expr], None]
 """A callback that adds a temporary to the method. It takes the temporary's name and its query."""
 
 
@@ -346,5 +346,5 @@ def has_distinct_constants(node: ast.expr) -> bool:
     try:
         items = ast.literal_eval(node)
         return len(set(items)) == len(items)
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return False

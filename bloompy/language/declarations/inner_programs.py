@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from bloompy.base.durability_types import Was
 from bloompy.base.source_span import Span
@@ -10,8 +10,6 @@ from bloompy.language.collection_options.durability import former_names
 from bloompy.language.declarations.collection_classes import Collection
 from bloompy.language.declarations.params import Param
 from bloompy.schema import Schema
-
-T = TypeVar("T")
 
 
 class InnerCollection(NamedTuple):
@@ -56,7 +54,7 @@ class ModuleDeclaration:
             raise AttributeError(f"module({getattr(program, '__name__', program)}) has no collection {name!r}")
 
 
-def module(program: type[T], *, was: Was = (), **parameters: Any) -> T:
+def module[T](program: type[T], *, was: Was = (), **parameters: Any) -> T:
     """Embed another program in this one, so that your rules can write to its inputs and read its outputs.
 
         from bloompy.std import KeyValueStore

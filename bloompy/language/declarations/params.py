@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from bloompy.base.source_span import Span
-
-T = TypeVar("T")
 
 
 class Param:
@@ -39,7 +37,7 @@ class Param:
         return f"<param {self.name} = {self.default!r}>"
 
 
-def param(default: T, *, private: bool = False, override: bool = False) -> T:
+def param[T](default: T, *, private: bool = False, override: bool = False) -> T:
     """Declare a parameter, which is a constant that you can set separately for each instance of a program.
 
         class Election(Bloom):
@@ -79,7 +77,7 @@ class NodeStart(NamedTuple):
     has_store: bool
 
 
-def start_param(default: T, draw: Callable[[NodeStart], T]) -> T:
+def start_param[T](default: T, draw: Callable[[NodeStart], T]) -> T:
     """Declare a param that is only safe with a new value at each start. This is for bloompy's own programs.
 
     Args:

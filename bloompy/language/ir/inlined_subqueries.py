@@ -12,7 +12,7 @@ Whatever shows rules to users calls `with_lookups` or `with_subquery_rules`, whi
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from attrs import evolve, frozen
 
@@ -20,8 +20,6 @@ from bloompy.language.ir.lookup_key_expressions import columns_of, row_of
 from bloompy.language.ir.nodes import Condition, Expression, Field, Get, Lookup, Program, Python, Rule
 from bloompy.language.ir.rewrite import replaced
 from bloompy.values.aggregates import AGGREGATES
-
-T = TypeVar("T")
 
 TEMPLATES = ("_0.value(_1, _2)", "_0.value(_1, _2, _3)")
 """The templates without and with a default. The compiler's own templates have only one operation each, so they never equal these."""
@@ -69,7 +67,7 @@ def is_inlined_subquery(node: Expression | Condition) -> bool:
     return type(node) is Python and node.template in TEMPLATES
 
 
-def with_lookups(tree: T, module: str, program: Program) -> T:
+def with_lookups[T](tree: T, module: str, program: Program) -> T:
     """Return a rule or a part of it with the original lookup in place of each inlined subquery. `module` is that of the rule."""
 
     def lookup(node: Any) -> Expression | None:

@@ -7,16 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import wraps
-from typing import TypeVar
 from weakref import ref
 
 from bloompy.language.ir.nodes import Program, Select
 
-Result = TypeVar("Result")
-Tree = TypeVar("Tree", Select, Program)
 
-
-def cached_per_query(function: Callable[[Tree], Result]) -> Callable[[Tree], Result]:
+def cached_per_query[Tree: (Select, Program), Result](function: Callable[[Tree], Result]) -> Callable[[Tree], Result]:
     """Cache a function by the identity of its query, or of its program. A result must not refer to that object, or neither is freed."""
     cache: dict[int, tuple[ref[Tree], Result]] = {}
 

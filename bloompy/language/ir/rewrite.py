@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import lru_cache
 from operator import attrgetter, is_
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 import attrs
 
@@ -18,8 +18,6 @@ from bloompy.base.source_span import Span
 from bloompy.language.collection_options.durability import TableHistory
 from bloompy.language.ir.nodes import Collection, Method, Parameter, Program, Rule
 from bloompy.schema import Column, Schema, schema_of
-
-T = TypeVar("T")
 
 _PACKAGE = "bloompy.language.ir"
 _PLAIN_ANNOTATIONS = ("str", "int", "bool", "tuple[str, ...]", "Growth | None", "Operator", "Target")
@@ -35,7 +33,7 @@ The name means the same function in every inner module, so `prefixed` leaves it 
 """
 
 
-def rebuild(node: T, change: Callable[[Any], Any]) -> T:
+def rebuild[T](node: T, change: Callable[[Any], Any]) -> T:
     """Apply `change` to every IR node of a tree, children first, and return the new tree. Unchanged subtrees are shared, not copied.
 
     Args:
@@ -52,7 +50,7 @@ def _rebuilt(node: Any, change: Callable[[Any], Any]) -> Any:
         if not isinstance(node, tuple):
             return node
         items = [_rebuilt(item, change) for item in node]
-        return node if all(map(is_, items, node)) else tuple(items)
+        return node if all(map(is_, items, node, strict=True)) else tuple(items)
     for name in names:
         old = getattr(node, name)
         if (new := _rebuilt(old, change)) is not old:
@@ -68,7 +66,7 @@ def _with_field(node: Any, name: str, value: Any) -> Any:
     return type(node)(*values)
 
 
-def replaced(node: T, change: Callable[[Any], Any]) -> T:
+def replaced[T](node: T, change: Callable[[Any], Any]) -> T:
     """Return a copy of a tree in which `change` has replaced some nodes. Parents are visited first, and a replacement is not visited.
 
     Args:
@@ -131,7 +129,7 @@ def _schema_with_node_column(columns: tuple[Column, ...], span: Span) -> Schema:
     return schema_of([Column(AT_NODE, str, "str"), *(attrs.evolve(column, address=False) for column in columns)], span)
 
 
-def renamed(tree: T, of_collection: Callable[[str], str], of_param: Callable[[str], str], of_helper: Callable[[str], str]) -> T:
+def renamed[T](tree: T, of_collection: Callable[[str], str], of_param: Callable[[str], str], of_helper: Callable[[str], str]) -> T:
     """Return a rule or a temporary in which each collection, param and helper method has the name that the function for its kind gives."""
     fields = {
         Rule: ("head", of_collection),

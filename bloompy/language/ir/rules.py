@@ -15,14 +15,14 @@ the original. Any expression node may appear wherever an `Expression` is expecte
 
 from __future__ import annotations
 
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal
 
 from attrs import field, frozen
 
 from bloompy.base.source_span import UNKNOWN, Span, calls_text
 from bloompy.lattices import Growth
 
-Target: TypeAlias = "str | tuple[Target, ...]"
+type Target = str | tuple[Target, ...]
 """The left side of a `for`: a name, or a tuple of targets to unpack into. The name "_" binds nothing."""
 
 
@@ -275,8 +275,8 @@ class Page:
         return scan
 
 
-_Leaf: TypeAlias = Const | Variable | RowVariable | Parameter | TickValue | Global | Method
-Expression: TypeAlias = _Leaf | Field | Member | Lookup | Get | Exists | Aggregate | Python | Page
+type _Leaf = Const | Variable | RowVariable | Parameter | TickValue | Global | Method
+type Expression = _Leaf | Field | Member | Lookup | Get | Exists | Aggregate | Python | Page
 
 # --- queries ----------------------------------------------------------------------------------------------------
 
@@ -307,7 +307,7 @@ class Condition:
     span: Span = _span()
 
 
-Clause: TypeAlias = Scan | Iterate | Condition
+type Clause = Scan | Iterate | Condition
 
 
 @frozen
@@ -332,7 +332,7 @@ class Select:
 
 # --- programs ---------------------------------------------------------------------------------------------------
 
-Operator: TypeAlias = Literal["<=", "<+", "<-", "<+-", "<~", "="]
+type Operator = Literal["<=", "<+", "<-", "<+-", "<~", "="]
 
 
 @frozen

@@ -5,11 +5,11 @@ from __future__ import annotations
 import types
 import typing
 from collections.abc import Mapping
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.lattices import is_lattice
 
-Types: TypeAlias = frozenset[type]
+type Types = frozenset[type]
 """The classes that a value may be an instance of. The empty set means that no value can occur."""
 
 ANY: Types = frozenset({object})

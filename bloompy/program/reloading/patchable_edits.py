@@ -81,5 +81,5 @@ def is_patchable(old_text: str, new_text: str, used_names: Container[str], class
 
     try:
         return bool(old_text and new_text) and list(fixed_parts(old_text)) == list(fixed_parts(new_text))
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         return False

@@ -17,7 +17,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
-from typing import TypeAlias
 
 from bloompy.errors import WireError
 from bloompy.runtime.groups.addresses import Layout
@@ -38,7 +37,7 @@ GIVE_UP_S = 10.0
 MAX_KEPT_ROWS = 10_000
 """A sender keeps at most about this many rows for one partition."""
 
-RowsByAddress: TypeAlias = dict[str, dict[str, list[PlainRow]]]
+type RowsByAddress = dict[str, dict[str, list[PlainRow]]]
 """Rows that are ready to leave, by the address of a node and then by channel."""
 
 

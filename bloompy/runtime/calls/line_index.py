@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from bloompy.runtime.calls.pending_call import ReplyColumns, ReplyKey
 
-Line = TypeVar("Line")
 
-
-class LineIndex(Generic[Line]):
+class LineIndex[Line]:
     """The lines of a node or client. Two lines *overlap* if they match different columns of one reply, and agree in the common ones.
 
     Attributes:

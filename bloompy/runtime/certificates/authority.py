@@ -95,7 +95,7 @@ class Authority:
         except FileNotFoundError:
             hint = "name the directory that `bloompy cert authority` has made"
             raise CertificateError(f"{directory} has no {AUTHORITY_KEY}, so it is not an authority", hint=hint) from None
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             raise CertificateError(f"{path} is not a key in PEM format without a passphrase", hint="restore it from a backup") from None
         if not isinstance(key, ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey):
             raise CertificateError(f"{path} is neither an elliptic-curve key nor an RSA key", hint="sign certificates with openssl")

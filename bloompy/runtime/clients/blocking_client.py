@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable, Coroutine
 from concurrent.futures import CancelledError, Future
 from contextlib import AbstractAsyncContextManager, suppress
 from types import TracebackType
-from typing import Any, Generic, Self, TypeVar
+from typing import Any, Self
 
 from bloompy.base.caller_context import callers_context
 from bloompy.errors import BloomError, ClientClosed, UsageError
@@ -21,16 +21,13 @@ from bloompy.runtime.event_loop_factory import run
 from bloompy.runtime.machine import REAL_MACHINE, Machine, running_on
 from bloompy.runtime.not_running import ended_by
 
-T = TypeVar("T")
-C = TypeVar("C", bound=AbstractAsyncContextManager[Any])
-
 THREAD = "bloompy client"
 """The name of a client's background thread. Code that runs in this thread cannot call the blocking client, which would wait for itself."""
 _LOOP_CHECK_INTERVAL_S = 1.0
 """How often, in seconds, a waiting coroutine checks that the event loop is still running."""
 
 
-class BlockingClient(Generic[C]):
+class BlockingClient[C: AbstractAsyncContextManager[Any]]:
     """The base class of blocking clients. A client connects when it is first used, and several threads may share it.
 
     Args:
@@ -80,7 +77,7 @@ class BlockingClient(Generic[C]):
                 self._thread = LoopThread(self._client, THREAD, machine=self._machine)
             return self._thread
 
-    def _run(self, operation: Callable[..., Awaitable[T]], *args: Any) -> T:
+    def _run[T](self, operation: Callable[..., Awaitable[T]], *args: Any) -> T:
         """Run `operation(*args)` in the background thread, and return its result. Raise ClientClosed if the client is closed."""
         thread = self._opened()
         try:
@@ -103,7 +100,7 @@ class LoopEnded(Exception):
     """The event loop ended before it finished the work that was submitted to it."""
 
 
-def submit_to_loop(loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T]) -> Future[T]:
+def submit_to_loop[T](loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T]) -> Future[T]:
     """Submit a coroutine to an event loop in another thread, and return its future. Raise LoopEnded if the loop is closed."""
     try:
         return asyncio.run_coroutine_threadsafe(work, loop)
@@ -114,7 +111,7 @@ def submit_to_loop(loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T]
         raise LoopEnded from None
 
 
-def wait_for_loop(loop: asyncio.AbstractEventLoop, future: Future[T], machine: Machine = REAL_MACHINE) -> T:
+def wait_for_loop[T](loop: asyncio.AbstractEventLoop, future: Future[T], machine: Machine = REAL_MACHINE) -> T:
     """Wait for a future from `submit_to_loop`, and return its result. Ctrl-C cancels the work. Raise LoopEnded if the loop ends first."""
     try:
         while not future.done():
@@ -130,7 +127,7 @@ def wait_for_loop(loop: asyncio.AbstractEventLoop, future: Future[T], machine: M
         raise
 
 
-async def await_in_loop(loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T]) -> T:
+async def await_in_loop[T](loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T]) -> T:
     """Run a coroutine in the event loop of another thread, and await its result. Raise LoopEnded if that loop ends first."""
     result = asyncio.wrap_future(submit_to_loop(loop, work))
     try:
@@ -145,7 +142,7 @@ async def await_in_loop(loop: asyncio.AbstractEventLoop, work: Coroutine[Any, An
     return result.result()
 
 
-class LoopThread(Generic[C]):
+class LoopThread[C: AbstractAsyncContextManager[Any]]:
     """A background thread that runs an event loop, and stays inside an asynchronous context manager until `end` is called.
 
     The constructor waits until the manager has been entered, and raises any error from entering it. The thread has the caller's
@@ -184,7 +181,7 @@ class LoopThread(Generic[C]):
             self._leave(entered)
             raise
 
-    def do(self, operation: Callable[..., Awaitable[T]], *args: Any) -> T:
+    def do[T](self, operation: Callable[..., Awaitable[T]], *args: Any) -> T:
         """Run `operation(*args)` in the loop, and return its result.
 
         Raises:
@@ -201,7 +198,7 @@ class LoopThread(Generic[C]):
             assert self._loop is not None
             return wait_for_loop(self._loop, future, self._machine)
 
-    def begin(self, operation: Callable[..., Awaitable[T]], *args: Any) -> Future[T]:
+    def begin[T](self, operation: Callable[..., Awaitable[T]], *args: Any) -> Future[T]:
         """Start `operation(*args)` in the loop, and return its future.
 
         Raises:
@@ -221,7 +218,7 @@ class LoopThread(Generic[C]):
         """Wait until the event loop has ended, and raise its error if it had one."""
         self._result_of(self._ended)
 
-    def _result_of(self, future: Future[T]) -> T:
+    def _result_of[T](self, future: Future[T]) -> T:
         while not future.done():
             self._machine.wait_for_future(future)
         return future.result()
@@ -250,7 +247,7 @@ class LoopThread(Generic[C]):
                 self._loop.call_soon_threadsafe(self._stop.set)
         self._machine.wait_for_cleanup(self._thread, outcome)
 
-    async def _run_tracked(self, operation: Callable[..., Awaitable[T]], args: tuple[Any, ...]) -> T:
+    async def _run_tracked[T](self, operation: Callable[..., Awaitable[T]], args: tuple[Any, ...]) -> T:
         """Run an operation, and keep its task in `_in_flight` meanwhile, so that the shutdown can wait for it."""
         # The loop runs a little longer to close its generators. Work that began now could run inside one, and would never be finished.
         if not self._accepts_work:

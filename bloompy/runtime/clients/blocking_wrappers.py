@@ -13,18 +13,15 @@ import weakref
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator
 from contextlib import suppress
 from functools import partial, wraps
-from typing import Any, Concatenate, ParamSpec, TypeVar
+from typing import Any, Concatenate
 
 from bloompy.errors import ClientClosed
 
-P = ParamSpec("P")
-T = TypeVar("T")
-
-_open_generators: set[AsyncGenerator[Any, None]] = set()
+_open_generators: set[AsyncGenerator[Any]] = set()
 """Keeps the generators of unfinished iterators from the garbage collector; see `keep_from_collector` for the reason."""
 
 
-def keep_from_collector(generator: AsyncGenerator[Any, None], reader: object) -> Callable[[], object]:
+def keep_from_collector(generator: AsyncGenerator[Any], reader: object) -> Callable[[], object]:
     """Keep a generator that runs in a client's event loop reachable until `reader` is gone. Return a function that lets go of it earlier.
 
     A generator often reads from an inner one, and the garbage collector would finalize both. The first finalizer makes the event loop
@@ -34,7 +31,7 @@ def keep_from_collector(generator: AsyncGenerator[Any, None], reader: object) ->
     return weakref.finalize(reader, lambda kept: None, generator)
 
 
-def blocking_method(operation: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]) -> Callable[Concatenate[Any, P], T]:
+def blocking_method[**P, T](operation: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]) -> Callable[Concatenate[Any, P], T]:
     """Return a method for a `BlockingClient` that calls the asynchronous method `operation`, and waits for its result."""
 
     @wraps(operation)
@@ -45,8 +42,8 @@ def blocking_method(operation: Callable[Concatenate[Any, P], Coroutine[Any, Any,
     return call
 
 
-def blocking_iterator(
-    operation: Callable[Concatenate[Any, P], AsyncGenerator[T, None]], at_once: int = 1
+def blocking_iterator[**P, T](
+    operation: Callable[Concatenate[Any, P], AsyncGenerator[T]], at_once: int = 1
 ) -> Callable[Concatenate[Any, P], Iterator[T]]:
     """Return a method for a `BlockingClient` that iterates over the asynchronous generator method `operation`.
 
@@ -71,7 +68,7 @@ def blocking_iterator(
     return call
 
 
-async def _next_items(generator: AsyncGenerator[T, None], in_use: asyncio.Lock, count: int) -> list[T]:
+async def _next_items[T](generator: AsyncGenerator[T], in_use: asyncio.Lock, count: int) -> list[T]:
     """Return the next `count` items of a generator, or fewer if it ends."""
     items: list[T] = []
     async with in_use:
@@ -82,7 +79,7 @@ async def _next_items(generator: AsyncGenerator[T, None], in_use: asyncio.Lock, 
     return items
 
 
-async def _close(generator: AsyncGenerator[Any, None], in_use: asyncio.Lock) -> None:
+async def _close(generator: AsyncGenerator[Any], in_use: asyncio.Lock) -> None:
     """Close a generator as soon as it does not run. After Ctrl-C, the cancelled `_next_items` may still be cleaning up inside it."""
     async with in_use:
         await generator.aclose()

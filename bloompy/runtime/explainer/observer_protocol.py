@@ -13,7 +13,7 @@ import asyncio
 import threading
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from typing import Any, TypeAlias, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -26,7 +26,6 @@ from bloompy.schema import PlainRow, parse_schema
 
 _LOG = traceback_logger("bloompy.node")
 
-T = TypeVar("T")
 
 ASK = "node:ask"
 ANSWER = "node:answer"
@@ -55,7 +54,7 @@ _QUESTION_PREFIX = b"\x91\x92\xa8" + ASK.encode()
 In MessagePack, these bytes mean a list of one pair, whose first item is the 8-character name of the channel.
 """
 
-Answer: TypeAlias = "Callable[[str, Mapping[str, str]], bytes | Callable[[], bytes]]"
+type Answer = Callable[[str, Mapping[str, str]], bytes | Callable[[], bytes]]
 """A function from (question, arguments) to a JSON answer. For slow work it returns a function instead, to be run in another thread."""
 
 
@@ -133,7 +132,7 @@ class IntrospectionReceiver:
             self._transport.send(client, frame)
 
 
-def answer_or_error(answer: Callable[[], T]) -> T | bytes:
+def answer_or_error[T](answer: Callable[[], T]) -> T | bytes:
     """Return the result of calling `answer`. If it raises, return the error as JSON."""
     try:
         return answer()

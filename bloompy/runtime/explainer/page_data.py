@@ -32,7 +32,7 @@ _MAX_BUSY_RULES = 7
 _MAX_NODE_ROWS = 1_000
 """The maximum number of rows that are read from a collection that lists nodes."""
 
-Read = Callable[[str], Mapping[Key, PlainRow]]
+type Read = Callable[[str], Mapping[Key, PlainRow]]
 """A function that returns the rows of a collection by key, as of the end of some tick. The caller must not change them."""
 
 

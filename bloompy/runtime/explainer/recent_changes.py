@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from typing import TypeAlias
 
 from bloompy.engine.rows.tick_types import PlainRow, Tick
 from bloompy.language.ir.program import Collection, Program
 from bloompy.schema import Key
 
-Changed: TypeAlias = tuple[float, str, PlainRow]
+type Changed = tuple[float, str, PlainRow]
 """A change of one row: its time, "+" for an insertion or "-" for a deletion, and the row."""
 
 _MAX_CHANGES = 200

@@ -171,7 +171,7 @@ def _parse_time(text: str, end: float) -> float:
             if time > end + 43_200:
                 time -= 86_400
         format_time_of_day(time)  # raises an error for a time that is out of range
-    except (ValueError, OverflowError, OSError, IndexError):
+    except ValueError, OverflowError, OSError, IndexError:
         time = math.nan
     if math.isnan(time):
         hint = "write a tick such as 1200, a time such as 14:03:10.5, or seconds before the end such as -5"

@@ -106,7 +106,7 @@ def _requests(link: socket.socket, parent: int, on_idle: Callable[[], None]) -> 
             if monotonic() > idle_since + IDLE_S:
                 on_idle()
             continue
-        except (EOFError, OSError):
+        except EOFError, OSError:
             return
         yield request
         idle_since = monotonic()

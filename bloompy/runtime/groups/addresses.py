@@ -9,9 +9,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 from functools import lru_cache
-from typing import TypeAlias
 
-Layout: TypeAlias = tuple[tuple[str, ...], ...]
+type Layout = tuple[tuple[str, ...], ...]
 """The addresses of a group's first members, by partition."""
 
 _MEMBER = re.compile(r"[^\s,/]+:\d+")

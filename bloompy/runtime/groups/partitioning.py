@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import warnings
 from collections.abc import Iterable, Iterator
-from typing import Any, TypeVar
+from typing import Any
 
 from attrs import evolve
 
@@ -28,13 +28,13 @@ from bloompy.stages.pipeline import runs_after_localization
 from bloompy.values.partition_hash import PartitionKey
 from bloompy.values.records import RecordClass, record_class
 
-P = TypeVar("P", bound=Bloom)
-
 PLACE = "group_partition"
 """The param that tells the guards (index of this partition, number of partitions). A node sets it when it joins its group."""
 
 
-def partitioned(program: type[P], by: str | Iterable[str] = (), *, partitions: int = 2, everywhere: str | Iterable[str] = ()) -> type[P]:
+def partitioned[P: Bloom](
+    program: type[P], by: str | Iterable[str] = (), *, partitions: int = 2, everywhere: str | Iterable[str] = ()
+) -> type[P]:
     """Return a partitioned version of a program, which shards its rows across several nodes that together behave like one.
 
         from bloompy.stages import partitioned

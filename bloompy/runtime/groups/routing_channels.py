@@ -65,7 +65,7 @@ class Route(NamedTuple):
         return next((names[0] for name, names, _, _ in self.keys if name == ADDRESS and names), "")
 
 
-Number = Annotated[int, msgspec.Meta(ge=0, lt=2**62)]
+type Number = Annotated[int, msgspec.Meta(ge=0, lt=2**62)]
 
 
 class CallForm(NamedTuple):

@@ -5,15 +5,13 @@ from __future__ import annotations
 import sys
 import types
 from collections.abc import Callable, Mapping
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from attrs import frozen
 
 from bloompy.base.computed_docs import written_doc
 from bloompy.errors import UsageError
 from bloompy.program import Bloom
-
-P = TypeVar("P", bound=Bloom)
 
 
 @frozen
@@ -66,7 +64,7 @@ def checked_count(name: str, count: Any) -> int:
     return count
 
 
-def group_class(prefix: str, base: type[P], shape: GroupShape, stage: Any, body: Mapping[str, Any]) -> type[P]:
+def group_class[P: Bloom](prefix: str, base: type[P], shape: GroupShape, stage: Any, body: Mapping[str, Any]) -> type[P]:
     """Return a subclass with this shape, one more stage, and these attributes. It belongs to the module that called our caller."""
     module = sys._getframe(2).f_globals.get("__name__", "__main__")
     name = f"{prefix}{base.__name__}"

@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from typing import Protocol, TypeAlias
+from typing import Protocol
 
 from bloompy.schema import PlainRow
 
-Letters: TypeAlias = Mapping[str, list[PlainRow]]
+type Letters = Mapping[str, list[PlainRow]]
 """The rows for one receiver, by channel."""
 
-Refuse: TypeAlias = Callable[[str, Exception], None]
+type Refuse = Callable[[str, Exception], None]
 """A function that is called with (reason, error) for each part of a frame that was rejected."""
 
-Unsendable: TypeAlias = Callable[[str, PlainRow, Exception], None]
+type Unsendable = Callable[[str, PlainRow, Exception], None]
 """A function that is called with (channel, row, error) for each row that cannot be put into a frame."""
 
 PROGRESS_S = 0.025

@@ -6,7 +6,7 @@ import os
 import time
 from contextlib import suppress
 from pathlib import Path
-from typing import BinaryIO, Literal, NamedTuple, TypeAlias
+from typing import BinaryIO, Literal, NamedTuple
 
 from bloompy.base import os_compat
 from bloompy.base.directory_syncs import sync_parents
@@ -14,8 +14,8 @@ from bloompy.base.file_errors import exists, is_directory
 from bloompy.base.os_compat import file_locks, portable_os
 from bloompy.base.os_compat.disks import disk_status
 
-AnyPath: TypeAlias = str | os.PathLike[str]
-FileMode: TypeAlias = Literal["rb", "r+b", "wb", "ab"]
+type AnyPath = str | os.PathLike[str]
+type FileMode = Literal["rb", "r+b", "wb", "ab"]
 
 _BOOT_ID_FILE = Path("/proc/sys/kernel/random/boot_id")
 """The Linux boot id. Unlike a host name, it is the same in all containers of a machine, and differs between any two machines."""

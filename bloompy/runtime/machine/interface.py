@@ -5,7 +5,7 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Coroutine, Iterable, Iterator
 from contextlib import AbstractContextManager, nullcontext
-from typing import TYPE_CHECKING, Any, NoReturn, TypeVar, cast
+from typing import TYPE_CHECKING, Any, NoReturn, cast
 
 if TYPE_CHECKING:
     import asyncio
@@ -20,7 +20,6 @@ if TYPE_CHECKING:
     from bloompy.runtime.machine.files import Files
     from bloompy.runtime.machine.processes import StartChild
 
-T = TypeVar("T")
 
 ALL_INTERFACES = ""
 """The host for a port that listens on every interface, with both IPv4 and IPv6."""
@@ -42,7 +41,7 @@ class Machine(ABC):
     def __init__(self) -> None:
         self._state: dict[object, object] = {}
 
-    def state(self, create: Callable[[], T]) -> T:
+    def state[T](self, create: Callable[[], T]) -> T:
         """Return the process's one result of `create`, which is usually a class. Use this in the place of a global variable."""
         if create not in self._state:
             self._state.setdefault(create, create())  # If two threads come here at once, both get the first result.
@@ -128,7 +127,7 @@ class Machine(ABC):
         """End the process at once, as `os._exit` does."""
 
     @abstractmethod
-    def process_launcher(self, of_system: Callable[[], T], of_machine: Callable[[StartChild], T]) -> T:
+    def process_launcher[T](self, of_system: Callable[[], T], of_machine: Callable[[StartChild], T]) -> T:
         """Create the object with which the caller starts its child processes.
 
         Args:
@@ -175,7 +174,7 @@ class Machine(ABC):
         """Return a queue without a size limit."""
 
     @abstractmethod
-    def map_in_threads(self, function: Callable[[Any], T], items: Iterable[Any], threads: int) -> list[T]:
+    def map_in_threads[T](self, function: Callable[[Any], T], items: Iterable[Any], threads: int) -> list[T]:
         """Call a function for each item in a pool of threads. Return the results in order, or raise the first error in that order."""
 
     @abstractmethod
@@ -201,13 +200,13 @@ class Machine(ABC):
         """Return a runner of coroutines for a `with` block. A simulation has its own kind of loop, and ignores `loop_factory`."""
 
     @abstractmethod
-    async def run_in_thread(
+    async def run_in_thread[T](
         self, function: Callable[..., T], *arguments: Any, limiter: CapacityLimiter | None = None, abandon_on_cancel: bool = False
     ) -> T:
         """Await a blocking function, as `anyio.to_thread.run_sync` does."""
 
     @abstractmethod
-    def run_from_thread(self, function: Callable[..., Coroutine[Any, Any, T]], *arguments: Any) -> T:
+    def run_from_thread[T](self, function: Callable[..., Coroutine[Any, Any, T]], *arguments: Any) -> T:
         """In a thread of `run_in_thread`, run a coroutine function in the loop that awaits the thread, and return its result."""
 
     # -- byte streams. A simulated socket has no descriptor, so all that needs one is a method here.
@@ -250,11 +249,11 @@ class Machine(ABC):
     # -- messages. Nodes and transports belong to higher layers, so the caller names the class that a real machine uses.
 
     @abstractmethod
-    def node(self, node_class: Callable[..., T], program: Any, **options: Any) -> T:
+    def node[T](self, node_class: Callable[..., T], program: Any, **options: Any) -> T:
         """Return the node of this server: `node_class(program, **options)`, or its simulated counterpart."""
 
     @abstractmethod
-    def client_transport(self, transport_class: Callable[..., T], *arguments: Any, **options: Any) -> T:
+    def client_transport[T](self, transport_class: Callable[..., T], *arguments: Any, **options: Any) -> T:
         """Return the transport of a client: `transport_class(*arguments, **options)`, or its simulated counterpart.
 
         The positional arguments must be optional addresses. A simulated machine ignores them.

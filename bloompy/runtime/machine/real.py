@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable, Coroutine, Iterable, Iterator
 from contextlib import suppress
 from queue import SimpleQueue
-from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
+from typing import TYPE_CHECKING, Any, NoReturn
 
 from bloompy.base import os_compat
 from bloompy.base.os_compat import sockets
@@ -27,7 +27,6 @@ if TYPE_CHECKING:
 
     from bloompy.runtime.machine.processes import StartChild
 
-T = TypeVar("T")
 
 _FUTURE_CHECK_S = 1.0
 """How often a caller that waits for a future can check that its event loop is still running."""
@@ -80,7 +79,7 @@ class RealMachine(Machine):
 
         try:
             return getpass.getuser()
-        except (OSError, KeyError, ImportError):  # Before Python 3.13, it tries to import `pwd` on Windows too.
+        except OSError, KeyError, ImportError:  # Before Python 3.13, it tries to import `pwd` on Windows too.
             return ""
 
     def start_number(self) -> int:
@@ -92,7 +91,7 @@ class RealMachine(Machine):
     def exit(self, status: int) -> NoReturn:
         os._exit(status)
 
-    def process_launcher(self, of_system: Callable[[], T], of_machine: Callable[[StartChild], T]) -> T:
+    def process_launcher[T](self, of_system: Callable[[], T], of_machine: Callable[[StartChild], T]) -> T:
         require_unix(REAL_JOBS)
         return of_system()
 
@@ -125,7 +124,7 @@ class RealMachine(Machine):
     def queue(self) -> SimpleQueue[Any]:
         return SimpleQueue()
 
-    def map_in_threads(self, function: Callable[[Any], T], items: Iterable[Any], threads: int) -> list[T]:
+    def map_in_threads[T](self, function: Callable[[Any], T], items: Iterable[Any], threads: int) -> list[T]:
         from concurrent.futures import ThreadPoolExecutor
 
         with ThreadPoolExecutor(threads) as pool:
@@ -155,14 +154,14 @@ class RealMachine(Machine):
 
         return asyncio.Runner(loop_factory=loop_factory or sockets.loop_factory())
 
-    async def run_in_thread(
+    async def run_in_thread[T](
         self, function: Callable[..., T], *arguments: Any, limiter: CapacityLimiter | None = None, abandon_on_cancel: bool = False
     ) -> T:
         from anyio import to_thread
 
         return await to_thread.run_sync(function, *arguments, limiter=limiter, abandon_on_cancel=abandon_on_cancel)
 
-    def run_from_thread(self, function: Callable[..., Coroutine[Any, Any, T]], *arguments: Any) -> T:
+    def run_from_thread[T](self, function: Callable[..., Coroutine[Any, Any, T]], *arguments: Any) -> T:
         from anyio import from_thread
 
         return from_thread.run(function, *arguments)
@@ -206,10 +205,10 @@ class RealMachine(Machine):
 
     # -- messages
 
-    def node(self, node_class: Callable[..., T], program: Any, **options: Any) -> T:
+    def node[T](self, node_class: Callable[..., T], program: Any, **options: Any) -> T:
         return node_class(program, **options)
 
-    def client_transport(self, transport_class: Callable[..., T], *arguments: Any, **options: Any) -> T:
+    def client_transport[T](self, transport_class: Callable[..., T], *arguments: Any, **options: Any) -> T:
         return transport_class(*arguments, **options)
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import logging
 from collections import Counter, deque
-from typing import Literal, NamedTuple, TypeAlias
+from typing import Literal, NamedTuple
 
 from bloompy.runtime.observing.event_log import EventLog, Note
 
@@ -29,7 +29,7 @@ _HISTORY_LENGTH = 200
 
 _LOG = logging.getLogger("bloompy.node")
 
-Cause: TypeAlias = Literal["disk", "ticks", "processor", "hung up"]
+type Cause = Literal["disk", "ticks", "processor", "hung up"]
 
 _CAUSES: dict[Cause, str] = {
     "disk": "waited up to {:.1f} s for its disk (fsync)",

@@ -21,9 +21,9 @@ In a "rows" note, `rank` is the position in `__stories__`, `rows` is the current
 
 from __future__ import annotations
 
-from typing import Any, TypeAlias
+from typing import Any
 
-Note: TypeAlias = dict[str, Any]
+type Note = dict[str, Any]
 
 KEPT_S = 86_400.0
 """A note is dropped this many seconds after its event has ended."""

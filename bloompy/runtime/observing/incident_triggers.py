@@ -210,7 +210,7 @@ class IncidentTriggers:
             with CancelScope(shield=True):
                 try:
                     await to_thread.run_sync(self._save_remaining, error)
-                except (RuntimeError, MemoryError):  # no thread could be started
+                except RuntimeError, MemoryError:  # no thread could be started
                     self._save_remaining(error)
 
     @only_watches

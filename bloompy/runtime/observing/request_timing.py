@@ -20,7 +20,7 @@ from functools import partial
 from itertools import islice
 from operator import itemgetter
 from string import Formatter
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from attrs import frozen
 
@@ -48,8 +48,8 @@ _FORMAT_ERRORS = (LookupError, AttributeError, TypeError, ValueError, OverflowEr
 """The errors that unexpected values in a request can cause when it is formatted."""
 _HINT = 'write __requests__ = {"request": "response"}, or {"request": ("response", "{op} {path}")} with columns of the request'
 
-Key: TypeAlias = Callable[[PlainRow], Any]
-Waiting: TypeAlias = dict[Any, tuple[PlainRow, float, int]]
+type Key = Callable[[PlainRow], Any]
+type Waiting = dict[Any, tuple[PlainRow, float, int]]
 """Unanswered requests, by the values that match them with their replies. Each entry is (row, time of its tick, number of its tick)."""
 
 

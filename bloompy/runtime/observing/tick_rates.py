@@ -12,17 +12,14 @@ import math
 import time
 from collections import deque
 from collections.abc import Callable
-from typing import Generic, TypeAlias, TypeVar
 
 from bloompy.base.throttled_failure_log import only_watches
-
-Entry = TypeVar("Entry")
 
 HALF_S = 0.5
 RING_ENTRIES = 360
 """A ring keeps this many entries, which cover three minutes on a busy node."""
 
-Half: TypeAlias = tuple[int, int, dict[str, int], int, bool]
+type Half = tuple[int, int, dict[str, int], int, bool]
 """What a node did in one half second. The positions are:
 
 0. the number of the half second, counted from 1970;
@@ -33,7 +30,7 @@ Half: TypeAlias = tuple[int, int, dict[str, int], int, bool]
 """
 
 
-class HalfSecondRing(Generic[Entry]):
+class HalfSecondRing[Entry]:
     """The bounds of the current half second, and the entries of past half seconds. A subclass decides what an entry holds.
 
     When the clock is outside the current half second, the subclass appends an entry to `_past` and then calls `_begin`.

@@ -5,14 +5,12 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 from itertools import takewhile
-from typing import Any, Generic, TypeAlias, TypeVar
+from typing import Any
 
 from bloompy.base.os_compat import own_memory_bytes, thread_time
 from bloompy.runtime.counters import Counters
 from bloompy.runtime.observing.request_timing import TimedRequest
 from bloompy.runtime.observing.tick_rates import HALF_S, RING_ENTRIES, HalfSecondRing
-
-T = TypeVar("T")
 
 DOTS = 12
 """The maximum number of request durations that are kept for one half second. The cluster's page draws each as a dot."""
@@ -24,7 +22,7 @@ _FRESH_S = 2.0
 _MAX_TIME_SHARE = 0.001
 """The largest fraction of the node's time that a `ThrottledMeasurement` may take."""
 
-Figure: TypeAlias = tuple[int, float, float, int, int, list[float], "dict[str, Any] | None"]
+type Figure = tuple[int, float, float, int, int, list[float], dict[str, Any] | None]
 """What a node used in one half second. The positions are:
 
 0. the number of the half second, counted from 1970;
@@ -37,7 +35,7 @@ Figure: TypeAlias = tuple[int, float, float, int, int, list[float], "dict[str, A
 """
 
 
-class ThrottledMeasurement(Generic[T]):
+class ThrottledMeasurement[T]:
     """Caches the result of a slow measurement. It measures at most every two seconds, and spends at most 0.1 % of the time measuring."""
 
     def __init__(self, measure: Callable[[], T]) -> None:

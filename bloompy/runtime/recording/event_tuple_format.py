@@ -28,7 +28,7 @@ Sometimes a node records only times, and no rows. Then `TICK` and `FAILED` notes
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.engine.rows.staged_changes import StagedChanges
 from bloompy.engine.rows.tick_types import Expiry, KeyChange
@@ -54,8 +54,8 @@ SENT = 11
 TIMES_ONLY_LENGTH = 5
 """The length of a `TICK` or `FAILED` note without rows."""
 
-Note: TypeAlias = tuple[Any, ...]
-Changes: TypeAlias = Mapping[str, Mapping[Key, KeyChange]]
+type Note = tuple[Any, ...]
+type Changes = Mapping[str, Mapping[Key, KeyChange]]
 """The inserts, deletes and upserts that were staged for a tick, by table and key."""
 
 

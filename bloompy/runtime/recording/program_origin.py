@@ -14,14 +14,14 @@ import types
 from collections.abc import Container, Mapping
 from functools import reduce
 from importlib import import_module
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.base.our_packages import OUR_PACKAGES
 from bloompy.base.signatures import annotations_of
 from bloompy.language.declarations import Param, param
 from bloompy.program import Bloom
 
-Origin: TypeAlias = tuple[Any, ...]
+type Origin = tuple[Any, ...]
 """`(module, name)` for a class that can be imported, or `(module, name, bases, defaults, stages)` for a composed class.
 
 `bases` and `stages` are tuples of origins. `defaults` has a pair `(name, default)` for each param that the class itself declares.

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import TypeAlias
 
 from attrs import Factory, define
 
 from bloompy.engine.rows.tick_types import TickBatch
 from bloompy.schema import PlainRow
 
-Rows: TypeAlias = Mapping[str, Sequence[PlainRow]]
+type Rows = Mapping[str, Sequence[PlainRow]]
 """Rows by collection."""
 
 

@@ -138,7 +138,9 @@ class Redactor:
         locations = [*map(self._privacy.rows[table].part, self._schemas[table].key_indexes)]
         # A key of one column is a bare value, and not a tuple.
         only_location = locations[0] if len(locations) == 1 else None
-        return [self._redact(key, only_location) if only_location else tuple(map(self._redact, key, locations)) for key in keys]
+        return [
+            self._redact(key, only_location) if only_location else tuple(map(self._redact, key, locations, strict=False)) for key in keys
+        ]
 
     def _redact_changes(self, changes: Mapping[str, Any] | None) -> Any:
         """Redact the staged changes of all tables, which are in the form of `plain_changes`."""

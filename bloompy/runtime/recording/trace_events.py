@@ -6,7 +6,7 @@ Runs are compared by this text. So it must be the same in every process, whateve
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal
 
 from attrs import define, field, frozen
 
@@ -14,11 +14,11 @@ from bloompy.base.human_readable_text import NOW_S, printable
 from bloompy.engine.rows.tick_types import PlainRow, Tick, TickBatch
 from bloompy.values.stable_order import stable_text
 
-EventKind: TypeAlias = Literal[
+type EventKind = Literal[
     "start", "tick", "send", "deliver", "drop", "duplicate", "hold", "release", "refuse", "crash", "restart", "stop", "fault", "operation"
 ]
 
-Rows: TypeAlias = Mapping[str, Sequence[PlainRow]]
+type Rows = Mapping[str, Sequence[PlainRow]]
 """Rows by channel."""
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import Factory, astuple, define, evolve
 
@@ -13,7 +13,7 @@ from bloompy.runtime.recording.header import RecordingHeader
 from bloompy.runtime.recording.records import FailedTickRecord, FrameRecord, TickRecord, WaitRecord
 from bloompy.schema import Key, PlainRow
 
-Tables: TypeAlias = dict[str, dict[Key, PlainRow]]
+type Tables = dict[str, dict[Key, PlainRow]]
 """The rows of all tables, as `{table: {key: row}}`."""
 
 

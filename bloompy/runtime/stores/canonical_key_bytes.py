@@ -69,7 +69,9 @@ def key_bytes(name: str, schema: Schema, key: Any) -> bytes:
             return packed
         if not schema.has_class_columns:
             return ENCODER.encode([_canonical(value, None) for value in values])
-        return ENCODER.encode(list(map(_canonical, values, [schema.columns[position].type for position in schema.key_indexes])))
+        return ENCODER.encode(
+            list(map(_canonical, values, [schema.columns[position].type for position in schema.key_indexes], strict=False))
+        )
     except (TypeError, OverflowError, RecursionError, UnicodeEncodeError) as error:
         raise WireError(f"{name}: {key!r:.200} cannot be stored: {error}", hint=f"its columns are {schema}") from None
 
@@ -130,7 +132,7 @@ def _canonical(value: Any, annotation: Any) -> Any:
     kind = type(value)
     sole = None if annotation is None else _sole_types(annotation)
     if isinstance(value, tuple) or kind is frozenset:
-        items = list(map(_canonical, value, repeat(None) if sole is None else item_types(sole.container, len(value))))
+        items = list(map(_canonical, value, repeat(None) if sole is None else item_types(sole.container, len(value)), strict=False))
         if kind is frozenset:
             return _unordered(_SET, items)
         return items if sole is None or kind is sole.container or equals_plain_tuple(value) else _named(stored_name(kind), items)
@@ -190,7 +192,7 @@ def _canonical_record(value: Any, record: RecordClass, sole: _SoleTypes | None) 
         types = [by_name[field.name] for field in record.compared_fields]
         if tag is None and not is_sole:
             tag = [stored_name(record.cls)]
-    return Ext(_INSTANCE, ENCODER.encode([tag, *map(_canonical, record.compared_values(value), types)]))
+    return Ext(_INSTANCE, ENCODER.encode([tag, *map(_canonical, record.compared_values(value), types, strict=False)]))
 
 
 def _canonical_text_like(value: Any, sole: _SoleTypes | None) -> Any:

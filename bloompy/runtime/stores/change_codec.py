@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import chain
-from typing import Any, TypeAlias
+from typing import Any
 
 from msgspec import Raw
 from msgspec.msgpack import Decoder
@@ -23,10 +23,10 @@ from bloompy.runtime.transports.value_codec import ENCODER
 from bloompy.schema import Key
 from bloompy.schema.annotations import members
 
-Stored: TypeAlias = list[tuple[bytes, bytes, int]]
+type Stored = list[tuple[bytes, bytes, int]]
 """The rows of a table as a store keeps them: (encoded key, encoded row, checksum)."""
 
-_Part: TypeAlias = tuple[int, Collection[Any], Any, Collection[Any]]
+type _Part = tuple[int, Collection[Any], Any, Collection[Any]]
 """The changes of one table in one tick: (table number, keys of the rows, written rows, deleted keys).
 
 A part has one of two forms:
@@ -35,7 +35,7 @@ A part has one of two forms:
 - With explicit keys: the second item lists the encoded key of each row, and each deleted key is encoded too.
 """
 
-Encoded: TypeAlias = dict[tuple[int, bytes], bytes | None]
+type Encoded = dict[tuple[int, bytes], bytes | None]
 """Changes in the form that the main file stores. Maps (table number, encoded key) to the encoded row, or to None for a deletion."""
 
 _PARTS: Decoder[list[tuple[int, list[int | bytes], Raw, list[list[Any] | bytes]]]] = Decoder(

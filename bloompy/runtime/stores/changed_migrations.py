@@ -9,7 +9,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from bloompy.engine.machine import Machine
 from bloompy.errors import StoreError
@@ -26,7 +26,7 @@ from bloompy.schema import PlainRow
 
 _LOG = logging.getLogger("bloompy.node")
 
-_Rows: TypeAlias = Mapping[str, list[PlainRow]]
+type _Rows = Mapping[str, list[PlainRow]]
 
 
 class _Migration(NamedTuple):

@@ -168,7 +168,7 @@ class EmbeddedStore:
         try:
             files.check()
             return "Read-only file system" if disk_status(main.name).is_read_only else ""
-        except (StoreError, FileNotFoundError):
+        except StoreError, FileNotFoundError:
             return "a file of its store was removed or replaced"
         except OSError as error:
             return str(error.strerror)
@@ -473,7 +473,7 @@ class EmbeddedStore:
         try:
             _, files, _ = self._opened()
             files.check()
-        except (OSError, StoreError):
+        except OSError, StoreError:
             return False
         return not (self._failure or self._sync_failed)
 

@@ -326,10 +326,10 @@ class MainFile:
             return self._checked_rows.pop(number)
         stored: Stored = self.all("SELECT key, row, checksum FROM rows WHERE collection = ? ORDER BY key", number)
         keys, rows, checksums = zip(*stored, strict=True) if stored else ((), (), ())
-        if tuple(map(crc32, rows, map(crc32, keys))) != checksums:
+        if tuple(map(crc32, rows, map(crc32, keys), strict=True)) != checksums:
             raise StoreError(f"{self.path} is damaged: a row of {self._table_name(number)!r} has a wrong checksum", hint=RESTORE_HINT)
         # Keys must strictly ascend. If they do not, a page is in the wrong place.
-        if not self.seal.has(number, checksums) or not all(map(lt, keys, islice(keys, 1, None))):
+        if not self.seal.has(number, checksums) or not all(map(lt, keys, islice(keys, 1, None), strict=False)):
             raise StoreError(
                 f"{self.path} is damaged: rows of {self._table_name(number)!r} are missing, outdated or misplaced", hint=BAD_COPY_HINT
             )

@@ -11,7 +11,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from operator import mul
-from typing import TypeAlias
 
 from attrs import define, field
 from msgspec.msgpack import Decoder
@@ -27,7 +26,7 @@ _SEAL_DECODER: Decoder[tuple[Mark, list[tuple[int, int, int]], set[int], int]] =
 )
 """Decodes a stored seal: `log`, `sums`, `former` and `register`. Each item of `sums` is (table number, row count, sum)."""
 
-Sum: TypeAlias = tuple[int, int]
+type Sum = tuple[int, int]
 """The number of rows of a table, and the sum of the squares of their checksums.
 
 In a plain sum of checksums, the changes of two rows could cancel out.
@@ -78,4 +77,4 @@ class MainFileChecksum:
 
     def has(self, number: int, checksums: Sequence[int]) -> bool:
         """Return whether these checksums match the row count and the sum of table `number`."""
-        return self.sums.get(number, _EMPTY_SUM) == (len(checksums), sum(map(mul, checksums, checksums)) & _SUM_MASK)
+        return self.sums.get(number, _EMPTY_SUM) == (len(checksums), sum(map(mul, checksums, checksums, strict=True)) & _SUM_MASK)

@@ -22,7 +22,7 @@ from bloompy.schema import Key, Schema
 _FILTER_SLOTS = 2**20
 """The size of `Memtable._key_filter`, a hash filter with one byte per slot."""
 
-_Changes = dict[str, dict[Key, PlainRow | None]]
+type _Changes = dict[str, dict[Key, PlainRow | None]]
 """The latest change by table and key: the new row, or None if the row was deleted."""
 
 

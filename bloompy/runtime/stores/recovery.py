@@ -11,7 +11,6 @@ import os
 import sqlite3
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
-from typing import TypeAlias
 
 from msgspec import Raw
 
@@ -24,7 +23,7 @@ from bloompy.runtime.stores.write_ahead_log import Mark, read, read_log_ids
 
 _READ_BYTES = 2**20
 
-TakeOver: TypeAlias = Callable[[MainFile, Encoded], object]
+type TakeOver = Callable[[MainFile, Encoded], object]
 """A callback that adapts the main file to a program, inside the transaction of the recovery.
 
 It gets the file and the changes that were replayed, oldest first.

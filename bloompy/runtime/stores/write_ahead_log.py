@@ -28,7 +28,6 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from functools import reduce
 from struct import Struct
-from typing import TypeAlias
 from zlib import crc32
 
 from msgspec import Raw
@@ -74,11 +73,11 @@ _SPARE_BYTES = 16 * 2**20
 _KEPT_RESERVE_DIVISOR = 10
 """`release` always keeps a tenth of the reserve, because ticks that delete rows need that space."""
 
-_Range: TypeAlias = tuple[int, int]
+type _Range = tuple[int, int]
 """A byte range of the file: (begin, end)."""
 _EMPTY_RANGE: _Range = (0, 0)
 
-Mark: TypeAlias = tuple[bytes, int, int]
+Mark = tuple[bytes, int, int]
 """What the main file records about its log: (log id, first needed record, last durable record).
 
 The first needed record is the first one whose changes the main file may lack. It is 0 if the main file needs no record.

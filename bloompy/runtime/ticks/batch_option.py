@@ -7,7 +7,7 @@ tick says so itself, with `__batch__` (`program/batching.py`). The option then c
 from __future__ import annotations
 
 import logging
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from attrs import evolve
 
@@ -20,7 +20,7 @@ from bloompy.language.ir.program import Program
 from bloompy.program import Bloom, machine_of
 from bloompy.program.class_cache import cached_per_class
 
-Batching: TypeAlias = Literal["all", "message"]
+type Batching = Literal["all", "message"]
 
 _LOG = logging.getLogger("bloompy.node")
 

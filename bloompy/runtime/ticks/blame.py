@@ -141,7 +141,7 @@ class Blame:
         """Run a tick, and return its error. The driver itself handles a deliberate stop, and an error of the store."""
         try:
             tick = self._tick(batch)
-        except (IncompatibleVersion, StoreError):
+        except IncompatibleVersion, StoreError:
             raise
         except Exception as error:  # The user's rules and classes may raise anything.
             return error

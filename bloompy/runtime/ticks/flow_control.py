@@ -13,7 +13,6 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
-from typing import TypeAlias
 
 from attrs import define
 
@@ -24,7 +23,7 @@ from bloompy.schema import Key, PlainRow
 LONGEST_GRACE_S = 2.0
 """After a row has arrived, its receiver gets as long to answer as the row has travelled, but no more than this."""
 
-RowsByChannel: TypeAlias = Mapping[str, Sequence[PlainRow]]
+type RowsByChannel = Mapping[str, Sequence[PlainRow]]
 
 
 @define

@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections import OrderedDict
 from math import inf
 from operator import itemgetter
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from bloompy.base.admission import Admission
 from bloompy.base.limits import Limits
@@ -39,7 +39,7 @@ _STUCK_S = 1.0
 _MAX_STUCK = 5_000
 """At most this many open requests do not count."""
 
-Sender: TypeAlias = tuple[str, str]
+type Sender = tuple[str, str]
 """The address of a client, and its session."""
 
 

@@ -14,14 +14,12 @@ recent timer ticks were silent. A node that receives only heartbeats then ticks 
 
 from __future__ import annotations
 
-from typing import TypeAlias
-
 from bloompy.base.limits import Limits
 from bloompy.engine.listeners import Listeners
 from bloompy.runtime.calls.reply_matching import PendingCalls
 from bloompy.runtime.interfaces import Clock
 
-Input: TypeAlias = frozenset[str]
+type Input = frozenset[str]
 """A kind of input: the names of the collections in which a tick had event rows."""
 
 _MIN_SILENT_STREAK = 8

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
-from typing import TypeAlias
 
 from attrs import field, frozen
 
@@ -43,10 +42,10 @@ class Credentials:
         return bool(self.secrets) or (self.tls is not None and self.tls.authenticates)
 
 
-Secret: TypeAlias = str | bytes | Sequence[str | bytes] | Credentials | None
+type Secret = str | bytes | Sequence[str | bytes] | Credentials | None
 """The type of a `secret` argument: one secret, a list of two while the secret is being changed, `Credentials`, or None."""
 
-GivenTLS: TypeAlias = TLS | str | os.PathLike[str] | None
+type GivenTLS = TLS | str | os.PathLike[str] | None
 """The type of a `tls` argument: a directory with certificates (see `TLS.from_directory`), a `TLS`, or None."""
 
 

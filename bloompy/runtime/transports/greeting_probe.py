@@ -31,7 +31,7 @@ async def greetings_at(addresses: Iterable[str], secret: Secret, timeout_s: floa
             async with asyncio.timeout(timeout_s):
                 ip_addresses = await look_up(*split_address(address))
             await connection.connect_once(ip_addresses)
-        except (BloomError, OSError, ValueError):
+        except BloomError, OSError, ValueError:
             pass  # a node that rejects our version has still sent its greeting
         finally:
             connection.close()

@@ -42,7 +42,7 @@ def _says_what_it_is(host: str) -> bool:
 def _addresses_if_known(host: str) -> list[str]:
     try:
         return ip_addresses_of(host)
-    except (OSError, UnicodeError):  # Whoever uses the name next gets the same error, and can say what it was needed for.
+    except OSError, UnicodeError:  # Whoever uses the name next gets the same error, and can say what it was needed for.
         return []
 
 

@@ -52,7 +52,7 @@ class RoundTrip:
         try:
             body = Raw(self._writer.encode([row]))
             reader = self._reader
-        except (UsageError, WireError):
+        except UsageError, WireError:
             return row if self._has_one_schema else self._receiver_schema.check(self._name, tuple(row[column] for column in order))
         [decoded] = reader.decode(reordered_body(body, order), _reject)
         return decoded

@@ -17,7 +17,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property, lru_cache, partial
 from operator import itemgetter
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import msgspec
 from msgspec.msgpack import Decoder
@@ -33,7 +33,7 @@ from bloompy.schema.sendable_types import SCALARS, has_classes
 if TYPE_CHECKING:
     from bloompy.runtime.transports.classes.column_codec import ClassColumnCodec
 
-Refuse: TypeAlias = Callable[[Exception], None]
+type Refuse = Callable[[Exception], None]
 """A function that is called with the error for each rejected row, or once if all rows are rejected together."""
 
 _ROW_ERRORS = (msgspec.MsgspecError, WireError, RowError, RecursionError, OverflowError, UnicodeDecodeError)
@@ -43,7 +43,7 @@ UNSENDABLE = (TypeError, OverflowError, RecursionError, UnicodeEncodeError)
 _MALFORMED = (msgspec.MsgspecError, RecursionError, UnicodeDecodeError)
 _UNTYPED: Decoder[Any] = Decoder()
 
-_ColumnTypes: TypeAlias = tuple[tuple[Any, bool], ...]
+type _ColumnTypes = tuple[tuple[Any, bool], ...]
 """For each column, its declared type, and whether it is in the key."""
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.errors import AuthenticationError
 from bloompy.language.ir.program import Program
@@ -12,7 +12,7 @@ from bloompy.runtime.groups.routing_channels import TICKET, WHERE
 from bloompy.runtime.interfaces import Codec
 from bloompy.runtime.transports.certificate_subjects import Subject
 
-Allows: TypeAlias = Callable[[Subject, str, Any], bool]
+type Allows = Callable[[Subject, str, Any], bool]
 """A function that is called with (user, channel, row), and returns whether this user may send this row."""
 
 

@@ -7,14 +7,14 @@ for all nodes whose classes share that method. `bloompy_paxos/comparison` has th
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Protocol, TypeAlias
+from typing import Protocol
 
 from bloompy.program import Bloom
 
 DIFFERENT_REPLICAS = "different replicas"
 """The name in `Simulation(allow=…)` that turns the comparison off."""
 
-FindDifference: TypeAlias = Callable[[], Exception | None]
+type FindDifference = Callable[[], Exception | None]
 """Compares one node with its group, and returns an error if they differ. The node calls it before the results of its ticks leave."""
 
 

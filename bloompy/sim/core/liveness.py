@@ -18,7 +18,7 @@ from bloompy.sim.core.simulation import SimulationCore
 from bloompy.sim.vacuity.inverted_goals import note_doubts_about_goal
 from bloompy.sim.vacuity.predicate_validation import check_answer_can_be_false, check_returns_condition, flag_of
 
-Goal = Callable[[], object]
+type Goal = Callable[[], object]
 """A function that says whether a goal is reached.
 
 It returns True, None or an empty value once the goal is reached. Until then, it returns False or a description of what is missing: rows,

@@ -9,7 +9,7 @@ and its checks rely on them. So it gets overtime only at a `must` whose limit al
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Literal, Protocol, TypeVar
+from typing import Literal, Protocol
 
 from bloompy.sim.schedule import DecisionLog
 
@@ -29,9 +29,6 @@ class OvertimeRun(Protocol):
     def raise_unseen_errors(self) -> None: ...
 
     def _has_waiting_code(self) -> bool: ...
-
-
-Sim = TypeVar("Sim", bound=OvertimeRun)
 
 
 class Overtime:
@@ -99,6 +96,6 @@ class Overtime:
     def before_calm(self, sim: OvertimeRun, restart: Sequence[str] | None) -> None:
         """Do nothing, because `calm` ends the faults at once."""
 
-    def added_to(self, test: Callable[[Sim], object]) -> Callable[[Sim], object]:
+    def added_to[Sim: OvertimeRun](self, test: Callable[[Sim], object]) -> Callable[[Sim], object]:
         """Return the test itself, because a run ends when its test returns."""
         return test

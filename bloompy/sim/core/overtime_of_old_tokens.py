@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from bloompy.sim.core.overtime import Overtime, OvertimeRun, Sim
+from bloompy.sim.core.overtime import Overtime, OvertimeRun
 from bloompy.sim.schedule import DecisionLog
 
 
@@ -35,7 +35,7 @@ class OvertimeOfOldToken(Overtime):
         if self._finish(sim, restart):
             raise _TestLeft
 
-    def added_to(self, test: Callable[[Sim], object]) -> Callable[[Sim], object]:
+    def added_to[Sim: OvertimeRun](self, test: Callable[[Sim], object]) -> Callable[[Sim], object]:
         """Return a function that runs a test, and then uses the overtime that is left."""
 
         def longer_test(sim: Sim) -> None:
@@ -44,7 +44,7 @@ class OvertimeOfOldToken(Overtime):
                 test(sim)
                 self._finish(sim, "none")  # The test may have crashed a node permanently.
                 sim.raise_unseen_errors()
-            except (_TestLeft, TimeoutError):  # The test has chosen the patience of its clients for the usual faults.
+            except _TestLeft, TimeoutError:  # The test has chosen the patience of its clients for the usual faults.
                 self.has_left_test = True
 
         return longer_test

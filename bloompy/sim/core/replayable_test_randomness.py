@@ -7,11 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from random import Random
-from typing import TypeVar
 
 from bloompy.sim.core.cluster_state import VirtualCluster
-
-T = TypeVar("T")
 
 PAUSE_STEPS = 1000
 """The pause of a client is a multiple of its longest pause divided by this number."""
@@ -34,7 +31,7 @@ class RandomChoices(VirtualCluster):
         """
         return bool(self._draw(lambda random: int(random.random() < share)))
 
-    def choose(self, options: Sequence[T]) -> T:
+    def choose[T](self, options: Sequence[T]) -> T:
         """Return a random element of `options`.
 
         The choice is recorded, so it is the same when you replay the run. When bloompy shrinks a failing run, it tries the first element
@@ -42,7 +39,7 @@ class RandomChoices(VirtualCluster):
         """
         return options[self.integer(0, len(options) - 1)]
 
-    def operations(self, count: int, make: Callable[[int], T]) -> Iterator[T]:
+    def operations[T](self, count: int, make: Callable[[int], T]) -> Iterator[T]:
         """Yield `make(0)` to `make(count - 1)`, as the steps of a test. Shrinking tries to skip some of these steps."""
         for number in range(count):
             self.operation_count += 1

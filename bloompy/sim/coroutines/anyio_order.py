@@ -20,7 +20,7 @@ def keep_order_of_cancel_scopes() -> None:
     """Wrap the constructor of anyio's cancel scopes. A further call changes nothing."""
     try:
         scope_class = import_module("anyio._backends._asyncio").CancelScope
-    except (ImportError, AttributeError):
+    except ImportError, AttributeError:
         return
     wrap_method(scope_class, "__init__", _create_scope)
 

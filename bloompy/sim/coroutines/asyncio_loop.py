@@ -20,7 +20,7 @@ from contextvars import Context
 from functools import partial
 from inspect import isasyncgen, isawaitable
 from itertools import count
-from typing import Any, Protocol, TypeVarTuple
+from typing import Any, Protocol
 from weakref import WeakSet
 
 from bloompy.base.failed_checks import is_failed_check
@@ -37,8 +37,6 @@ from bloompy.sim.coroutines.stdlib.escape_warnings import EscapeWatch
 from bloompy.sim.coroutines.stdlib.replacements import REPLACEMENTS
 from bloompy.sim.coroutines.stdlib.sources import TaskSources
 from bloompy.sim.coroutines.unsimulated_io import LoopWithoutIO
-
-Ts = TypeVarTuple("Ts")
 
 _LOG = traceback_logger("bloompy.sim")
 
@@ -117,26 +115,28 @@ class SimulatedLoop(LoopWithoutIO):
         """Return the virtual time. A node's time follows the drift of its clock, but not its jumps, as `time.monotonic` does."""
         return self._clock.now()
 
-    def call_soon(self, callback: Callable[[*Ts], object], *args: *Ts, context: Context | None = None) -> asyncio.Handle:
+    def call_soon[*Ts](self, callback: Callable[[*Ts], object], *args: *Ts, context: Context | None = None) -> asyncio.Handle:
         """Schedule a callback as an event of its own."""
         handle = asyncio.Handle(callback, args, self, context)
         if not self._is_frozen:
             self._clock.call_soon(partial(self._run_handle, handle))
         return handle
 
-    def call_soon_threadsafe(self, callback: Callable[[*Ts], object], *args: *Ts, context: Context | None = None) -> asyncio.Handle:
+    def call_soon_threadsafe[*Ts](self, callback: Callable[[*Ts], object], *args: *Ts, context: Context | None = None) -> asyncio.Handle:
         """Do the same as `call_soon`. Another thread may not call this, because its timing would differ from run to run."""
         if threading.get_ident() != self._thread_id:
             self.refuse("threads")
         return self.call_soon(callback, *args, context=context)
 
-    def call_later(
+    def call_later[*Ts](
         self, delay: float, callback: Callable[[*Ts], object], *args: *Ts, context: Context | None = None
     ) -> asyncio.TimerHandle:
         """Schedule a callback `delay` seconds from now."""
         return self.call_at(self.time() + delay, callback, *args, context=context)
 
-    def call_at(self, when: float, callback: Callable[[*Ts], object], *args: *Ts, context: Context | None = None) -> asyncio.TimerHandle:
+    def call_at[*Ts](
+        self, when: float, callback: Callable[[*Ts], object], *args: *Ts, context: Context | None = None
+    ) -> asyncio.TimerHandle:
         """Schedule a callback for a time of this loop."""
         if when != when:
             raise UsageError("a timer cannot be set for a time that is not a number", hint="give seconds")
@@ -326,7 +326,7 @@ class SimulatedLoop(LoopWithoutIO):
         """Close a task, and ignore its errors. The run is over, so the nodes that a `finally` block uses may be gone."""
         try:
             self.close_coroutine(task)
-        except (KeyboardInterrupt, SystemExit):
+        except KeyboardInterrupt, SystemExit:
             raise
         except BaseException:  # noqa: S110  # This includes the error of `pytest.fail`.
             pass

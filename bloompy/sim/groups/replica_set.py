@@ -34,7 +34,7 @@ from bloompy.sim.node import SimNode
 from bloompy.sim.node_host import Make, SimHost, hold_interrupts_in_inserts
 from bloompy.sim.tasks import Answer
 
-_StagedCall = tuple[Collection, str, Sequence[StagedRow]]
+type _StagedCall = tuple[Collection, str, Sequence[StagedRow]]
 
 
 class ReplicaSetHost(SimHost):

@@ -6,16 +6,13 @@ import asyncio
 from collections.abc import Callable, Coroutine
 from contextvars import Context
 from functools import partial
-from typing import Any, Self, TypeVar, TypeVarTuple
+from typing import Any, Self
 
 from bloompy.sim.coroutines.asyncio_loop import SimulatedLoop
 from bloompy.sim.machines.locks import Event
 from bloompy.sim.machines.process import Process, ProcessClock
 from bloompy.sim.machines.sockets import SimulatedSocket
 from bloompy.sim.machines.threads import Signal
-
-T = TypeVar("T")
-Ts = TypeVarTuple("Ts")
 
 
 class ProcessLoop(SimulatedLoop):
@@ -37,7 +34,7 @@ class ProcessLoop(SimulatedLoop):
         if not process.is_alive:
             self.freeze()
 
-    def call_soon_threadsafe(self, callback: Callable[[*Ts], object], *args: *Ts, context: Context | None = None) -> asyncio.Handle:
+    def call_soon_threadsafe[*Ts](self, callback: Callable[[*Ts], object], *args: *Ts, context: Context | None = None) -> asyncio.Handle:
         """Schedule a callback from any simulated thread. Raise RuntimeError if the loop is closed."""
         if self.is_closed():
             raise RuntimeError("Event loop is closed")
@@ -83,12 +80,12 @@ class ProcessLoop(SimulatedLoop):
 
     # -- sockets
 
-    def add_reader(self, fd: Any, callback: Callable[[*Ts], Any], *args: *Ts) -> None:
+    def add_reader[*Ts](self, fd: Any, callback: Callable[[*Ts], Any], *args: *Ts) -> None:
         """Call a function again and again while a simulated socket is readable."""
         self.remove_reader(fd)
         self._watches[fd.is_readable] = _SocketWatch(self, fd.changed, fd.is_readable, partial(callback, *args))
 
-    def add_writer(self, fd: Any, callback: Callable[[*Ts], Any], *args: *Ts) -> None:
+    def add_writer[*Ts](self, fd: Any, callback: Callable[[*Ts], Any], *args: *Ts) -> None:
         """Call a function again and again while a simulated socket is writable."""
         self.remove_writer(fd)
         self._watches[fd.is_writable] = _SocketWatch(self, fd.changed, fd.is_writable, partial(callback, *args))
@@ -149,7 +146,7 @@ class Runner:
     def __enter__(self) -> Self:
         return self
 
-    def run(self, work: Coroutine[Any, Any, T]) -> T:
+    def run[T](self, work: Coroutine[Any, Any, T]) -> T:
         """Block until a coroutine has ended, and return its result."""
         result: T = self._loop.run_until_complete(work)
         return result

@@ -10,13 +10,12 @@ import logging
 from collections import deque
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
-from typing import TypeAlias
 
 from bloompy.sim.clock import Call, MonotonicNodeClock
 from bloompy.sim.coroutines.asyncio_loop import SimulatedLoop
 from bloompy.sim.machines.host import MachineHost
 
-Callbacks: TypeAlias = dict[Callable[[], object], None]
+type Callbacks = dict[Callable[[], object], None]
 """An ordered set of functions."""
 
 

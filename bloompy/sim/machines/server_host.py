@@ -12,7 +12,7 @@ from contextlib import AbstractAsyncContextManager
 from functools import partial
 from pathlib import Path
 from random import Random
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import evolve
 
@@ -33,7 +33,7 @@ from bloompy.sim.machines.server_disk import ServerDisk
 from bloompy.sim.machines.server_node import ServerNode
 from bloompy.sim.node_crashes import CRASH_TEXTS
 
-MakeServer: TypeAlias = Callable[[], AbstractAsyncContextManager[Any]]
+type MakeServer = Callable[[], AbstractAsyncContextManager[Any]]
 
 _STOP_S = 10.0
 """A server is killed if its shutdown takes longer than this."""

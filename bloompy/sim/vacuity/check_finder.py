@@ -8,12 +8,12 @@ import warnings
 from collections.abc import Callable, Iterator
 from functools import lru_cache, partial
 from types import CodeType, FunctionType
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.base.thread_safe_parse import syntax_tree
 from bloompy.base.user_code.variables import closure_of
 
-Function: TypeAlias = ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda
+Function = ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda
 
 _CHECK_PREFIXES = ("assert", "check", "expect", "must", "require", "raise_if_failed")
 """A function whose name begins with one of these prefixes counts as a check that can fail a test."""
@@ -61,7 +61,7 @@ def _parsed(source: str) -> ast.AST:
         # Python has shown any syntax warnings already, when it compiled the file.
         with warnings.catch_warnings(action="ignore"):
             return syntax_tree(source)
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         return ast.Module([], [])
 
 

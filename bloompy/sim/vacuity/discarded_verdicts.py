@@ -11,19 +11,15 @@ import sys
 from collections.abc import Callable
 from functools import wraps
 from types import FrameType
-from typing import ParamSpec, TypeVar
 
 from bloompy.sim.vacuity.weak_tests import warn_doubtful
-
-P = ParamSpec("P")
-R = TypeVar("R")
 
 _CACHE, _POP_TOP, _RETURN_VALUE = (dis.opmap[name] for name in ("CACHE", "POP_TOP", "RETURN_VALUE"))
 _RESUMABLE = inspect.CO_GENERATOR | inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR
 """The flags of generators and coroutines. Their return value does not go straight to the frame that resumed them."""
 
 
-def must_use(checker: Callable[P, R]) -> Callable[P, R]:
+def must_use[**P, R](checker: Callable[P, R]) -> Callable[P, R]:
     """Decorate a checker that returns its verdict. The checker then warns if its caller drops the result."""
 
     @wraps(checker)

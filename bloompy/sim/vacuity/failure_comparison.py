@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from types import FrameType
-from typing import Protocol, TypeAlias, TypeVar
+from typing import Protocol
 
 from bloompy.base.interrupts import latest_interrupt
 from bloompy.base.notebook_cells import without_cell_numbers
@@ -18,7 +18,7 @@ from bloompy.sim.vacuity.evidence import note_doubt
 from bloompy.sim.vacuity.predicate_validation import check_has_run
 from bloompy.sim.vacuity.weak_tests import is_asyncio_frame
 
-Kind: TypeAlias = tuple[str, ...]
+type Kind = tuple[str, ...]
 """The identity of a failure: the class name of its error, followed by texts that say where the error arose."""
 
 
@@ -32,10 +32,7 @@ class _EndsCoroutines(Protocol):
     def _raise_failure(self) -> None: ...
 
 
-T = TypeVar("T", bound=_EndsCoroutines)
-
-
-def failure_of(test: Callable[[T], object], sim: T) -> BaseException | None:
+def failure_of[T: _EndsCoroutines](test: Callable[[T], object], sim: T) -> BaseException | None:
     """Run a test in a simulation. Return its error, or None if it passed. Ctrl-C, a skip and a timeout are not caught."""
     earlier_interrupt = latest_interrupt()
     with TimeoutWatch():
@@ -46,7 +43,7 @@ def failure_of(test: Callable[[T], object], sim: T) -> BaseException | None:
     return error
 
 
-def _error_of(test: Callable[[T], object], sim: T) -> BaseException | None:
+def _error_of[T: _EndsCoroutines](test: Callable[[T], object], sim: T) -> BaseException | None:
     try:
         result = test(sim)
         check_has_run("the test", result, hint="write a plain function without `yield`, and start clients that wait by sim.spawn(…)")

@@ -12,11 +12,11 @@ The path vectors of BGP work in the same manner (Griffin and Wilfong, "An Analys
 
 from __future__ import annotations
 
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.values.hashing import stable_hash
 
-Way: TypeAlias = tuple[int, ...]
+type Way = tuple[int, ...]
 """The hashes of the rows on a way. Unlike the rows' keys, hashes always take nine bytes in a message, and can always be sorted."""
 
 

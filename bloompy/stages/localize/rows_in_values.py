@@ -6,7 +6,7 @@ Another node may compute that value. A row inside a message arrives as a plain t
 from __future__ import annotations
 
 from functools import cache
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.language.ir.aggregate_kinds import CHOOSING
 from bloompy.language.ir.lookup_key_expressions import parts_of
@@ -14,7 +14,7 @@ from bloompy.language.ir.nodes import Aggregate, Const, Expression, Get, Global,
 from bloompy.schema import Column, Schema, schema_of
 from bloompy.stages.generated_rule_helper_calls import calling
 
-Shape: TypeAlias = "tuple[str, tuple[Any, ...]] | None"
+type Shape = tuple[str, tuple[Any, ...]] | None
 """Where a value has rows: `("row", column names)`, `("tuple", the shape of each item)`, `("all", (the shape of all items,))`, or None."""
 
 
@@ -50,7 +50,7 @@ def named_rows(value: Any, shape: Shape) -> Any:
         return type(value)(named_rows(item, parts[0]) for item in value)
     if type(value) is not tuple or len(value) != len(parts):
         return value
-    return _schema(parts).row.make(value) if kind == "row" else tuple(map(named_rows, value, parts))
+    return _schema(parts).row.make(value) if kind == "row" else tuple(map(named_rows, value, parts, strict=True))
 
 
 @cache

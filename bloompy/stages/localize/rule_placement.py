@@ -14,7 +14,7 @@ need not be sent.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import evolve, field, frozen
 
@@ -49,7 +49,7 @@ from bloompy.language.ir.rewrite import replaced
 from bloompy.language.ir.walk import free_names, parts, target_names, walk
 from bloompy.schema import Schema
 
-Places: TypeAlias = Mapping[str, int]
+type Places = Mapping[str, int]
 """For each collection whose rows have places, the index of the column that names the node."""
 
 

@@ -13,7 +13,7 @@ import os
 import zlib
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from attrs import asdict, evolve
 
@@ -24,8 +24,6 @@ from bloompy.testing.fault_search.nemesis.fault_timing_weights import TickWeight
 from bloompy.testing.fault_search.nemesis.situations import Moment
 from bloompy.testing.fault_search.nemesis.tick_signatures import TickFeature
 from bloompy.testing.fault_search.running import Plan
-
-T = TypeVar("T")
 
 _HEADER = b"bloompy: the archive of a search\n"
 
@@ -94,7 +92,7 @@ def _is_foreign(path: Path) -> bool:
         return False
 
 
-class _SharedObjects(Generic[T]):
+class _SharedObjects[T]:
     """A list of objects as JSON data, in which each object is only once. `encode` turns an object into data."""
 
     def __init__(self, encode: Callable[[T], Any]) -> None:

@@ -5,11 +5,8 @@ from __future__ import annotations
 import gc
 from collections.abc import Iterable, Iterator
 from functools import cache
-from typing import TypeVar
 
 from bloompy.base.gc_pause import age_all_objects, gc_disabled
-
-T = TypeVar("T")
 
 _RUNS_PER_YOUNG_COLLECTION = 5
 """After this many runs, the youngest generation is collected.
@@ -28,7 +25,7 @@ _MANY_OBJECTS = 100_000
 """A first run that leaves more new objects than this has probably loaded large programs, which stay."""
 
 
-def with_batched_gc(runs: Iterable[T]) -> Iterator[T]:
+def with_batched_gc[T](runs: Iterable[T]) -> Iterator[T]:
     """Yield the items of `runs` with automatic garbage collection turned off. Collect garbage after every few items instead.
 
     A run creates thousands of objects, keeps them all, and drops them together. The automatic collector would scan these objects

@@ -13,7 +13,7 @@ Make its random choices with `sim.choose(…)` or `sim.integer(…)`, so that bl
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 from attrs import frozen
 
@@ -69,10 +69,10 @@ class Ask:
     result: Callable[[Any], Any] = _no_result
 
 
-Draw: TypeAlias = "Callable[[int], tuple[str, Any]]"
+type Draw = Callable[[int], tuple[str, Any]]
 """A function that takes the number of an operation, and returns the name of its function, such as "write", and its argument."""
 
-Asking: TypeAlias = "Callable[[str, int, str, Any], Ask]"
+type Asking = Callable[[str, int, str, Any], Ask]
 """A function that returns an `Ask`, given the client's address, a unique request number, and an operation's function and argument."""
 
 

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, nullcontext
 from functools import partial
-from typing import Any, TypeAlias, cast
+from typing import Any, cast
 
 from attrs import evolve, field, frozen
 
@@ -29,7 +29,7 @@ from bloompy.testing.fault_search.server_rules import server_checksums, warn_if_
 
 __all__ = ["DECORATED", "NoTrace", "Outcome", "Plan", "Test", "check_deterministic", "plan_of", "replay", "run_once", "traced"]
 
-Test: TypeAlias = Callable[[Simulation], object]
+type Test = Callable[[Simulation], object]
 """A test: a function that gets a simulation, adds nodes, runs it, and raises an error if something is wrong."""
 
 

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Sequence
 from itertools import combinations, islice, product
-from typing import TypeAlias
 
 from bloompy.sim.schedule import Decision
 from bloompy.testing.fault_search.shrink_drafts import Draft, Fault
 
-_Sides: TypeAlias = "tuple[list[str], list[str], bool]"
+type _Sides = tuple[list[str], list[str], bool]
 """The two sides of a partition, and whether it is one-way."""
 
 _FRAME_KINDS = ("drop", "corrupt", "delay")

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from random import Random
-from typing import Any, TypeAlias, TypeVar
+from typing import Any
 
 from bloompy.sim.clock import CallQueue
 from bloompy.sim.core.replayable_test_randomness import PAUSE_STEPS
@@ -18,9 +18,7 @@ from bloompy.sim.schedule import TIMED_KINDS, Decision, DecisionLog, Point, Sche
 from bloompy.sim.simulation import Simulation
 from bloompy.testing.fault_search.shrink_drafts import Aim, Draft, Draw, DrawPlace, Fault, Turn
 
-T = TypeVar("T")
-
-_Series: TypeAlias = "tuple[str, Point]"
+type _Series = tuple[str, Point]
 """A kind of fault and a point without its number, such as all chances to lose a frame from a to b."""
 
 _ROUNDING_S = 1e-6
@@ -160,7 +158,7 @@ class DraftSimulation(Simulation):
 
     # -- operations
 
-    def operations(self, count: int, make: Callable[[int], T]) -> Iterator[T]:
+    def operations[T](self, count: int, make: Callable[[int], T]) -> Iterator[T]:
         def begin(index: int) -> tuple[int, T]:
             number = self._current_operation = self.operation_count
             self._assign_turn(number)
@@ -204,7 +202,7 @@ class DraftSimulation(Simulation):
     def chance(self, share: float) -> bool:
         return bool(self._pick("chance", int(share >= 1), int(share > 0)))
 
-    def choose(self, options: Sequence[T]) -> T:
+    def choose[T](self, options: Sequence[T]) -> T:
         names = [_name_of(option) for option in options] if len(options) <= _MAX_NAMED_OPTIONS else []
         return options[self._pick("choose", 0, len(options) - 1, names=names)]
 

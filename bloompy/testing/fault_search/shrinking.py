@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from itertools import combinations, islice
 from random import Random
-from typing import TYPE_CHECKING, TypeAlias, TypeVar, cast
+from typing import TYPE_CHECKING, cast
 
 from attrs import evolve, field, frozen
 
@@ -42,7 +42,6 @@ if TYPE_CHECKING:
 
 __all__ = ["ORDER", "RUNS", "Shrunk", "TIME_LIMIT_S", "Weight", "fault_count", "is_change", "shrink", "weight"]
 
-T = TypeVar("T")
 
 ORDER = (
     *("inputs", "overtime", "must_overtime", "fsync", "split", "busy"),
@@ -86,7 +85,7 @@ It may continue for longer only if a fault of the original run did so too.
 """
 
 # The size of a failing run. The function `weight` explains the five numbers.
-Weight: TypeAlias = "tuple[int, int, int, float, int]"
+type Weight = tuple[int, int, int, float, int]
 
 
 @frozen(kw_only=True, eq=False)
@@ -223,7 +222,7 @@ def _replayed(test: Test, outcome: Outcome) -> Outcome:
     return repeated if repeated.kind == outcome.kind else outcome
 
 
-def _chunks(remaining: Callable[[], Sequence[T]]) -> Iterator[Sequence[T]]:
+def _chunks[T](remaining: Callable[[], Sequence[T]]) -> Iterator[Sequence[T]]:
     """Yield parts of a list that gets shorter meanwhile: halves, then quarters, and so on down to single items. The latest comes first."""
     size = (len(remaining()) + 1) // 2
     while size:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from inspect import unwrap
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import evolve, frozen
 
@@ -38,7 +38,7 @@ class Before:
     time: float
 
 
-Moment: TypeAlias = "float | tuple[str, int] | tuple[str, int, int] | Before"
+type Moment = float | tuple[str, int] | tuple[str, int, int] | Before
 """A moment of a run: a time in seconds, `(node, tick)`, `(node, tick, incarnation)`, or the result of `before`.
 
 A time means the moment before anything happens at that time. A tick means the moment right after that tick.

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from itertools import combinations, pairwise
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal
 
 from attrs import define, field
 
@@ -22,7 +22,7 @@ from bloompy.testing.histories.operation import Operation, Process, literal
 from bloompy.testing.histories.result import Result, Violation, result_of
 from bloompy.testing.histories.weak_history_detection import NO_EFFECTS, CoverageGap, coverage_of, no_reads
 
-Order: TypeAlias = Literal["fifo", "causal", "total"]
+type Order = Literal["fifo", "causal", "total"]
 
 
 @must_use

@@ -10,7 +10,7 @@ some: it must guess the effect of a running operation without its result. `linea
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Iterator
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from bloompy.base.memo_dict import Memo
 from bloompy.testing.histories.models import INCONSISTENT, Model
@@ -50,9 +50,9 @@ class _Way(NamedTuple):
     abandoned: frozenset[_Call] = frozenset()
 
 
-_Ways: TypeAlias = frozenset[_Way]
+type _Ways = frozenset[_Way]
 
-MonitorEvent: TypeAlias = tuple[Kind, Process, str, Any]
+type MonitorEvent = tuple[Kind, Process, str, Any]
 """The kind of an event, its process, its function, and the argument or the result."""
 
 

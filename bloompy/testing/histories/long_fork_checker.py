@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 from itertools import combinations, pairwise
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.errors import HistoryError
 from bloompy.sim.vacuity.discarded_verdicts import must_use
@@ -20,7 +20,7 @@ from bloompy.testing.histories.operation import Operation, literal
 from bloompy.testing.histories.result import Result, Violation, result_of
 from bloompy.testing.histories.weak_history_detection import CoverageGap, coverage_of, no_effects, no_reads
 
-_Groups: TypeAlias = dict[frozenset[Any], list[tuple[frozenset[Any], Operation]]]
+type _Groups = dict[frozenset[Any], list[tuple[frozenset[Any], Operation]]]
 """The reads, grouped by the set of keys that they asked for.
 
 Each entry of a group is a pair `(seen, read)`, where `seen` holds the keys for which the read got a value.

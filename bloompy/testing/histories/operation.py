@@ -13,16 +13,16 @@ positions, and not times.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal
 
 from attrs import field, frozen
 
 from bloompy.base.human_readable_text import printable, time_text
 from bloompy.base.stable_repr import stable_repr
 
-Status: TypeAlias = Literal["ok", "fail", "info"]
-Kind: TypeAlias = Literal["invoke", "ok", "fail", "info"]
-Process: TypeAlias = "str | int"
+type Status = Literal["ok", "fail", "info"]
+type Kind = Literal["invoke", "ok", "fail", "info"]
+type Process = str | int
 """The name or number of a client."""
 
 
@@ -151,5 +151,5 @@ def seconds(time_s: float | None) -> str:
     return "never" if time_s is None else time_text(time_s)
 
 
-Key: TypeAlias = Callable[[Operation], Any]
+type Key = Callable[[Operation], Any]
 """A function that returns the key which an operation touches, or None if the operation touches all keys."""

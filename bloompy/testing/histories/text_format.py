@@ -86,7 +86,7 @@ def _parse_value_and_error(rest: str) -> tuple[Any, str]:
     for position in (match.start() for match in re.finditer("#", rest)):
         try:
             return freeze(value_of(rest[:position])), _parse_error(rest[position:])
-        except (ValueError, SyntaxError):
+        except ValueError, SyntaxError:
             continue
     return (freeze(value_of(rest)) if rest else None), ""
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Collection, Mapping
-from typing import TypeAlias
 
 from bloompy.testing.fault_search.nemesis.declared_timeouts import Timeout
 from bloompy.testing.playing.patience import GOAL_S, GOAL_TIMEOUTS, Patience
@@ -20,7 +19,7 @@ _TICKS_TO_REACH = 10_000
 _PROGRESS_TICKS = 2_000
 """How many ticks late goals may cost in total while their tables keep changing."""
 
-_Snapshot: TypeAlias = Mapping[str, list[object]]
+type _Snapshot = Mapping[str, list[object]]
 """For the name of each table, its rows at each running node."""
 
 

@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor, as_completed
 from contextlib import ExitStack, contextmanager
 from functools import partial
 from itertools import chain
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 from attrs import evolve, frozen
 
@@ -103,7 +103,7 @@ def _input_of_each_split(work: RuleWork, splits: Sequence[object]) -> list[MapIn
     return [[map_input for map_input in work.inputs if map_input.first <= number][-1] for number in range(len(splits))]
 
 
-_Task: TypeAlias = Callable[[], None]
+type _Task = Callable[[], None]
 
 
 def _run_all(pool: ThreadPoolExecutor, tasks: Iterable[_Task]) -> Iterator[float]:

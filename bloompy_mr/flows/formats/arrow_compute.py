@@ -15,7 +15,7 @@ try:
 except ImportError:  # `_compute` is private, so another version of pyarrow may lack it.
     from pyarrow import compute as pc
 
-Function = Callable[..., Any]
+type Function = Callable[..., Any]
 
 
 def _without_options(name: str) -> Function:

@@ -15,7 +15,7 @@ from contextlib import suppress
 from decimal import Decimal
 from functools import partial
 from math import inf
-from typing import Any, TypeAlias
+from typing import Any
 
 import msgspec
 from attrs import evolve, frozen
@@ -30,7 +30,7 @@ from bloompy_mr.flows.formats.notation_detection import (
 )
 from bloompy_mr.flows.formats.value_notation import ValueNotation, as_source
 
-Convert: TypeAlias = Callable[[str], str]
+type Convert = Callable[[str], str]
 """Generates the code for a conversion. Given the code for a string, such as "row.price", it returns the code that converts it."""
 
 _SAMPLE_SIZE = 200

@@ -148,7 +148,7 @@ class ParquetReader(Reader):
             kind, is_optional = without_none(column.type)
             return kind in _PLAIN_TYPES and types.get(name) == kind.__name__ and (is_optional or name not in with_nulls)
 
-        return not all(map(is_confirmed, columns, names))
+        return not all(map(is_confirmed, columns, names, strict=True))
 
     def within(self, may_match: Callable[[Ranges], bool]) -> Reader:
         """Return a reader that uses the statistics of row groups. If bad records may be skipped, all must be counted, so it cannot."""

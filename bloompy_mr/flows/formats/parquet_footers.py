@@ -33,5 +33,5 @@ def _parsed(footer: bytes) -> Any:
 
     try:
         return ParquetFile(pa.BufferReader(_MAGIC + footer)).metadata
-    except (pa.ArrowException, OSError, UnicodeDecodeError):
+    except pa.ArrowException, OSError, UnicodeDecodeError:
         return None

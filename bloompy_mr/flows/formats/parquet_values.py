@@ -77,7 +77,7 @@ def python_values(array: Any, on_unreadable: Callable[[int, Exception], object])
     values: list[Any] = []
     try:
         values = _checked(array).to_pylist()
-    except (OverflowError, ValueError):
+    except OverflowError, ValueError:
         for position in range(len(array)):
             try:
                 values.append(_checked(array.slice(position, 1))[0].as_py())

@@ -97,7 +97,7 @@ def _table(schema: Schema, arrays: list[Any]) -> Any:
 
 def _tables_of_rows(schema: Schema, rows: Iterable[PlainRow]) -> Iterator[Any]:
     for columns in columns_of(schema, rows, _WRITE_BATCH_ROWS):
-        yield _table(schema, list(map(_checked_array, schema.columns, columns)))
+        yield _table(schema, list(map(_checked_array, schema.columns, columns, strict=True)))
 
 
 def _tables_of_blocks(schema: Schema, blocks: Iterable[bytes]) -> Iterator[Any]:
@@ -124,7 +124,7 @@ def _tables_of_columns(schema: Schema, blocks: Iterable[bytes]) -> Iterator[Any]
         has_warned = has_warned or warn_of_objects(column, values)
         return _checked_array(column, values)
 
-    return (_table(schema, list(map(converted, schema.columns, columns_in(block)))) for block in blocks)
+    return (_table(schema, list(map(converted, schema.columns, columns_in(block), strict=False))) for block in blocks)
 
 
 def _checked_array(column: Column, values: Sequence[Any]) -> Any:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cache
-from typing import Any, TypeAlias
+from typing import Any
 from urllib.parse import unquote
 
 from attrs import frozen
@@ -21,7 +21,7 @@ _HIVE_NULL = "__HIVE_DEFAULT_PARTITION__"
 OTHER_NULLS = ("NULL", "")
 """Some programs name the folder of missing values like this, as DuckDB 1 does. For others, these are ordinary texts."""
 
-Partition: TypeAlias = Mapping[int, str | None]
+type Partition = Mapping[int, str | None]
 """The texts that the folders of a file give to columns, by the position of the column. None stands for a missing value."""
 
 

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from decimal import Decimal
 from functools import cached_property
 from itertools import repeat
-from typing import TYPE_CHECKING, Any, ClassVar, TypeAlias
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from attrs import define, field, frozen
 
@@ -29,7 +29,7 @@ MAX_BAD_EXAMPLES = 10
 """`Bad` keeps this many skipped records as examples."""
 _MAX_CHARACTERS_SHOWN = 200
 
-Ranges: TypeAlias = Mapping[int, tuple[Any, Any]]
+type Ranges = Mapping[int, tuple[Any, Any]]
 """The least and the greatest value of some columns in a part of a file, by the position of the column."""
 
 

@@ -48,7 +48,7 @@ def summary_kind(columns: Sequence[Sequence[str]], i: int) -> str:
         return "units"
     if not any(map(_NUMERIC.fullmatch, fields)):
         return ""
-    stands_out = any(map(_stands_out, fields, usual))
+    stands_out = any(map(_stands_out, fields, usual, strict=False))
     is_last = i == count - 1
     if any(map(is_total_label, fields)) and (stands_out or is_last):
         return "totals"

@@ -14,7 +14,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from decimal import Context, Decimal, InvalidOperation
 from functools import partial
-from typing import Any, TypeAlias
+from typing import Any
 
 import msgspec
 from attrs import frozen
@@ -24,7 +24,7 @@ from bloompy_mr.flows.formats.error_hints import MismatchedColumn, remedy_for
 from bloompy_mr.flows.formats.number_date_normalization import with_ascii_signs
 from bloompy_mr.flows.formats.value_notation import ValueNotation
 
-Parse: TypeAlias = Callable[[Sequence[Any]], Sequence[Any]]
+type Parse = Callable[[Sequence[Any]], Sequence[Any]]
 """A parser for a column. It converts each value independently, and raises one of `CONVERSION_ERRORS` if any value does not fit."""
 
 CONVERSION_ERRORS = (ValueError, TypeError, LookupError, ArithmeticError, msgspec.MsgspecError)
@@ -132,7 +132,7 @@ def _parse_integers(texts: Sequence[str]) -> Sequence[int]:
         integers = _json_integers(f"[{','.join(texts)}]")
         if len(integers) == len(texts):  # The lengths differ if a string contains a comma.
             return integers
-    except (msgspec.MsgspecError, UnicodeEncodeError):
+    except msgspec.MsgspecError, UnicodeEncodeError:
         pass
     return list(map(_parse_integer, texts))
 

@@ -12,7 +12,6 @@ import re
 from collections.abc import Mapping, Sequence
 from datetime import date, datetime
 from itertools import filterfalse, islice
-from typing import TypeAlias
 
 from attrs import Factory, define, evolve
 
@@ -22,7 +21,7 @@ from bloompy_mr.flows.formats.number_date_normalization import canonical_separat
 from bloompy_mr.flows.formats.type_conversion import CONVERSION_ERRORS, from_texts
 from bloompy_mr.flows.formats.value_notation import ValueNotation, contradicting_formats
 
-Separators: TypeAlias = tuple[str, str]
+type Separators = tuple[str, str]
 """A thousands separator and a decimal separator. Either is "" if the numbers do not use it."""
 
 TYPES: dict[str, type] = {"int": int, "float": float, "bool": bool, "date": date, "datetime": datetime}

@@ -159,7 +159,7 @@ class CsvWriter(FormatWriter):
         for columns in columns_of(schema, rows):
             texts = [_format_column(column, values) for column, values in zip(schema.columns, columns, strict=True)]
             if self.escape_formulas:
-                texts = list(map(with_formulas_escaped, texts, columns))
+                texts = list(map(with_formulas_escaped, texts, columns, strict=True))
             rows = list(zip(*texts, strict=True))
             out.write(self._lines(rows, _rows_that_readers_skip(rows, texts[0], schema.names)))
 
@@ -257,7 +257,7 @@ def columns_of(schema: Schema, rows: Iterable[PlainRow], count: int = _BATCH_ROW
     while batch := list(islice(remaining, count)):
         # `zip(*batch)` would create an iterator for each row, which makes garbage collection slow.
         columns: list[Sequence[Any]] = [list(map(itemgetter(i), batch)) for i in range(schema.width)]
-        has_warned = has_warned or any(map(warn_of_objects, schema.columns, columns))
+        has_warned = has_warned or any(map(warn_of_objects, schema.columns, columns, strict=True))
         yield columns
 
 

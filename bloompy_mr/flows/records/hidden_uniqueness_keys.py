@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import count
-from typing import TypeVar
 
 from attrs import evolve
 
@@ -24,10 +23,7 @@ NUMBERED = "_Flow__numbered"
 """The mangled name of the method through which rewritten rules call `numbered`."""
 
 
-T = TypeVar("T")
-
-
-def numbered(values: Iterable[T], _: object = None) -> Iterator[tuple[int, T]]:
+def numbered[T](values: Iterable[T], _: object = None) -> Iterator[tuple[int, T]]:
     """Return an iterator of (index, value) over the values of a `for` clause.
 
     The second argument is ignored. Rules pass a variable of the previous clause there, so that the planner cannot reorder the two clauses.

@@ -6,7 +6,7 @@ The leader has these results as objects. A follower gets those that concern it f
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from bloompy.base.loaded_classes import loaded_class
 from bloompy.engine.rows.tick_types import Tick, TickBatch
@@ -40,7 +40,7 @@ class Answer(NamedTuple):
     rows: list[PlainRow]
 
 
-Event: TypeAlias = Taken | Ticked | Failure | Answer
+type Event = Taken | Ticked | Failure | Answer
 
 
 class Results:

@@ -7,7 +7,7 @@ did as `Effects`, one entry at a time. The log has such an entry as one or more 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import msgspec
 from msgspec.msgpack import Decoder, Encoder
@@ -119,7 +119,7 @@ class Answered(msgspec.Struct, tag=3, array_like=True):
     rows: Rows
 
 
-Notice: TypeAlias = Taken | Shown | Failed | Answered
+type Notice = Taken | Shown | Failed | Answered
 
 
 class Start(msgspec.Struct, array_like=True):

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from itertools import count
-from typing import TypeAlias
 
 from bloompy.schema import PlainRow
 from bloompy_paxos.replication.state.checkpoints import CHECKPOINT, ROWS, Progress, decoded_state, progress_from
 from bloompy_paxos.replication.state.entries import Change, encode
 
-Snapshot: TypeAlias = tuple[tuple[str, tuple[tuple[int, bytes], ...]], ...]
+type Snapshot = tuple[tuple[str, tuple[tuple[int, bytes], ...]], ...]
 """The numbered chunks of the encoded `Progress`, under the name `CHECKPOINT`, and those of the encoded rows, under the name `ROWS`."""
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property
 from struct import Struct
-from typing import Any, TypeAlias
+from typing import Any
 
 import msgspec
 
@@ -22,7 +22,7 @@ from bloompy_paxos.replication.state.catalog import Catalog, CatalogTable, Decla
 from bloompy_paxos.replication.state.entries import Change
 from bloompy_paxos.replication.state.row_codecs import KeyCodec, StrictCodec, plain_rows, split_values
 
-Moves: TypeAlias = dict[str, dict[Key, PlainRow | None]]
+type Moves = dict[str, dict[Key, PlainRow | None]]
 """The new row of each changed key, or None for a deletion, by the name under which this replica declares the table."""
 
 _split_rows = msgspec.msgpack.Decoder(list[msgspec.Raw]).decode
@@ -170,7 +170,7 @@ class ForeignTable:
         return moved
 
 
-TableCodec: TypeAlias = OwnTable | ForeignTable
+type TableCodec = OwnTable | ForeignTable
 
 
 def first_tables(declared: DeclaredTables, undeclared: Mapping[str, Schema] = {}) -> tuple[Catalog, dict[str, OwnTable]]:

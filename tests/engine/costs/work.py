@@ -72,7 +72,7 @@ def work_of(function, with_bytes):
 
 def least(work, other):
     """Return the lower of two counts of the same work, separately for lines and for bytes."""
-    return Work(*map(min, work, other))
+    return Work(*map(min, work, other, strict=True))
 
 
 def degree_of_growth(small, large):

@@ -31,7 +31,7 @@ def test_quotients_are_those_of_python(seeds):
         pairs.append((abs(pairs[0][0]) * 0, abs(pairs[0][1])))
         quotients = quotients_of(pairs)
         places, limbs = quotients.digits()
-        assert [str(total) for total, _ in map(addends_of, places.tolist(), limbs.T.tolist())] == [str(a / b) for a, b in pairs], seed
+        assert [str(total) for total, _ in map(addends_of, places.tolist(), limbs.T.tolist(), strict=True)] == [str(a / b) for a, b in pairs], seed
         fractions = zip(quotients.numerators.tolist(), quotients.denominators.tolist(), strict=True)
         assert [str(quotient_of(*fraction, quotients.ideal_places)) for fraction in fractions] == [str(a / b) for a, b in pairs], seed
         assert to_python(quotients.floats()) == [float(a / b) for a, b in pairs], seed

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections import Counter
 from itertools import combinations, product
-from typing import Any, TypeAlias
+from typing import Any
 
 import pytest
 
@@ -58,7 +58,7 @@ CASES = [(partitions, "" if code == "done" else code, tuple(request)) for partit
 MAKE_A_DIRECTORY = CASES[0]
 MOVE_A_FILE = CASES[8]
 REPLACE_A_FILE = CASES[12]
-Case: TypeAlias = tuple[int, str, tuple[Any, ...]]
+type Case = tuple[int, str, tuple[Any, ...]]
 
 
 def begin(case: Case, schedule: Schedule, **options: Any) -> tuple[Simulation, Any]:

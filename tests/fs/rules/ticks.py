@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any, TypeVar
+from typing import Any
 from weakref import finalize
 
 from bloompy import Bloom, invariant, rule, scratch
@@ -14,10 +14,9 @@ from tests.stories import with_stalls
 
 LENGTH = 100
 """Of chunks, where it does not matter."""
-P = TypeVar("P", bound=Bloom)
 
 
-def lent(program: P, to: object) -> P:
+def lent[P: Bloom](program: P, to: object) -> P:
     """A program with an evaluator that others get after this owner: to make one takes longer than most tests."""
     POOL.serve(machine_of(program))
     finalize(to, POOL.take_back, machine_of(program), "its owner is gone")

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from tests.inspection.ui.browser import Page
 
-Viewer: TypeAlias = Literal["trusting", "untrusting", "strict"]
+type Viewer = Literal["trusting", "untrusting", "strict"]
 """An "untrusting" viewer removes what JupyterLab removes from an untrusted notebook. A "strict" one also removes classes and inline styles."""
 
 # Like JupyterLab's sanitizer, this drops style sheets and scripts whole, but keeps the text inside other tags that it doesn't know.

@@ -13,7 +13,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 import psutil
 import pytest
@@ -31,8 +31,6 @@ from bloompy_mr.tracker.tasklogs import Key
 from bloompy_mr.tracker.worker_pool import Limits, PoolAttempt, WorkerPool
 from bloompy_mr.worker import tracker_protocol
 from tests.mr.common import SECRET, until
-
-T = TypeVar("T")
 
 
 class Bench:
@@ -65,11 +63,11 @@ class Bench:
         """The process of an attempt, once it runs."""
         return int(until(lambda: self.pool.processes.get(key)))
 
-    def said(self, key: Key, kind: type[T]) -> T | None:
+    def said[T](self, key: Key, kind: type[T]) -> T | None:
         """The first message of a kind that an attempt said."""
         return next((event.message for event in self.events if event.key == key and isinstance(event.message, kind)), None)
 
-    def wait(self, key: Key, kind: type[T]) -> T:
+    def wait[T](self, key: Key, kind: type[T]) -> T:
         """As `said`, once it is there."""
         return cast(T, until(lambda: self.said(key, kind)))
 

@@ -43,7 +43,7 @@ def test_commands_that_arrive_together_see_each_other(group: SimulatedGroup) -> 
     replies = replies_at_once(group, ("add", "x", 1), ("add", "x", 1), ("put", "x", 10), ("add", "x", 1), ("delete", "x"), ("add", "x", 5))
     values = [1, 2, 10, 11, None, 5]
     assert replies == [("", value) for value in values]
-    assert group.ask("ann", "read", ("history", "x")) == tuple(map(Change, [None, *values], values))
+    assert group.ask("ann", "read", ("history", "x")) == tuple(map(Change, [None, *values], values, strict=False))
 
 
 def test_a_rejected_put_stays_rejected_in_a_retry(group: SimulatedGroup) -> None:

@@ -17,7 +17,7 @@ def test_work_that_arrives_while_the_loop_closes_its_generators_never_begins() -
     async def late_work() -> None:
         events.append("the work begins")
 
-    async def stream() -> AsyncGenerator[int, None]:
+    async def stream() -> AsyncGenerator[int]:
         try:
             yield 1
         finally:

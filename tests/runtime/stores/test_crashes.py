@@ -6,7 +6,7 @@ import os
 import random
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any
 
 import pytest
 from attrs import define
@@ -19,7 +19,7 @@ from tests.campaigns.seeds import Seeds
 from tests.runtime.stores.files import DATA, ENDS, commit, opened
 
 TABLES = dict.fromkeys(("data", "copy"), DATA["data"])
-Files: TypeAlias = dict[str, bytes]
+type Files = dict[str, bytes]
 """The contents of a store's files, by the ends of their names."""
 
 

@@ -19,7 +19,7 @@ from bloompy.runtime.web.server import WebServer
 from tests.runtime.certificates.issuing import Certificates, trust
 
 
-async def again(request: HttpRequest) -> AsyncGenerator[bytes, None]:
+async def again(request: HttpRequest) -> AsyncGenerator[bytes]:
     yield await request.body.whole()
 
 

@@ -19,7 +19,7 @@ from bloompy.runtime.web.request_body import Body
 from bloompy.runtime.web.server import WebServer
 
 
-async def counted(body: Body) -> AsyncGenerator[bytes, None]:
+async def counted(body: Body) -> AsyncGenerator[bytes]:
     async for piece in body:
         yield f"{len(piece)} ".encode() * bool(piece)
 

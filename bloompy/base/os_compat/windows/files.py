@@ -13,11 +13,10 @@ import os
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import TypeAlias
 
 from bloompy.base.os_compat.windows import kernel
 
-AnyPath: TypeAlias = str | os.PathLike[str]
+type AnyPath = str | os.PathLike[str]
 
 O_DIRECTORY = 1 << 30
 O_NONBLOCK = 0

@@ -13,7 +13,7 @@ import time
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from itertools import takewhile
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import define, field
 from msgspec import Struct, to_builtins
@@ -30,7 +30,7 @@ from bloompy.inspection.ui.cluster.nodes_json import (
     SilentAddress,
 )
 
-Stretch: TypeAlias = list[float | None]
+type Stretch = list[float | None]
 """A period as `[since, until]`, in seconds. `until` is None while the period lasts."""
 
 KEPT = 1_800

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from bloompy.errors import BloomError, CallTimeout, UsageError
 from bloompy.runtime.explainer.window_transfer import windows_of_node
@@ -24,7 +24,7 @@ _AT_ONCE = 8
 The number is limited because each server starts a process for the request, and several servers may share a machine.
 """
 
-Ask: TypeAlias = Callable[[str, str, Mapping[str, str], float], Awaitable[Any]]
+type Ask = Callable[[str, str, Mapping[str, str], float], Awaitable[Any]]
 """Sends a question to a node. The arguments are the address, the question, its parameters, and the timeout in seconds."""
 
 

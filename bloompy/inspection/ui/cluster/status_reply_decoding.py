@@ -97,7 +97,7 @@ def read_who(answer: bytes) -> WhoReply:
     """
     try:
         return _DECODER.decode(answer)
-    except (msgspec.DecodeError, UnicodeError):
+    except msgspec.DecodeError, UnicodeError:
         pass
     try:
         decoded = json.loads(answer)  # unlike msgspec, `json` accepts lone surrogates, which file names may contain

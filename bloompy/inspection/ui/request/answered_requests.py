@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from attrs import frozen
 
@@ -19,7 +19,7 @@ from bloompy.runtime.observing.request_timing import RequestChannel, parse_reque
 from bloompy.runtime.recording.records import TickRecord
 from bloompy.schema import PlainRow
 
-_Frames: TypeAlias = dict[tuple[NodeWindow, str, PlainRow], list[MatchedFrame]]
+type _Frames = dict[tuple[NodeWindow, str, PlainRow], list[MatchedFrame]]
 """The frames that carried each row. The key is (stretch of a node's recording, channel, row)."""
 
 
@@ -134,7 +134,7 @@ def _kinds(recorded: IncidentProvers, life: NodeWindow) -> list[RequestChannel]:
             {name: declaration if isinstance(declaration, str) else tuple(declaration) for name, declaration in declared.items()},
             program,
         )
-    except (UsageError, ValueError, TypeError, AttributeError):  # the header comes from a file, so it may be malformed
+    except UsageError, ValueError, TypeError, AttributeError:  # the header comes from a file, so it may be malformed
         return []
 
 

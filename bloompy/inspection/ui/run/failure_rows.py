@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import islice
-from typing import TypeAlias
 
 from attrs import field, frozen
 
@@ -20,7 +19,7 @@ from bloompy.sim.violation_witnesses import witnesses_of
 WRONG = 6
 """At most this many rows behind a violated invariant are shown, since a sum may depend on thousands of rows."""
 
-Lack: TypeAlias = "tuple[str, str, str]"
+type Lack = tuple[str, str, str]
 """A missing row: the node, the row as text, and the reason why it is missing."""
 
 

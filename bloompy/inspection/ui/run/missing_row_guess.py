@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 from itertools import islice
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.engine.provenance.replay import ReplayedFacts
 from bloompy.engine.rows.tick_types import PlainRow
@@ -24,7 +24,7 @@ _MAX_TICKS = 5_000
 _MAX_MESSAGES = 40
 """Only this many of the last undelivered messages are considered."""
 
-Lack: TypeAlias = "tuple[str, str, PlainRow]"
+type Lack = tuple[str, str, PlainRow]
 """A missing row: the node, the collection and the row."""
 
 

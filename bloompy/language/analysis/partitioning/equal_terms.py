@@ -10,13 +10,12 @@ Other functions get no such treatment. In Python 1 == 1.0, but str(1) != str(1.0
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Sequence
-from typing import TypeAlias
 
 from attrs import frozen
 
 from bloompy.language.ir.nodes import Expression
 
-Term: TypeAlias = int
+type Term = int
 
 
 @frozen

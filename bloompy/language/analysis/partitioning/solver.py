@@ -9,13 +9,12 @@ from __future__ import annotations
 from collections.abc import Container, Hashable, Iterable, Iterator, Sequence
 from functools import reduce
 from operator import and_
-from typing import TypeAlias
 
 from bloompy.language.analysis.partitioning.equal_terms import Term
 from bloompy.language.analysis.partitioning.rule_accesses import Access, RuleAccesses
 from bloompy.values.partition_hash import PartitionKey
 
-Domains: TypeAlias = dict[str, list[PartitionKey]]
+type Domains = dict[str, list[PartitionKey]]
 """The keys that are still possible, by collection. The preferred key comes first."""
 
 
@@ -63,7 +62,7 @@ class LocalityConstraint:
         return losers
 
 
-Constraints: TypeAlias = Sequence[LocalityConstraint]
+type Constraints = Sequence[LocalityConstraint]
 
 
 def by_collection(constraints: Constraints) -> dict[str, list[LocalityConstraint]]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import ast
-from typing import Any, TypeVar
+from typing import Any
 
 from bloompy.base.syntax_trees import LEAVES, Interpolation, TemplateStr, all_nodes, changed
 from bloompy.errors import UnknownName, UnsupportedStatement
@@ -38,8 +38,6 @@ from bloompy.language.compiler.subquery_variable_renaming import Comprehension
 from bloompy.language.compiler.support_functions import with_state
 from bloompy.language.compiler.symbol_table import AsRow, AsVariable, Generated, MayBeRow, MethodNames, UnpackedItem
 from bloompy.language.ir.nodes import Collection
-
-N = TypeVar("N", bound=ast.AST)
 
 
 class Rewriter:
@@ -209,7 +207,7 @@ class Rewriter:
         result = inlined or row_idioms.rewritten(self.names, node)
         return self._noted(node, self._builtins.rewritten(node) if result is node else result)
 
-    def _children(self, node: N, local: LocalNames) -> N:
+    def _children[N: ast.AST](self, node: N, local: LocalNames) -> N:
         """Return a copy of the node with rewritten children."""
         return changed(node, **{field: self._child(getattr(node, field, None), local) for field in node._fields})
 

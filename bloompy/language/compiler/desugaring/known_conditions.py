@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import ast
 from collections.abc import Hashable, Iterable, Iterator
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.language.compiler.desugaring.paths import conjuncts
 from bloompy.language.compiler.desugaring.shapes import calls
 from bloompy.language.compiler.desugaring.templates import negated
 from bloompy.language.compiler.symbol_table import MISSING, MethodNames
 
-Order: TypeAlias = frozenset[int]
+type Order = frozenset[int]
 """The signs that `left - right` may have. For `left <= right`, these are -1 and 0."""
 
 ANY_ORDER: Order = frozenset({-1, 0, 1})

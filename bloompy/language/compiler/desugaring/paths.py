@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import ast
 from collections.abc import Iterator
-from typing import TypeAlias
 
 from attrs import frozen
 
@@ -28,8 +27,8 @@ class Assignment:
     at: ast.stmt
 
 
-Step: TypeAlias = ast.comprehension | Test | Assignment
-Path: TypeAlias = tuple[Step, ...]
+type Step = ast.comprehension | Test | Assignment
+type Path = tuple[Step, ...]
 
 
 def clauses_of(path: Path) -> list[Clause]:

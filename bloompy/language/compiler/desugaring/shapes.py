@@ -6,7 +6,7 @@ import ast
 from collections.abc import Iterable
 from itertools import combinations, pairwise, permutations
 from types import FunctionType
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.base.syntax_trees import all_nodes
 from bloompy.base.user_code.ownership import Owner, owner_of
@@ -16,7 +16,7 @@ from bloompy.language.compiler.support_functions import items_of, key_in, keyed,
 from bloompy.language.compiler.symbol_table import AsRow, MayBeRow, MethodNames
 from bloompy.language.ir.nodes import Collection
 
-Shape: TypeAlias = "Collection | tuple[Shape, ...] | None"
+type Shape = Collection | tuple[Shape, ...] | None
 """For a row, its collection. For a tuple, the shapes of its items. None for any other value."""
 
 

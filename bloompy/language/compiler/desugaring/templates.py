@@ -5,7 +5,6 @@ from __future__ import annotations
 import ast
 import builtins
 from collections.abc import Iterable
-from typing import TypeAlias, TypeVar
 
 from bloompy.base.syntax_trees import all_nodes, changed, copied, names_in
 from bloompy.language.compiler import support_functions
@@ -16,10 +15,9 @@ from bloompy.language.compiler.symbol_table import AsRow, AsVariable, MethodName
 from bloompy.language.ir.ast_templates import hole, parsed
 from bloompy.language.ir.nodes import Collection
 
-Query: TypeAlias = ast.GeneratorExp | ast.ListComp | ast.SetComp
-Clause: TypeAlias = ast.comprehension | ast.expr
+Query = ast.GeneratorExp | ast.ListComp | ast.SetComp
+type Clause = ast.comprehension | ast.expr
 """A `for` with its conditions, or one more condition."""
-N = TypeVar("N", bound=ast.AST)
 
 _OPPOSITES: dict[type[ast.cmpop], ast.cmpop] = {
     ast.NotEq: ast.Eq(),
@@ -31,7 +29,7 @@ _OPPOSITES: dict[type[ast.cmpop], ast.cmpop] = {
 """`<` has no opposite here, because sets and NaN are neither less, nor greater or equal."""
 
 
-def placed(node: N, at: ast.AST) -> N:
+def placed[N: ast.AST](node: N, at: ast.AST) -> N:
     """Give a new node the position of `at`, and return it."""
     return ast.copy_location(node, at)
 

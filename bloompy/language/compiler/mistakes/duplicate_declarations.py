@@ -10,7 +10,7 @@ import ast
 import sys
 from collections.abc import Iterator, Mapping
 from types import FrameType
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import frozen
 
@@ -23,7 +23,7 @@ from bloompy.language.compiler.source_lookup import class_syntax
 from bloompy.language.compiler.symbol_table import MISSING
 from bloompy.lattices import is_lattice
 
-Bound: TypeAlias = dict[str, ast.stmt]
+type Bound = dict[str, ast.stmt]
 """For each name in a class body, the last statement so far that has bound it."""
 
 _RULE_DECORATORS = (rule, bootstrap, migration, invariant)

@@ -47,6 +47,6 @@ def _reads_replaced_row(upsert: nodes.Rule, schema: Schema) -> bool:
         if all(classes.same(nodes.Field(row, schema.names[i], i), head[i]) for i in schema.key_indexes):
             return True
         old_key = None if isinstance(row, nodes.RowVariable) else columns_of(row.key, len(new_key))
-        if old_key is not None and all(map(classes.same, old_key, new_key)):
+        if old_key is not None and all(map(classes.same, old_key, new_key, strict=True)):
             return True
     return False

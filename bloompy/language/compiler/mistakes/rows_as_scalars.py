@@ -13,7 +13,7 @@ from __future__ import annotations
 import ast
 from collections.abc import Iterable, Sequence
 from enum import Enum
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.errors import ColumnTypeError, RowForValue
 from bloompy.language.compiler.mistakes.is_operator import check_identity
@@ -25,9 +25,9 @@ from bloompy.language.ir import nodes
 from bloompy.language.ir.aggregate_kinds import PICKING
 from bloompy.schema import Column
 
-Row: TypeAlias = nodes.RowVariable | nodes.Lookup | nodes.Get
+Row = nodes.RowVariable | nodes.Lookup | nodes.Get
 """An expression whose value is a whole row of a collection."""
-Part: TypeAlias = tuple[nodes.Expression, ast.expr]
+type Part = tuple[nodes.Expression, ast.expr]
 """An operand, as a pair: the compiled expression and its syntax."""
 
 

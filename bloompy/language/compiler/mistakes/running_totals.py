@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import ast
 from collections.abc import Iterator
-from typing import TypeAlias
 
 from bloompy.language.analysis.dependencies import aggregates, expressions, references
 from bloompy.language.ir import nodes
@@ -17,7 +16,7 @@ from bloompy.language.ir.lookup_key_expressions import parts_of
 from bloompy.language.ir.value_types import declared_types
 from bloompy.language.ir.walk import free_names, walk
 
-_Column: TypeAlias = tuple[str, int]
+type _Column = tuple[str, int]
 """A collection, and the index of one of its columns."""
 
 _VERSION_WORDS = frozenset(

@@ -18,7 +18,7 @@ from __future__ import annotations
 import ast
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import product
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from attrs import evolve, field, frozen
 
@@ -34,13 +34,13 @@ from bloompy.language.ir.equality_condition_classes import EquivalenceClasses, c
 from bloompy.language.ir.lookup_key_expressions import columns_of
 from bloompy.language.ir.walk import parts
 
-Way: TypeAlias = Literal["", "invariant", "all", "not", "if", "or", "else"]
+type Way = Literal["", "invariant", "all", "not", "if", "or", "else"]
 """The construct that makes a skipped result surprising, such as the `not` in `not self.c[k].v`.
 
 We call such a construct a *way*. The value "" means that the skip is not surprising.
 """
 
-Outcome: TypeAlias = tuple[Way | None, bool]
+type Outcome = tuple[Way | None, bool]
 """One possible result of evaluating an expression while the row is missing: a pair (way, is_true).
 
 `way` is the construct that makes the skipped result surprising (see `Way`). It is None if the evaluation never reaches the lookup.

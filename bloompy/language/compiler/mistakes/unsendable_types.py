@@ -32,7 +32,7 @@ def _doubts(column: Column, is_durable: bool) -> Iterator[str]:
     annotation = type_of_values(column.type)
     try:
         problem = type_problem(annotation)
-    except (NameError, TypeError):  # A field may name a class further down in its module. The node looks again when it starts.
+    except NameError, TypeError:  # A field may name a class further down in its module. The node looks again when it starts.
         return
     if problem:
         yield f"whose values cannot be sent or stored: {problem}; {SENDABLE_TYPES_HINT}"

@@ -42,7 +42,7 @@ def in_one_line(source: str) -> str:
     try:
         # Inside brackets, Python accepts any indentation.
         tokens = [*tokenize.generate_tokens(io.StringIO(f"({source}\n)").readline)]
-    except (tokenize.TokenError, SyntaxError):
+    except tokenize.TokenError, SyntaxError:
         return ""
     text = ""
     previous_line = 1

@@ -13,7 +13,7 @@ from bloompy.base.syntax_trees import all_nodes
 from bloompy.language.compiler.subquery_variable_renaming import Comprehension
 from bloompy.language.compiler.symbol_table import AsValue, AsVariable, MethodNames
 
-_Scope = Mapping[str, "ast.comprehension | ast.Lambda"]
+type _Scope = Mapping[str, ast.comprehension | ast.Lambda]
 """For each variable in scope, the `for` clause or lambda that binds it."""
 
 

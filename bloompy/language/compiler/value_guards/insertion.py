@@ -144,7 +144,7 @@ def _guarded_call(call: Python, syntax: ast.Call) -> Expression:
         return _with_parts(call, _with_sorted_operands(call, [*map(with_guards, call.parts)]))
     name = _called_name(call)
     may_be_methods = [name not in _BLIND_TO_ORDER and _may_be_tuple_method(argument) for argument in call.parts[1:]]
-    function, *arguments = _with_sorted_operands(call, [*map(with_guards, call.parts, [True, *may_be_methods])])
+    function, *arguments = _with_sorted_operands(call, [*map(with_guards, call.parts, [True, *may_be_methods], strict=True)])
     function = _guarded_function(function, call, syntax)
     if any(may_be_methods):
         bound = _call(partial, Const(call_with_fields, call.span), Const(str(call.span), call.span), function)
@@ -282,7 +282,7 @@ def _call(function: Callable[..., Any], *arguments: Expression) -> Python:
 
 
 def _with_parts(expression: Python, parts: Sequence[Expression]) -> Python:
-    return expression if all(map(is_, parts, expression.parts)) else evolve(expression, parts=tuple(parts))
+    return expression if all(map(is_, parts, expression.parts, strict=True)) else evolve(expression, parts=tuple(parts))
 
 
 def _holes(nodes: Iterable[ast.expr]) -> list[int]:

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import ItemsView, Iterable, Iterator, KeysView, Mapping, ValuesView
 from functools import lru_cache
-from typing import Any, TypeAlias
+from typing import Any
 
 from bloompy.lattices.values import Bag
 from bloompy.values.deterministic_sorting import sorted_if_possible
 from bloompy.values.records import record_class
 
-Pattern: TypeAlias = "str | tuple[Pattern, ...]"
+type Pattern = str | tuple[Pattern, ...]
 """The target of a `for`: a name, or a tuple of targets. A starred name is "*"."""
 
 SCALAR_TYPES = frozenset({type(None), bool, int, float, str, bytes})
@@ -57,7 +57,7 @@ def unpackable(value: Any, pattern: Pattern) -> Any:
     if "*" in pattern:
         star = pattern.index("*")
         pattern = pattern[:star] + ("*",) * (len(items) - len(pattern) + 1) + pattern[star + 1 :]
-    return tuple(map(unpackable, items, pattern)) if len(items) == len(pattern) else items
+    return tuple(map(unpackable, items, pattern, strict=True)) if len(items) == len(pattern) else items
 
 
 def unpackable_items(items: Iterable[Any], pattern: Pattern) -> Iterator[Any]:

@@ -19,7 +19,7 @@ import secrets
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping
 from pathlib import Path
-from typing import ClassVar, Generic, Self, TypeVar
+from typing import ClassVar, Self
 
 from attrs import evolve, frozen
 
@@ -142,10 +142,7 @@ def rewrite(store: Store, schemas: Mapping[str, Schema], changes: Iterable[Durab
         store.close()
 
 
-Whose = TypeVar("Whose", bound=StoreOwner)
-
-
-class MovableStore(ABC, Generic[Whose]):
+class MovableStore[Whose: StoreOwner](ABC):
     """A store that no node uses, together with the file that names its owner. Each kind of server has a subclass.
 
     Args:

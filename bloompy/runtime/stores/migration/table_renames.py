@@ -12,7 +12,7 @@ If an earlier version of the program opens the store, it sees the tombstone and 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import field, frozen
 
@@ -28,7 +28,7 @@ from bloompy.schema import Schema
 
 _TOMBSTONE_PREFIX = "renamed to "
 
-Notes: TypeAlias = dict[str, Any]
+type Notes = dict[str, Any]
 """What a store records besides its tables. All values can be written as JSON.
 
 - "program": the class that opened the store last, followed by its base classes.

@@ -64,12 +64,12 @@ def _takes_items(new: Any, old: Any) -> bool:
     new_kind = typing.get_origin(new) or new
     old_kind = typing.get_origin(old) or old
     if new_kind is old_kind and is_frozen_mapping(new_kind):
-        return all(map(can_hold, typing.get_args(new) or (Any, Any), typing.get_args(old) or (Any, Any)))
+        return all(map(can_hold, typing.get_args(new) or (Any, Any), typing.get_args(old) or (Any, Any), strict=False))
     if new_kind is not old_kind or new_kind not in (tuple, frozenset):
         return False
     new_items = typing.get_args(new) or (Any, ...)
     old_items = typing.get_args(old) or (Any, ...)
     # A tuple of fixed length can hold only tuples of the same fixed length.
     if new_kind is tuple and new_items[-1] is not ...:
-        return len(new_items) == len(old_items) and old_items[-1] is not ... and all(map(can_hold, new_items, old_items))
+        return len(new_items) == len(old_items) and old_items[-1] is not ... and all(map(can_hold, new_items, old_items, strict=True))
     return all(can_hold(new_items[0], old_item) for old_item in old_items if old_item is not ...)

@@ -139,7 +139,7 @@ class FieldChecks:
                 self._checks[name](value)
                 if name in self._constrained:
                     msgspec.convert(value, self._constrained[name])
-            except (TypeError, ValueError, msgspec.ValidationError):
+            except TypeError, ValueError, msgspec.ValidationError:
                 if not self._is_default(name, values):
                     raise self._misfit(name, value) from None
 

@@ -214,7 +214,7 @@ def _is_unchanged(value: Any, decoded: Any) -> bool:
     if isinstance(value, tuple):
         if type(decoded) is not type(value) and not equals_plain_tuple(value):
             return False
-        return isinstance(decoded, tuple) and len(value) == len(decoded) and all(map(_is_unchanged, value, decoded))
+        return isinstance(decoded, tuple) and len(value) == len(decoded) and all(map(_is_unchanged, value, decoded, strict=True))
     if isinstance(value, frozenset) and value == decoded:
         twins = {member: member for member in decoded}
         return all(_is_unchanged(member, twins[member]) for member in value)

@@ -90,7 +90,7 @@ class TaggedWriter:
                 if type(value) not in scalars:
                     return None
             return Ext(TAGGED, ENCODER.encode((tag, values)))
-        except (AttributeError, OverflowError, UnicodeEncodeError):
+        except AttributeError, OverflowError, UnicodeEncodeError:
             return None
 
     def _tree(self, value: Any, depth: int) -> Any:

@@ -18,7 +18,7 @@ from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from functools import cache, lru_cache
 from types import CodeType
-from typing import Any, TypeAlias
+from typing import Any
 from uuid import UUID
 
 from msgspec import inspect
@@ -51,7 +51,7 @@ _HARMLESS_BUILTINS = frozenset(
 )
 """A method that uses only these names, and the fields of a frozen record, cannot change that record."""
 
-Packer: TypeAlias = Callable[[Sequence[PlainRow]], Sequence[PlainRow]]
+type Packer = Callable[[Sequence[PlainRow]], Sequence[PlainRow]]
 
 
 def untagged_check(annotation: Any, position: int, otherwise: Packer) -> Packer | None:
@@ -62,7 +62,7 @@ def untagged_check(annotation: Any, position: int, otherwise: Packer) -> Packer 
     generator = _CheckGenerator()
     try:
         return generator.packer(inspect.type_info(annotation), position, otherwise)
-    except (TypeError, NameError, OverflowError, RuntimeError):  # msgspec raises the last two for some enums.
+    except TypeError, NameError, OverflowError, RuntimeError:  # msgspec raises the last two for some enums.
         return None
 
 

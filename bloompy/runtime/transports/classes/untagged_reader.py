@@ -106,7 +106,7 @@ class UntaggedReader:
     def _can_be_made(self, record: RecordClass) -> bool:
         try:
             self._classes.fields_of(record.cls)
-        except (WireError, NameError):
+        except WireError, NameError:
             return False
         return True
 

@@ -20,7 +20,7 @@ from typing import Any
 from bloompy.base.user_code.ownership import is_users_file
 from bloompy.sim.coroutines.stdlib.sources import TaskSources, sources_for, watch_garbage_collector
 
-Namespace = dict[str, Any]
+type Namespace = dict[str, Any]
 
 
 class _Replacement:
@@ -91,7 +91,7 @@ class _ReplacedNames:
 
     def _exchange(self, old: Namespace, new: Namespace) -> None:
         namespace = self._namespace
-        if all(map(is_, map(namespace.get, old), old.values())):  # This is the usual case, and only saves time.
+        if all(map(is_, map(namespace.get, old), old.values(), strict=False)):  # This is the usual case, and only saves time.
             namespace.update(new)
             return
         for name, function in old.items():

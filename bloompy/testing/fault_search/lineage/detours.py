@@ -26,7 +26,6 @@ from collections.abc import Callable, Generator, Hashable, Iterator, Mapping
 from functools import cached_property, partial
 from itertools import count
 from random import Random
-from typing import TypeAlias
 
 from attrs import define, evolve, field, frozen
 
@@ -114,7 +113,7 @@ class _Base:
     is_novel: bool = False
 
 
-_Step: TypeAlias = Generator[FaultPlan, PassedRun, None]
+type _Step = Generator[FaultPlan, PassedRun]
 """A part of the search. It yields the plan of each run that it wants, and receives the report about that run."""
 
 

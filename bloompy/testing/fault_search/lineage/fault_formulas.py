@@ -19,7 +19,6 @@ from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from itertools import combinations
-from typing import TypeAlias
 
 from attrs import field, frozen
 
@@ -57,11 +56,11 @@ class CrashFault:
         return f"{self.node} crashes after {time_text(self.time)}{again}"
 
 
-Fault: TypeAlias = OmissionFault | CrashFault
-Faults: TypeAlias = frozenset[Fault]
+type Fault = OmissionFault | CrashFault
+type Faults = frozenset[Fault]
 """A fault set. This is not the class `bloompy.sim.Faults`, which has the rates of random faults."""
 
-Links: TypeAlias = frozenset[tuple[str, str]]
+type Links = frozenset[tuple[str, str]]
 """Some links, each as (sender, receiver)."""
 
 
@@ -81,7 +80,7 @@ class Outage:
         return (loss.source, loss.target) in self.links and self.start_s <= loss.time < self.end_s
 
 
-FaultPlan: TypeAlias = frozenset[Fault | Outage]
+type FaultPlan = frozenset[Fault | Outage]
 """The faults for a run. Unlike a fault set, a plan with outages still fits if other faults change the times of the messages."""
 
 
@@ -120,7 +119,7 @@ class NodeAliveLeaf:
         return not any(isinstance(fault, CrashFault) and fault.node == self.node and fault.time < self.time for fault in faults)
 
 
-Leaf: TypeAlias = MessageLeaf | NodeAliveLeaf
+type Leaf = MessageLeaf | NodeAliveLeaf
 
 
 class Formula:

@@ -13,7 +13,7 @@ Such a fault set is called *spared*, and the search adds no faults to it.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import define, evolve, field
 
@@ -33,7 +33,7 @@ from bloompy.testing.fault_search.lineage.fault_formulas import (
     is_harder,
 )
 
-Goal: TypeAlias = tuple[str, str, Any]
+type Goal = tuple[str, str, Any]
 """An expected row, as (node, collection, pattern). The pattern is a sorted tuple of (column position, value)."""
 
 _MAX_HYPOTHESIS_SIZE = 64

@@ -9,15 +9,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from itertools import permutations, zip_longest
 from random import Random
-from typing import TypeAlias
 
 from bloompy.runtime.recording.trace_events import Event
 from bloompy.testing.fault_search.lineage.fault_formulas import CrashFault, FaultBounds, Faults, Links, OmissionFault, Outage, crashed_nodes
 
-Target: TypeAlias = Links | str
+type Target = Links | str
 """What a fault hits: some links, or the address of a node that crashes."""
 
-Provocation: TypeAlias = Outage | CrashFault
+type Provocation = Outage | CrashFault
 
 
 def tick_times(events: Iterable[Event], end_s: float) -> dict[str, list[float]]:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from bloompy.engine.rows.tick_types import Tick
 from bloompy.language.ir.nodes import Program
@@ -32,7 +32,7 @@ class Action(NamedTuple):
     row: Hashable
 
 
-Behavior: TypeAlias = dict[Action, float]
+type Behavior = dict[Action, float]
 """All actions of a run, each with the time at which it first happened."""
 
 

@@ -24,7 +24,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from inspect import unwrap
-from typing import Any, TypeAlias
+from typing import Any
 from weakref import WeakKeyDictionary
 
 from attrs import evolve, field, frozen
@@ -59,7 +59,7 @@ from bloompy.testing.fault_search.lineage.hypotheses import FaultHypotheses, Goa
 from bloompy.testing.fault_search.lineage.verdict import lineage_verdict
 from bloompy.testing.fault_search.running import DECORATED, Outcome, Plan
 
-Test: TypeAlias = Callable[[Simulation], object]
+type Test = Callable[[Simulation], object]
 """A test: a function that gets a simulation, adds nodes, runs it, and calls `expect` at its end."""
 
 _FAULTLESS_OPTIONS = frozenset({"latency_s", "dead_letters", "limits", "pool", "start_s", "allow"})

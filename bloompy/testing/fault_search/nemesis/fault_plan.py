@@ -12,7 +12,7 @@ are added up. The fault begins when the sum reaches its threshold. A *scale* is 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from attrs import field, frozen
 
@@ -20,7 +20,7 @@ from bloompy.sim.faults import Faults
 from bloompy.testing.fault_search.nemesis.fault_timing_weights import Scale, TickWeights
 from bloompy.testing.fault_search.nemesis.tick_novelty import RecentScale
 
-Kind: TypeAlias = Literal[
+type Kind = Literal[
     "crash", "pause", "partition", "disk", "jump", "starve", "slow_disk", "drop", "delay", "duplicate", "blackout", "stall", "cutoff"
 ]
 """The kinds of faults. The first four are outages, a jump sets a clock, the next two are slowdowns, and the others hit frames.
@@ -32,7 +32,7 @@ So a run can have more cutoffs than outages, as long as it keeps to the shares o
 
 OUTAGES: tuple[Kind, ...] = ("crash", "pause", "partition", "disk")
 
-Start: TypeAlias = Literal["alone", "together", "soon", "during", "after", "settled"]
+type Start = Literal["alone", "together", "soon", "during", "after", "settled"]
 """The moment from which the weights of ticks count towards a fault's threshold.
 
 - "alone": at the start of the run. The fault does not follow another fault.
@@ -43,7 +43,7 @@ Start: TypeAlias = Literal["alone", "together", "soon", "during", "after", "sett
 - "settled": never. The fault begins at the first tick that comes a little while after an input, or after the length of a usual run.
 """
 
-Role: TypeAlias = Literal["actor", "sender", "receiver", "busiest", "fed", "previous", "other", "any"]
+type Role = Literal["actor", "sender", "receiver", "busiest", "fed", "previous", "other", "any"]
 """Which node a fault hits.
 
 - "actor": the node whose tick triggers the fault.
@@ -56,7 +56,7 @@ Role: TypeAlias = Literal["actor", "sender", "receiver", "busiest", "fed", "prev
 - "any": any node.
 """
 
-Split: TypeAlias = Literal["any", "isolate", "deafen", "pair", "multicast"]
+type Split = Literal["any", "isolate", "deafen", "pair", "multicast"]
 """Whom a partition or a cutoff separates.
 
 - "any": the victim from some other nodes, which are chosen during the run.
@@ -66,14 +66,14 @@ Split: TypeAlias = Literal["any", "isolate", "deafen", "pair", "multicast"]
 - "multicast": one receiver of a multicast from its sender. This receiver becomes the victim.
 """
 
-Length: TypeAlias = Literal["short", "any", "long", "tail", "rest", "timeout"]
+type Length = Literal["short", "any", "long", "tail", "rest", "timeout"]
 """The part of the test's range from which the length of a fault is drawn.
 
 If `Faults.long_tail` names the range, "tail" exceeds the range, and "rest" lasts for much of the remaining run. Otherwise both mean "long".
 "timeout" is the `outlast_s` of the plan.
 """
 
-End: TypeAlias = Literal["on time", "reaction", "handover"]
+type End = Literal["on time", "reaction", "handover"]
 """Whether a fault may end before its drawn length is over.
 
 - "on time": it never ends early.

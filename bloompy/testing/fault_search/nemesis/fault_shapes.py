@@ -23,7 +23,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from random import Random
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from attrs import evolve, frozen
 
@@ -33,7 +33,7 @@ from bloompy.testing.fault_search.nemesis.fault_timing_weights import Scale
 from bloompy.testing.fault_search.nemesis.random_draws import draw_small_count, pick
 from bloompy.testing.fault_search.nemesis.tick_novelty import RecentScale
 
-Shape: TypeAlias = Literal["scattered", "lagging", "absent", "chasing", "rolling", "racing", "relapsing"]
+type Shape = Literal["scattered", "lagging", "absent", "chasing", "rolling", "racing", "relapsing"]
 
 SCALE_OF: dict[Kind, Scale] = {"crash": "crash", "disk": "crash", "pause": "outage", "partition": "outage", "jump": "outage"}
 SCALE_OF |= dict.fromkeys(("drop", "delay", "duplicate", "blackout", "stall"), "frame")

@@ -14,12 +14,12 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Mapping
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal
 
 from bloompy.testing.fault_search.nemesis.campaign_statistics import CampaignStatistics
 from bloompy.testing.fault_search.nemesis.tick_signatures import EXTENSION, RESTART, START, TickFeature, TickSignature
 
-Scale: TypeAlias = Literal["crash", "outage", "frame", "amnesia"]
+type Scale = Literal["crash", "outage", "frame", "amnesia"]
 """A way to weigh ticks. Each group of faults has its own.
 
 "crash" is for crashes and disk errors, "outage" for pauses and partitions, and "frame" for faults of frames.

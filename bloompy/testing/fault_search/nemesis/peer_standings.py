@@ -10,7 +10,7 @@ A standing only guides the search. So it need not be exact, but it must be cheap
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from bloompy.errors import BloomError
 from bloompy.language.analysis.transient_collections import persistent_collections
@@ -19,7 +19,7 @@ from bloompy.program.class_cache import cached_per_class
 from bloompy.schema import Key, PlainRow
 from bloompy.sim.node_host import SimHost
 
-Rows: TypeAlias = Mapping[Key, PlainRow]
+type Rows = Mapping[Key, PlainRow]
 
 # A standing is a set of these bits. All but the first say that the node stands in this way to at least one peer.
 HAS_ROWS = 1
@@ -47,7 +47,7 @@ class _Layout(NamedTuple):
     durable: tuple[str, ...]
 
 
-_Counterpart: TypeAlias = tuple[Callable[[str], Rows | None], str]
+type _Counterpart = tuple[Callable[[str], Rows | None], str]
 """A function that reads the tables of a peer, and the name of one of these tables."""
 
 

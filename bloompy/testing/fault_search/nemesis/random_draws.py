@@ -5,12 +5,9 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping
 from random import Random
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
-def pick(random: Random, shares: Mapping[T, float]) -> T:
+def pick[T](random: Random, shares: Mapping[T, float]) -> T:
     """Choose a key at random, with a probability that is proportional to its share.
 
     Unlike `Random.choices`, this is certain to give the same result in every version of Python.

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from typing import Any, Literal, NamedTuple, TypeAlias
+from typing import Any, Literal, NamedTuple
 
 from bloompy.sim.network import SimFrame
 from bloompy.sim.node_host import SimHost
 
-Fit: TypeAlias = Literal["same id", "same number", "none"]
+type Fit = Literal["same id", "same number", "none"]
 """How well an old message fits a new request: they agree in the columns that `call` would compare, or share an int in any columns."""
 
 _MAX_ROWS = 3

@@ -8,13 +8,13 @@ nearly every tick would be new.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from bloompy.sim.node_host import SimHost
 from bloompy.testing.fault_search.nemesis.peer_standings import StandingReader
 from bloompy.testing.fault_search.nemesis.tick_signatures import TickFeature
 
-Situation: TypeAlias = tuple[TickFeature | None, str, int]
+type Situation = tuple[TickFeature | None, str, int]
 """The kind of a tick, the name of a table, and the standing of that table. A node without tables has an empty name instead."""
 
 _LOOKS_PER_KIND = 6

@@ -12,7 +12,6 @@ from __future__ import annotations
 from collections import Counter, deque
 from collections.abc import Mapping, Sequence
 from random import Random
-from typing import TypeVar
 
 from attrs import define
 
@@ -21,8 +20,6 @@ from bloompy.sim.network import SimFrame
 from bloompy.sim.node_host import SimHost
 from bloompy.testing.fault_search.nemesis.fault_plan import Role
 from bloompy.testing.fault_search.nemesis.random_draws import pick
-
-T = TypeVar("T")
 
 _PARTITION_SHAPES = {"isolate": 5, "class": 2, "link": 1.2, "pair": 0.7, "halves": 0.7}
 """The relative probability of each shape of a partition. The shape says from which nodes the victim is separated:
@@ -137,7 +134,7 @@ class TargetChooser:
             addresses = {client_hosts.get(address, address) for address in addresses}
         return [address for address in self._hosts if address in addresses and address != node.address]
 
-    def choose(self, options: Sequence[T]) -> T:
+    def choose[T](self, options: Sequence[T]) -> T:
         """Return one of the options at random."""
         return options[int(self._random.random() * len(options))]
 

@@ -7,11 +7,11 @@ But many deep bugs need a fault at just such a first step, several times in a ro
 from __future__ import annotations
 
 import math
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from bloompy.testing.fault_search.nemesis.tick_signatures import TickFeature
 
-RecentScale: TypeAlias = Literal["novel", "takeover"]
+type RecentScale = Literal["novel", "takeover"]
 """A way to weigh ticks by the recent ticks of the same run. A tick weighs at most 1.
 
 - "novel": a tick weighs much if its node has not had a tick of this kind for a while.

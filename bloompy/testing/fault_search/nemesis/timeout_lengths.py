@@ -13,7 +13,7 @@ import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from types import FunctionType
-from typing import NamedTuple, TypeAlias, get_origin
+from typing import NamedTuple, get_origin
 
 from bloompy.base.human_readable_text import counted
 from bloompy.engine.rows.tick_types import Environment
@@ -119,7 +119,7 @@ class _Origins(NamedTuple):
 
 _NO_ORIGINS = _Origins()
 
-_Columns: TypeAlias = defaultdict[tuple[str, int], _Origins]
+type _Columns = defaultdict[tuple[str, int], _Origins]
 """The origins of each column, by collection and position. All nodes share them, because a deadline may come in a message."""
 
 

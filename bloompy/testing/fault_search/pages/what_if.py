@@ -131,7 +131,7 @@ _BUTTONS = {
 _ARRIVES = {"drop": "arrives", "delay": "arrives in time", "duplicate": "arrives once", "corrupt": "arrives undamaged"}
 
 
-_ExtraFault = tuple[Callable[[Simulation], object], str]
+type _ExtraFault = tuple[Callable[[Simulation], object], str]
 """An extra fault: a function that injects it into a simulation, and its description."""
 
 

@@ -69,7 +69,7 @@ def usable_cores() -> int:
     """Return how many cores this process can keep busy. A container often sees all cores of its host, but has a quota of a few."""
     try:
         quota, period = map(int, _CPU_QUOTA.read_text(encoding="ascii").split())
-    except (OSError, ValueError):  # Without a quota, the file is missing or begins with "max".
+    except OSError, ValueError:  # Without a quota, the file is missing or begins with "max".
         return cores()
     return min(cores(), math.ceil(quota / period))
 

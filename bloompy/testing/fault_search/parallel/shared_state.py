@@ -88,9 +88,9 @@ class SharedState:
         references = referents(*self._watched)
         return not (
             len(references) == len(self._references)
-            and all(map(is_, references, self._references))
+            and all(map(is_, references, self._references, strict=True))
             and list(map(len, self._containers)) == self._lengths
-            and all(map(is_, chain.from_iterable(self._dicts), self._keys))
+            and all(map(is_, chain.from_iterable(self._dicts), self._keys, strict=False))
             and random.getstate() == self._random_state
         )
 

@@ -7,7 +7,7 @@ import io
 import math
 import pickle
 from multiprocessing.connection import Connection
-from typing import Any, Literal, NamedTuple, TypeAlias
+from typing import Any, Literal, NamedTuple
 
 from attrs import astuple, define
 
@@ -17,7 +17,7 @@ from bloompy.testing.fault_search.run_summary import RunSummary
 _MESSAGES_PER_MEMO = 256
 """After this many messages, both ends forget the objects that were sent. Otherwise they would keep all of them alive."""
 
-Verdict: TypeAlias = Literal["passed", "failed", "repeat", "side effect"]
+type Verdict = Literal["passed", "failed", "repeat", "side effect"]
 """How a run in a worker ended. With any verdict but "passed", the campaign's own process makes the run again.
 
 - "passed": the summary says all about the run.

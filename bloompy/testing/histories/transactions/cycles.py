@@ -17,7 +17,6 @@ Isolation", JACM 2018.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
-from typing import TypeAlias
 
 from attrs import frozen
 
@@ -70,14 +69,14 @@ _MAX_REPORTED = 3
 _MAX_CANDIDATES = 20
 """The search in one strongly connected component stops after this many cycles, and reports the shortest."""
 
-_SearchState: TypeAlias = tuple[Transaction, bool, bool, bool]
+type _SearchState = tuple[Transaction, bool, bool, bool]
 """A transaction that a path has reached, and three facts about that path.
 
 The first fact is whether the path's last edge is an rw edge. The second is whether the path has enough rw edges for the pattern.
 The third is whether it has a process or real-time edge, if the pattern requires one.
 """
 
-_Predecessors: TypeAlias = dict[_SearchState, tuple[_SearchState, TransactionEdge] | None]
+type _Predecessors = dict[_SearchState, tuple[_SearchState, TransactionEdge] | None]
 """For each state of a search, the state before it and the edge between the two. The first state has None."""
 
 

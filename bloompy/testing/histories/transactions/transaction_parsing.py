@@ -87,7 +87,7 @@ def _parse_steps(operation: Operation, writes: tuple[str, ...]) -> tuple[MicroOp
     raw_steps = operation.result if operation.ok else operation.argument
     try:
         steps = [(function in _READS, function, key, value) for function, key, value in raw_steps]
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise HistoryError(
             f"{operation} is not a transaction",
             hint=f"argument and result must be tuples of ('r', key, value) and ({writes[0]!r}, key, value)",
@@ -109,7 +109,7 @@ def _matches_argument(steps: tuple[MicroOperation, ...], argument: Any) -> bool:
     """
     try:
         asked = [MicroOperation(function in _READS, key, value) for function, key, value in argument]
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return True  # The argument does not list steps, so there is nothing to compare.
     if len(asked) != len(steps):
         return False

@@ -14,7 +14,6 @@ keeps resending a stored deadline is too late forever, and the model can only sh
 from __future__ import annotations
 
 from collections.abc import Collection, Hashable, Sequence
-from typing import Generic, TypeVar
 
 from bloompy.testing.model_checker.checks.fairness import Demand, Fairness, met_demands
 from bloompy.testing.model_checker.description.time_terms import Place
@@ -22,10 +21,8 @@ from bloompy.testing.model_checker.semantics.row_timeouts import Wait
 from bloompy.testing.model_checker.semantics.state import Action
 from bloompy.testing.model_checker.semantics.state_space import StateSpace
 
-S = TypeVar("S", bound=Hashable)
 
-
-class AccurateTimeouts(Generic[S]):
+class AccurateTimeouts[S: Hashable]:
     """Tells the due timeouts from the early ones, in a strongly connected set of states.
 
     Args:

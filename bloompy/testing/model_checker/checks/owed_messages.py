@@ -10,16 +10,15 @@ A state does not record which messages are owed, since that would multiply the s
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Hashable, Iterator, Sequence
 from functools import partial
-from typing import TypeAlias
 
 from bloompy.base.human_readable_text import listed
-from bloompy.testing.model_checker.checks.fairness import Fairness, S
+from bloompy.testing.model_checker.checks.fairness import Fairness
 from bloompy.testing.model_checker.semantics.state import FAULTS, Action, Run, State
 from bloompy.testing.model_checker.semantics.state_space import StateSpace
 
-Messages: TypeAlias = int
+type Messages = int
 """A set of messages. The bit `1 << no` stands for the message with the number `no`."""
 
 
@@ -59,7 +58,7 @@ def owed_after(space: StateSpace, run: Run) -> Messages:
     return owed
 
 
-def silent_at_end(space: StateSpace, member: S, steps: Sequence[tuple[Action, S | None]]) -> Messages | None:
+def silent_at_end[S: Hashable](space: StateSpace, member: S, steps: Sequence[tuple[Action, S | None]]) -> Messages | None:
     """Return the messages that must stay silent for a run to end in a state. Return None if more than their repeats could change it.
 
     Args:
@@ -82,7 +81,7 @@ def silent_at_end(space: StateSpace, member: S, steps: Sequence[tuple[Action, S 
     return silent
 
 
-def with_silence(fairness: Fairness[S], silent: Messages) -> Fairness[S]:
+def with_silence[S: Hashable](fairness: Fairness[S], silent: Messages) -> Fairness[S]:
     """Return the fairness of the runs in which some messages are neither sent nor delivered.
 
     A step that sends such a message leads nowhere, but is still demanded. So no fair run keeps a message silent that a timer resends.
@@ -95,7 +94,9 @@ def with_silence(fairness: Fairness[S], silent: Messages) -> Fairness[S]:
     return fairness.with_steps(steps_from)
 
 
-def parts_with_silence(fairness: Fairness[S], members: Collection[S], silent: Messages = 0) -> Iterator[tuple[Collection[S], Messages]]:
+def parts_with_silence[S: Hashable](
+    fairness: Fairness[S], members: Collection[S], silent: Messages = 0
+) -> Iterator[tuple[Collection[S], Messages]]:
     """Yield the largest parts of some states in which a run can stay fairly, each with the messages that it must leave silent for that.
 
     A smaller part needs at least the same messages to be silent, so it is no easier to reach.

@@ -196,7 +196,7 @@ class CachedPredicate:
     def _visible_parts(self, state: State) -> Hashable:
         """Return those parts of a state that the function has read in any state so far."""
         reads = self.reads
-        nodes = tuple(map(getitem, self._appearances, state.locals))
+        nodes = tuple(map(getitem, self._appearances, state.locals, strict=True))
         if not reads.clocks and not reads.channels:
             return nodes
         return nodes, state.clocks if reads.clocks else (), self._visible_messages[state.net] if reads.channels else ()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from bloompy.base.runner_signals import is_skip, is_verdict
 from bloompy.base.user_code.predicate_calls import calls_predicate
@@ -12,8 +12,6 @@ from bloompy.errors.rule_notes import rule_lines
 
 if TYPE_CHECKING:
     from bloompy.testing.model_checker.description.properties import Property
-
-T = TypeVar("T")
 
 
 class CallbackError(Exception):
@@ -36,7 +34,7 @@ class CallbackError(Exception):
 
 
 @calls_predicate
-def call_back(title: str, function: Callable[..., T], *arguments: Any) -> T:
+def call_back[T](title: str, function: Callable[..., T], *arguments: Any) -> T:
     """Call a function of the user, which reports name by `title`.
 
     Raises:

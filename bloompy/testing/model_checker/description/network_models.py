@@ -14,21 +14,21 @@ not know the encodings.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Any, Literal, NamedTuple, Protocol, TypeAlias
+from typing import Any, Literal, NamedTuple, Protocol
 
 from bloompy.errors import UsageError
 from bloompy.testing.model_checker.description.message_numbering import MessageTable
 from bloompy.testing.model_checker.description.stimuli import Stimuli
 
-NetworkKind: TypeAlias = Literal["set", "bag", "fifo"]
+type NetworkKind = Literal["set", "bag", "fifo"]
 
-Net: TypeAlias = Any
+type Net = Any
 """The messages in flight, in the encoding of one network model."""
 
-Sent: TypeAlias = Any
+type Sent = Any
 """The messages that one tick sends, in the encoding of one network model."""
 
-Arrival: TypeAlias = tuple[Any, Stimuli]
+type Arrival = tuple[Any, Stimuli]
 """A possible arrival: a token to pass to `deliver` or `lose`, and a tuple with the number of the message."""
 
 
@@ -241,7 +241,7 @@ class MergingBagNetwork(BagNetwork):
         return net if self._repeats and not self.counts_copies(token) else super().deliver(net, token)
 
 
-Queues: TypeAlias = tuple[tuple[int, tuple[int, ...]], ...]
+type Queues = tuple[tuple[int, tuple[int, ...]], ...]
 """Pairs of a link and its queue of message numbers, oldest first. The pairs are sorted by link, and no queue is empty."""
 
 

@@ -6,17 +6,17 @@ The limits of `Model.within` are stored as properties too.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal
 
 from attrs import evolve, frozen
 
 from bloompy.base.user_code.predicate_calls import calls_predicate
 from bloompy.testing.model_checker.description.view import View, is_true_answer
 
-Predicate: TypeAlias = Callable[[View], Any]
+type Predicate = Callable[[View], Any]
 """A function that gets the view of a state, and returns whether something is true in this state."""
 
-PropertyKind: TypeAlias = Literal["always", "sometimes", "at_end", "leads_to", "eventually_always", "within", "every_step", "every_history"]
+type PropertyKind = Literal["always", "sometimes", "at_end", "leads_to", "eventually_always", "within", "every_step", "every_history"]
 
 LIVENESS_KINDS = ("leads_to", "eventually_always")
 """The kinds of properties that speak of fair runs. Only a complete search can check them."""

@@ -14,7 +14,7 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import lru_cache
 from itertools import pairwise, product
 from types import CodeType
-from typing import Literal, NamedTuple, TypeAlias
+from typing import Literal, NamedTuple
 
 from bloompy.base.signatures import signature_of
 from bloompy.base.thread_safe_parse import syntax_tree
@@ -36,7 +36,7 @@ from bloompy.testing.model_checker.description.time_terms import (
 
 _MAX_CALL_DEPTH = 4
 
-Relation: TypeAlias = Literal[">", ">=", "==", "truth"]
+type Relation = Literal[">", ">=", "==", "truth"]
 
 _ORDERS: dict[type[ast.cmpop], Relation] = {ast.Lt: ">", ast.Gt: ">", ast.LtE: ">=", ast.GtE: ">="}
 
@@ -57,7 +57,7 @@ class Known(NamedTuple):
     value: object
 
 
-Names: TypeAlias = dict[str, Value | Known]
+type Names = dict[str, Value | Known]
 
 
 class SymbolicPython:
@@ -185,7 +185,7 @@ class SymbolicPython:
         try:
             given = signature.bind(*owner, *arguments, **keywords).arguments
             outer = inspect.getclosurevars(plain)
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             return None
         defaults = {name: parameter.default for name, parameter in signature.parameters.items()}
         names: Names = {name: Known(value) for name, value in {**outer.builtins, **outer.globals, **outer.nonlocals, **defaults}.items()}
@@ -252,7 +252,7 @@ def _body_of(code: CodeType) -> list[ast.stmt] | None:
     lines = inspect.getblock(linecache.getlines(code.co_filename)[code.co_firstlineno - 1 :])
     try:
         definition = syntax_tree(textwrap.dedent("".join(lines))).body[0]
-    except (IndexError, SyntaxError):  # A function without a source has no lines.
+    except IndexError, SyntaxError:  # A function without a source has no lines.
         return None
     if not isinstance(definition, ast.FunctionDef) or definition.name != code.co_name or definition.args.vararg or definition.args.kwarg:
         return None

@@ -8,7 +8,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable, Iterator
 from functools import cached_property
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from attrs import frozen
 
@@ -29,7 +29,7 @@ class Place(NamedTuple):
     path: tuple[int, ...]
 
 
-Symbol: TypeAlias = Place | str
+type Symbol = Place | str
 
 
 @frozen(cache_hash=True)
@@ -84,7 +84,7 @@ class Items:
     names: tuple[str, ...] = ()
 
 
-Value: TypeAlias = frozenset[Sum | Items]
+type Value = frozenset[Sum | Items]
 """The terms that an expression may have as its value."""
 
 UNKNOWN: Value = frozenset({Sum(blurred=frozenset({OTHER}))})

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
-from typing import TypeAlias
 
 from bloompy.testing.model_checker.checks.state_reader import ReadSet
 from bloompy.testing.model_checker.description.message_numbering import ModelMessage, Undeliverable
@@ -16,7 +15,7 @@ from bloompy.testing.model_checker.semantics.local_state import TickTransition
 from bloompy.testing.model_checker.semantics.node_automaton import NodeAutomaton
 from bloompy.testing.model_checker.semantics.state_space import StateSpace
 
-Source: TypeAlias = tuple[int, str]
+type Source = tuple[int, str]
 """The number of a node, and the name of one of its channels or inputs."""
 
 

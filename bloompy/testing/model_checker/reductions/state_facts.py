@@ -8,7 +8,7 @@ clocks. Many states share a part, and many parts share a fact, so this module ca
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Iterator, Mapping
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import define, field
 
@@ -24,7 +24,7 @@ MAX_CACHED_PARTS = 200_000
 SCALAR_TYPES = (str, bytes, int, float, type(None))
 """Values of these types have no name inside them."""
 
-Part: TypeAlias = tuple[str, Any, Any]
+type Part = tuple[str, Any, Any]
 """("node", its number, the number of its local state), ("slot", the slot, its content), or ("clocks", None, all clocks)."""
 
 

@@ -32,7 +32,7 @@ MAX_PERMUTATIONS = 5_040
 FEW_PERMUTATIONS = 24
 """Trying up to this many renamings is quicker than sorting, and numpy can do it."""
 
-Order = tuple[int, ...]
+type Order = tuple[int, ...]
 """The numbers of all interchangeable nodes, group after group. As a renaming, it gives the first node the first name, and so on."""
 
 

@@ -7,7 +7,6 @@ again, on new instances of the programs.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import TypeAlias
 
 from attrs import define, field
 
@@ -26,7 +25,7 @@ from bloompy.testing.model_checker.semantics.node_automaton import NodeAutomaton
 from bloompy.testing.model_checker.semantics.state import Action, Failure, Run, State, Step
 from bloompy.testing.model_checker.semantics.state_space import StateSpace
 
-AddressedRow: TypeAlias = tuple[str, str, PlainRow]
+type AddressedRow = tuple[str, str, PlainRow]
 """The address of a node, the name of a collection, and a row."""
 
 

@@ -65,7 +65,7 @@ def predicate_witnesses(space: StateSpace, prop: Property, run: Run, has_raised:
         """Return None if the predicate raises an error. It need not expect a state that the model cannot reach."""
         try:
             return call_back(prop.title, prop.is_true, *map(reader.view, states))
-        except (CallbackError, UsageError):
+        except CallbackError, UsageError:
             return None
 
     reader = _ExperimentReader(space)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from attrs import frozen
 
@@ -71,7 +71,7 @@ class _Reading(NamedTuple):
     value: object
 
 
-_Readings: TypeAlias = dict[_Measure, _Reading]
+type _Readings = dict[_Measure, _Reading]
 
 
 def find_growth(search: BreadthFirstSearch, walk: Sequence[State]) -> list[Growth]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from functools import partial
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from bloompy.base.memo_dict import Memo
 from bloompy.testing.model_checker.description.stimuli import TimerFiring
@@ -19,7 +19,7 @@ from bloompy.testing.model_checker.semantics.message_delays import DelayedNetwor
 ALWAYS = SPECIAL
 """In the masks of `NodeConditions`, this bit stands for a condition that applies whatever the other parts of the state are."""
 
-_StayingTicks: TypeAlias = dict[int | None, list[TickTransition]]
+type _StayingTicks = dict[int | None, list[TickTransition]]
 
 
 class NodeConditions(NamedTuple):

@@ -20,7 +20,7 @@ from bloompy.testing.model_checker.semantics.state import FAULTS, Action
 _MAX_CACHED_KEYS = 200_000
 """The steps of an actor can depend on much of the state. Its table would then grow with the search, so its size is limited."""
 
-LabelledMove = tuple[Action, int, int]
+type LabelledMove = tuple[Action, int, int]
 """The action of a step, and the `add` and `put` of its move."""
 
 

@@ -7,17 +7,16 @@ the second array has the next 64 bits, and so on. The table compares whole codes
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TypeAlias
 
 import numpy as np
 from numpy.typing import NDArray
 
 from bloompy.testing.model_checker.search.state_packing import WORD_BITS
 
-Words: TypeAlias = list[NDArray[np.uint64]]
+type Words = list[NDArray[np.uint64]]
 """A batch of codes, with one array for each 64 bits."""
 
-Positions: TypeAlias = NDArray[np.intp]
+type Positions = NDArray[np.intp]
 
 MISSING = 0
 """The result of a lookup for a code that is not in the table. The table numbers its codes from 1."""

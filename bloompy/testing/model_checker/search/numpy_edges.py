@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TypeAlias
 
 import numpy as np
 from numpy.typing import NDArray
 
 from bloompy.testing.model_checker.search.numpy_code_table import Positions
 
-Booleans: TypeAlias = NDArray[np.bool_]
+type Booleans = NDArray[np.bool_]
 
-Vertices: TypeAlias = NDArray[np.int32]
+type Vertices = NDArray[np.int32]
 
 NO_COMPONENT = -1
 

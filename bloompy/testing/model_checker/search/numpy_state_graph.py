@@ -184,7 +184,7 @@ class NumpyStateGraph(StateGraph):
             by_root = np.zeros(len(roots), np.uint64)
             np.bitwise_or.at(by_root, member_roots, array.take(members) ^ array.take(member_roots))
             changed_bits.append(by_root.take(kept_roots))
-        is_kept[kept_roots] = list(map(conditions.may_loop, to_codes(select(self._words, kept_roots)), to_codes(changed_bits)))
+        is_kept[kept_roots] = list(map(conditions.may_loop, to_codes(select(self._words, kept_roots)), to_codes(changed_bits), strict=True))
         kept = members.compress(is_kept.take(member_roots))
         components: defaultdict[int, list[int]] = defaultdict(list)
         for index, root in zip(kept.tolist(), roots.take(kept).tolist(), strict=True):

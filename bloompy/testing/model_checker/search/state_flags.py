@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from itertools import compress, count
-from typing import TypeAlias
 
-Flags: TypeAlias = bytes
+type Flags = bytes
 """A set of states. The byte at the index of a state is 1 if the state is in the set, and otherwise 0."""
 
 

@@ -147,7 +147,7 @@ class _Expression:
                 right_number = self._number(right)
                 try:
                     return None if left_number is None or right_number is None else _ARITHMETIC[type(operation)](left_number, right_number)
-                except (ArithmeticError, ValueError):  # The rule may never get to this expression.
+                except ArithmeticError, ValueError:  # The rule may never get to this expression.
                     return None
         return None
 

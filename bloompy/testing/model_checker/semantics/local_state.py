@@ -15,7 +15,7 @@ from bloompy.testing.model_checker.semantics.node_timers import NodeTime
 from bloompy.testing.model_checker.semantics.program_states import ProgramState
 from bloompy.testing.model_checker.semantics.row_timeouts import Endings, Wait
 
-Event = tuple[str, PlainRow]
+type Event = tuple[str, PlainRow]
 """The name of a collection, and a row that arrives in this collection."""
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import cached_property, partial
 from itertools import product
-from typing import NamedTuple, TypeAlias, cast
+from typing import NamedTuple, cast
 
 from attrs import evolve
 
@@ -55,10 +55,10 @@ class Wait(NamedTuple):
         return Place(self.table, (self.column, *self.path))
 
 
-Endings: TypeAlias = tuple[tuple[Wait, float | None], ...]
+type Endings = tuple[tuple[Wait, float | None], ...]
 """The timeouts that end in a step. A deadline comes with its new time."""
 
-AgedRows: TypeAlias = Mapping[tuple[str, Key], PlainRow | None]
+type AgedRows = Mapping[tuple[str, Key], PlainRow | None]
 """The new row of each table and key that ageing changes. A deadline in a key moves its row, and leaves None."""
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from attrs import define, frozen
 
@@ -88,10 +88,10 @@ class NonTickStep:
     elapsed: str = ""
 
 
-Action: TypeAlias = NonTickStep | TickTransition
+type Action = NonTickStep | TickTransition
 """The event that happens in a step."""
 
-Step: TypeAlias = tuple[Action, State | None]
+type Step = tuple[Action, State | None]
 """An action and the state after it. The state is None if the tick raised an error."""
 
 FAULTS = frozenset({"drop", "duplicate", "crash", "withhold", "timeout"})

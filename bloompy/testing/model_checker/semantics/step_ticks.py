@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from itertools import permutations
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from attrs import evolve, field, frozen
 
@@ -30,8 +30,6 @@ If it still has pending work then, we assume that it never finishes.
 
 _MAX_PERMUTED_UNITS = 4
 """If a failed tick has more messages than this, or more other rows, we try only two of their orders."""
-
-T = TypeVar("T")
 
 
 class TickRun(NamedTuple):
@@ -59,7 +57,7 @@ class SplitChoices:
         self.made: tuple[int, ...] = ()
         self.partly_ordered: tuple[str, ...] = ()
 
-    def choose(self, options: Sequence[T]) -> T:
+    def choose[T](self, options: Sequence[T]) -> T:
         """Return one of some options."""
         position = self._planned[len(self.made)] if len(self.made) < len(self._planned) else 0
         self.made += (position,)

@@ -56,7 +56,7 @@ class PartialAggregate:
 
 _KNOCKOUT_ROUNDS = 12
 
-Reduction = Callable[[PartialAggregate, int], PartialAggregate]
+type Reduction = Callable[[PartialAggregate, int], PartialAggregate]
 """A function that reduces the values of each group. Its second argument is the number of groups."""
 
 

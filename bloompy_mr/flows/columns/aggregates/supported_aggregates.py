@@ -10,7 +10,6 @@ from collections.abc import Sequence
 from datetime import timedelta
 from decimal import Decimal
 from functools import partial
-from typing import TypeAlias
 
 import numpy as np
 
@@ -22,7 +21,7 @@ from bloompy_mr.flows.columns.expressions.column_expression import ColumnExpress
 from bloompy_mr.flows.columns.operators.decimal_operators import is_context_exact
 from bloompy_mr.flows.columns.operators.decimal_quotients import LIMBS
 
-AggregateFunction: TypeAlias = str | MergeableAggregate
+type AggregateFunction = str | MergeableAggregate
 """The name of an aggregate that reductions compute, or an aggregate that Python computes."""
 
 SUM_OF_BRANCHES = "sum of branches"

@@ -14,7 +14,7 @@ from datetime import date, datetime, timedelta
 from decimal import Decimal, DecimalException
 from functools import cache
 from itertools import pairwise
-from typing import Any, TypeAlias
+from typing import Any
 
 import numpy as np
 import pyarrow as pa
@@ -27,9 +27,9 @@ from bloompy_mr.flows.columns.arrays.mixed_arrays import DECIMAL_TEXTS, PACKED, 
 from bloompy_mr.flows.columns.arrays.mixed_arrays import is_mixed as is_mixed
 from bloompy_mr.flows.formats import arrow_compute as pc
 
-Array: TypeAlias = Any
+type Array = Any
 """A pyarrow array of one of the `ARROW_TYPES`. It may be dictionary-encoded. Where a docstring says so, it may be mixed."""
-NumpyArray: TypeAlias = Any
+type NumpyArray = Any
 """A numpy array of numbers or bools."""
 
 ARROW_TYPES = {int: pa.int64(), float: pa.float64(), str: pa.string(), bool: pa.bool_(), date: pa.date32(), datetime: pa.timestamp("us")}

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from decimal import MAX_EMAX, MAX_PREC, MIN_EMIN, Context, Decimal
-from typing import Any, TypeAlias
+from typing import Any
 
 import numpy as np
 import pyarrow as pa
@@ -20,8 +20,8 @@ MAX_DIGITS = 18
 """A decimal may have up to this many digits, because every such number fits into 64 bits."""
 _EXACT = Context(prec=MAX_PREC, Emin=MIN_EMIN, Emax=MAX_EMAX, clamp=0, traps=[])
 """A conversion must not round, even if the caller's context has few digits."""
-_Array: TypeAlias = Any
-_NumpyArray: TypeAlias = Any
+type _Array = Any
+type _NumpyArray = Any
 
 
 def decimal_type(places: int) -> Any:

@@ -8,7 +8,7 @@ No operator computes with a mixed array. `odd_rows` divides the rows until each 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Any, TypeAlias
+from typing import Any
 
 import msgspec
 import numpy as np
@@ -17,9 +17,9 @@ import pyarrow as pa
 from bloompy_mr.data.serialization import encoded, pack, unpack
 from bloompy_mr.flows.formats import arrow_compute as pc
 
-_Array: TypeAlias = Any
-_NumpyArray: TypeAlias = Any
-Piece: TypeAlias = tuple[_NumpyArray, _Array]
+type _Array = Any
+type _NumpyArray = Any
+type Piece = tuple[_NumpyArray, _Array]
 """Some row numbers in ascending order, and an array with the value of each."""
 
 PACKED = pa.large_binary()

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from decimal import Decimal
 from itertools import chain
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 import numpy as np
 import pyarrow as pa
@@ -34,7 +34,7 @@ from bloompy_mr.flows.columns.arrays.key_numbering import compact_codes
 from bloompy_mr.flows.columns.arrays.mixed_arrays import is_mixed, is_opaque, taken, variants_of
 from bloompy_mr.flows.formats import arrow_compute as pc
 
-Values: TypeAlias = Any
+type Values = Any
 """An array or `PythonValues`, with a value for each row."""
 _SAMPLE_ROWS = 2_048
 """So many rows tell whether nearly all values of a column differ."""

@@ -5,14 +5,11 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from typing import TypeVar
 
 import numpy as np
 
 from bloompy_mr.flows.columns.arrays.array_conversion import NumpyArray, RowFallback
 from bloompy_mr.flows.columns.batches.tables import ColumnBindings
-
-T = TypeVar("T")
 
 FEW_ROWS = 256
 """Python computes so many rows in about the time of some more attempts by columns."""
@@ -22,7 +19,7 @@ _MAX_CUTS = 24
 """If a batch needs more cuts, odd values are common in it. Python then computes the parts that still fail."""
 
 
-def in_parts(
+def in_parts[T](
     bindings: ColumnBindings,
     by_columns: Callable[[ColumnBindings], T],
     by_python: Callable[[ColumnBindings], T],

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from itertools import chain, islice, pairwise
-from typing import Any, TypeAlias
+from typing import Any
 
 import numpy as np
 import pyarrow as pa
@@ -48,9 +48,9 @@ from bloompy_mr.flows.columns.expressions.column_expression import ColumnExpress
 from bloompy_mr.flows.columns.operators.decimal_quotients import addends_of, quotient_of
 from bloompy_mr.flows.columns.plans.rule_plans import ColumnPlan
 
-Values: TypeAlias = Array | list[Any]
+type Values = Array | list[Any]
 """One value for each group, as an array, which may be mixed, or as Python objects."""
-_Arguments: TypeAlias = Sequence[ColumnExpression]
+type _Arguments = Sequence[ColumnExpression]
 
 _CONVERTED_VALUES = 1 << 16
 """About so many values are Python objects at a time, unless a single group has more."""
@@ -154,7 +154,7 @@ def _states(function: AggregateFunction, arguments: _Arguments, parts: list[Part
         return (begin([addend for count, *addends in both if count for addend in addends]) for both in branches)
     if function in EXTREME_QUOTIENTS:
         _, *fields = parts[0].at(_rows_by_group(parts[0], size)).columns
-        quotients = map(quotient_of, *map(to_python, fields))
+        quotients = map(quotient_of, *map(to_python, fields), strict=True)
         return (begin(list(islice(quotients, count))) for count in np.bincount(parts[0].groups).tolist())
     if function in SUMMED_QUOTIENTS:
         sums = zip_rows([part.columns[0] for part in parts], size)
@@ -196,7 +196,7 @@ def _finished(function: AggregateFunction, arguments: _Arguments, parts: list[Pa
         case "approx_percentile":
             floats = as_numpy(partial.columns[0]).astype(np.float64)
             rows, distinct_counts = _percentile_rows(PartialAggregate(partial.groups, (from_numpy(floats),)), arguments[1].known[0], size)
-            return list(map(sketches.as_counted, floats[rows].tolist(), distinct_counts.tolist()))
+            return list(map(sketches.as_counted, floats[rows].tolist(), distinct_counts.tolist(), strict=True))
     if function == SUM_OF_BRANCHES:
         for other, (counts, sums) in ((arguments[2], parts[:2]), (arguments[1], parts[2:])):
             if other.kind is int and other.known == (0,):

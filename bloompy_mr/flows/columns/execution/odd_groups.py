@@ -12,7 +12,7 @@ from contextlib import contextmanager, suppress
 from datetime import date
 from functools import cached_property, partial
 from sys import getsizeof
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 import numpy as np
 import pyarrow as pa
@@ -45,7 +45,7 @@ from bloompy_mr.flows.columns.expressions.column_expression import ColumnExpress
 from bloompy_mr.flows.columns.plans.rule_plans import ColumnPlan
 from bloompy_mr.flows.formats import arrow_compute as pc
 
-Key: TypeAlias = tuple[Any, ...]
+type Key = tuple[Any, ...]
 
 _GROUP_BYTES = 150
 """The estimated memory for the key of an odd group, and for its entry in a dict."""
@@ -70,7 +70,7 @@ class OddGroups(dict[Key, State]):
         return _GROUP_BYTES * len(self) + sum(getsizeof(part) * (5 if type(part) is tuple else 1) for part in parts)
 
 
-GroupBatch: TypeAlias = GroupArrays | OddGroups
+type GroupBatch = GroupArrays | OddGroups
 
 
 class SettledGroups(NamedTuple):
@@ -90,7 +90,7 @@ def _left_to_rows() -> Iterator[None]:
     """Turn an error of a user's values into a `RowFallback`. Evaluation by rows raises it again, and names the rule."""
     try:
         yield
-    except (RowFallback, MemoryError):
+    except RowFallback, MemoryError:
         raise
     except Exception as error:
         raise RowFallback(f"{type(error).__name__}: {error}") from None

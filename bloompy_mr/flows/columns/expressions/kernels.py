@@ -70,7 +70,7 @@ def kernel_of(node: Python, operand: Callable[[Expression], ColumnExpression]) -
         case ast.Compare(left, ops, rights):
             # A chain such as `a < b < c` becomes `a < b and b < c`.
             sides = [*map(child, [left, *rights])]
-            return reduce(partial(short_circuit, True), map(_compare, ops, sides, sides[1:]))
+            return reduce(partial(short_circuit, True), map(_compare, ops, sides, sides[1:], strict=False))
         case ast.Subscript(owner, ast.Slice(lower, upper, None)) if child(owner).kind is str:
             match child(lower).known if lower else (0,), child(upper).known if upper else (_LONGEST_TEXT,):
                 case (int(begin),), (int(end),) if max(abs(begin), abs(end)) <= _LONGEST_TEXT:

@@ -98,7 +98,7 @@ def _results(function: Callable[..., Any], arguments: Sequence[list[Any]], count
     """Make `count` calls, which serve so many rows."""
     from bloompy_mr.jobs import task_context  # Imported late, because jobs are a higher layer.
 
-    calls = map(function, *arguments) if arguments else starmap(function, repeat((), count))
+    calls = map(function, *arguments, strict=True) if arguments else starmap(function, repeat((), count))
     results: list[Any] = []
     with _CALL_LOCK:
         for done in range(0, count, _CALLS_PER_SIGN):

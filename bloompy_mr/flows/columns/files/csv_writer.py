@@ -49,7 +49,7 @@ def lines_of(payload: bytes, columns: Sequence[Column], delimiter: str, escape_f
         escape_formulas: whether to mark the texts that a spreadsheet would take for formulas.
     """
     arrays = columns_in(payload)[: len(columns)]
-    if not all(map(_survives_round_trip, columns, arrays)):
+    if not all(map(_survives_round_trip, columns, arrays, strict=True)):
         return None
     try:
         texts = list(map(_format_column, arrays))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from copy import copy
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import numpy as np
 from attrs import frozen
@@ -57,7 +57,7 @@ class Expansion(NamedTuple):
     batches: Callable[[ColumnBindings, int | None], Iterator[ColumnBindings]]
 
 
-Step: TypeAlias = Join | Expansion | Callable[[ColumnBindings], None]
+type Step = Join | Expansion | Callable[[ColumnBindings], None]
 """One step of a plan: a join, a loop, or a function that changes the bindings in place."""
 
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from typing import TypeAlias
 
 import numpy as np
 import pyarrow as pa
@@ -20,7 +19,7 @@ from bloompy_mr.flows.columns.joins.join_keys import as_integers, converted_kind
 from bloompy_mr.flows.columns.joins.odd_keys import divided_keys
 from bloompy_mr.flows.formats import arrow_compute as pc
 
-Find: TypeAlias = Callable[[Array], NumpyArray]
+type Find = Callable[[Array], NumpyArray]
 """Returns the number of a row for each value, or -1. Equal values get the same row. As in Python, None equals None."""
 
 SHORT_ROWS = 1 << 14

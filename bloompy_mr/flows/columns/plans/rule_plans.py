@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from attrs import frozen
 
@@ -15,7 +15,7 @@ from bloompy_mr.flows.formats.reader import Ranges
 
 DRIVER = "0"
 """The name under which the table of the large input is bound."""
-Place: TypeAlias = tuple[str, int]
+type Place = tuple[str, int]
 """A column of a rule: the name under which its table is bound, and its position in that table."""
 
 

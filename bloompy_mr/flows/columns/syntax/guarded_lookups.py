@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import ast
 from collections.abc import Callable, Iterator
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import evolve
 
@@ -18,7 +18,7 @@ from bloompy.language.ir.nodes import Aggregate, Const, Exists, Expression, Fiel
 from bloompy.language.ir.rewrite import rebuild, replaced
 from bloompy.language.ir.walk import walk
 
-Guards: TypeAlias = tuple[tuple[Expression, bool], ...]
+type Guards = tuple[tuple[Expression, bool], ...]
 """The tests that Python evaluates on its way to a part of an expression, each with the truth that it must have."""
 _IN_ORDER = (ast.BoolOp, ast.BinOp, ast.UnaryOp, ast.Call, ast.Attribute, ast.Subscript, ast.Tuple, ast.JoinedStr)
 """These evaluate each part at most once. Only `and` and `or` skip any."""

@@ -126,7 +126,7 @@ def judge(series: Series) -> Verdict:
                 lines = unified_diff(expected.splitlines(), output.splitlines(), "new process", "reloaded", n=0, lineterm="")
                 title = f"{series.subject.name}, {series.way}: {edit} is switched {'on' if edit in version else 'off'}"
                 differences.append("\n    ".join([title, *(line[:200] for line in islice(lines, 20))]))
-    return Verdict(differences, leaks, sum(map(str.__ne__, outputs, outputs[1:])))
+    return Verdict(differences, leaks, sum(map(str.__ne__, outputs, outputs[1:], strict=False)))
 
 
 @cache

@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 from collections import Counter
-from typing import TypeAlias
 
 from attrs import define, evolve, field
 
 from bloompy.testing.histories import History
 
-Message: TypeAlias = tuple[str, tuple]
+type Message = tuple[str, tuple]
 """A channel and a row. The first column of the row is the receiver."""
 
-Tables: TypeAlias = dict[str, frozenset[tuple]]
+type Tables = dict[str, frozenset[tuple]]
 """The rows of those tables that are not empty."""
 
 

@@ -16,7 +16,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Container, Iterator
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from attrs import define, field
 
@@ -24,7 +24,7 @@ from bloompy.base.display_names import default_name
 from bloompy.inspection.ui.cluster.event_log.observed_server_state import ObservedServer, ServerLifetime
 from bloompy.runtime.observing.event_log import Note
 
-How: TypeAlias = Literal["down", "still", "silent", "hung up"]
+type How = Literal["down", "still", "silent", "hung up"]
 
 _BURST_S = 2.0
 """Connections that end within this time are assumed to end for the same reason."""
