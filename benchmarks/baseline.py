@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import io
 import shutil
 import subprocess
+import tarfile
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -24,6 +26,6 @@ def earlier_sources(commit: str = EARLIER_COMMIT) -> Iterator[Path]:
     if archive.returncode != 0:
         raise Unavailable(f"This copy of the project does not have commit {commit}. Use a clone with the whole history.")
     with tempfile.TemporaryDirectory() as directory:
-        # `tarfile` has no filter before Python 3.11.4, and later warns without one.
-        subprocess.run(["tar", "-xf", "-"], cwd=directory, input=archive.stdout, check=True)
+        with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as files:
+            files.extractall(directory)
         yield Path(directory)

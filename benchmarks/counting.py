@@ -37,7 +37,7 @@ class Count:
         def counted(*arguments: Any) -> T:
             before, collecting = sys.gettrace(), gc.isenabled()
             gc.disable()  # others' functions may run when garbage is collected
-            start_tracing(trace)
+            sys.settrace(trace)
             try:
                 return function(*arguments)
             finally:
@@ -48,14 +48,8 @@ class Count:
         return counted
 
 
-def start_tracing(trace: Callable[..., Any]) -> None:
-    """Call `sys.settrace`. Python 3.12 reports instructions only if some frame has asked for them before that call."""
-    sys._getframe().f_trace_opcodes = True
-    sys.settrace(trace)
-
-
 def report_instructions(frame: FrameType, trace: Callable[..., Any]) -> None:
     """Let a frame report each instruction to `trace`, and no lines."""
-    frame.f_trace = trace  # Without this, Python 3.13 and later leave out the first call of a function.
+    frame.f_trace = trace  # Without this, Python leaves out the first call of a function.
     frame.f_trace_opcodes = True
     frame.f_trace_lines = False

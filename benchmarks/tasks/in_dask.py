@@ -12,7 +12,7 @@ import pandas
 
 from benchmarks.tasks.common import TICKS, canonical, command, sessions
 
-WORKERS = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count()
+WORKERS = os.process_cpu_count()
 
 
 def word_count() -> Any:

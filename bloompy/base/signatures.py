@@ -1,26 +1,21 @@
-"""Reads signatures and annotations in the same way on every Python. No other module may ask `inspect` or `typing` for them.
+"""Reads signatures and annotations, even if some cannot be evaluated. No other module may ask `inspect` or `typing` for them.
 
-From 3.14 on, Python evaluates annotations when somebody reads them (PEP 649). They may have names that only type checkers import,
+Python evaluates annotations when somebody reads them (PEP 649). They may have names that only type checkers import,
 or that the module defines later. The functions of `inspect` then raise NameError, even if the caller needs no annotation.
 """
 
 from __future__ import annotations
 
 import inspect
-import sys
 import typing
+from annotationlib import Format
 from collections.abc import Callable
 from typing import Any
-
-if sys.version_info >= (3, 14):
-    from annotationlib import Format
 
 
 def signature_of(function: Callable[..., Any]) -> inspect.Signature:
     """Return the signature of a function or class, even if its annotations cannot be evaluated. Raise as `inspect.signature` does."""
-    if sys.version_info >= (3, 14):
-        return inspect.signature(function, annotation_format=Format.FORWARDREF)
-    return inspect.signature(function)
+    return inspect.signature(function, annotation_format=Format.FORWARDREF)
 
 
 def annotations_of(owner: Any) -> dict[str, Any]:
@@ -30,12 +25,10 @@ def annotations_of(owner: Any) -> dict[str, Any]:
     """
     if not callable(owner):
         return {}
-    if sys.version_info >= (3, 14):
-        annotations = inspect.get_annotations(owner, format=Format.FORWARDREF)
-        undefined = [name for name, annotation in annotations.items() if _has_forward_reference(annotation)]
-        texts = inspect.get_annotations(owner, format=Format.STRING) if undefined else {}
-        return annotations | {name: texts[name] for name in undefined}
-    return inspect.get_annotations(owner)
+    annotations = inspect.get_annotations(owner, format=Format.FORWARDREF)
+    undefined = [name for name, annotation in annotations.items() if _has_forward_reference(annotation)]
+    texts = inspect.get_annotations(owner, format=Format.STRING) if undefined else {}
+    return annotations | {name: texts[name] for name in undefined}
 
 
 def _has_forward_reference(annotation: Any) -> bool:

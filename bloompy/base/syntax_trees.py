@@ -13,15 +13,6 @@ _BRANCHES = frozenset(
 """The classes of all other nodes. A lookup in this set is much faster than `isinstance`."""
 
 
-class _LaterSyntax:
-    """Stands in for a class of `ast` that only later versions of Python have. It has no instances."""
-
-
-TypeStatement: Any = getattr(ast, "TypeAlias", _LaterSyntax)
-TemplateStr: Any = getattr(ast, "TemplateStr", _LaterSyntax)
-Interpolation: Any = getattr(ast, "Interpolation", _LaterSyntax)
-
-
 def children(node: ast.AST) -> list[ast.AST]:
     """Return the nodes directly below a node."""
     nodes: list[Any] = []

@@ -20,7 +20,6 @@ from typing import TYPE_CHECKING, Any
 import click
 from attrs import asdict, field, frozen
 
-from bloompy.base.thread_safe_parse import syntax_tree
 from bloompy.commands.command_base import ConfigurableCommand
 from bloompy.commands.output import json_option, prints_to_stderr, write_json, write_out
 
@@ -75,7 +74,7 @@ def count_file(path: Path, shown: str | None = None, without: Iterable[str] = ()
         SyntaxError: if the file is not valid Python.
     """
     # The parser gets bytes, because the file may declare its own encoding.
-    tree = syntax_tree(path.read_bytes(), str(path))
+    tree = ast.parse(path.read_bytes(), str(path))
     with tokenize.open(path) as text:
         code = _lines_of_code(text)
         left_out = frozenset(without)

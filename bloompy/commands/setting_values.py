@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+import ast
 from contextlib import suppress
 from typing import Any
 
-from bloompy.base.thread_safe_parse import literal_value
 from bloompy.errors import ParameterError
 
 _NOT_A_LITERAL = (ValueError, SyntaxError, TypeError, MemoryError, RecursionError)
@@ -25,12 +25,12 @@ def converted_setting(name: str, text: str, default: Any) -> Any:
         return text.lower() in ("1", "true")
     if isinstance(default, tuple | frozenset) and text.startswith(("(", "[", "{", "set()")):
         with suppress(*_NOT_A_LITERAL):  # A list in `bloompy.toml` arrives in this form.
-            if isinstance(items := literal_value(text), tuple | list | set):
+            if isinstance(items := ast.literal_eval(text), tuple | list | set):
                 return tuple(items) if isinstance(default, tuple) else frozenset(items)
     if isinstance(default, tuple | frozenset) and not text.startswith("("):
         item = next(iter(default), None)
         return type(default)(converted_setting(name, part.strip(), item) for part in text.split(",") if part.strip())
-    for convert in (int, float, literal_value):
+    for convert in (int, float, ast.literal_eval):
         with suppress(*_NOT_A_LITERAL):
             return convert(text)
     return text

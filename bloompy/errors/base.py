@@ -1,14 +1,10 @@
 """The two base classes: `BloomError` for all errors, and `RuleError` for mistakes in a program's class definition."""
 
-import sys
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, ClassVar
 
 if TYPE_CHECKING:  # Commands start without it.
     from bloompy.base.source_span import Span
-
-_PYTHON_DROPS_NOTES = sys.version_info < (3, 11, 6) or sys.version_info[:3] == (3, 12, 0)
-"""Whether the interpreter prints an uncaught `SyntaxError` without its notes. Debian 12 has such a Python."""
 
 
 class BloomError(Exception):
@@ -73,30 +69,6 @@ class RuleError(BloomError, SyntaxError):
         if self.filename and self.lineno and cell_name(self.filename):
             return f"{self.msg} ({place_text(self.filename, self.lineno)})"
         return super().__str__()
-
-    # The `traceback` module, pytest and IPython do print the notes there, so only the interpreter may get them as part of the message.
-    # We recognize it by `print_file_and_line`: no other printer reads that attribute, and the interpreter reads `msg` directly after it.
-    if _PYTHON_DROPS_NOTES and not TYPE_CHECKING:
-
-        @property
-        def print_file_and_line(self):
-            """None, as for every `SyntaxError`. Reading it makes the next read of `msg` include the notes."""
-            self._is_being_printed = True
-
-        @property
-        def msg(self):
-            """The code and the message. For the interpreter, the notes follow."""
-            if vars(self).pop("_is_being_printed", False):
-                return "\n".join(map(str, [super().msg, *getattr(self, "__notes__", ())]))
-            return super().msg
-
-        @msg.setter
-        def msg(self, text):
-            SyntaxError.msg.__set__(self, text)
-
-        def __dir__(self):
-            """Hide `print_file_and_line` from debuggers, which read all attributes."""
-            return [name for name in super().__dir__() if name != "print_file_and_line"]
 
 
 def all_at_once(errors: Sequence[RuleError]) -> RuleError:

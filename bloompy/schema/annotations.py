@@ -18,12 +18,10 @@ from bloompy.schema.row_class_columns import columns_with_arguments
 from bloompy.values.records import record_class
 from bloompy.values.type_aliases import concrete_type, spelled_out
 
-_UNIONS = (typing.Union, types.UnionType)
-
 
 def members(annotation: Any) -> tuple[Any, ...]:
     """Return the member types of a union. For any other annotation, return a tuple of just that type."""
-    if not isinstance(annotation, type) and typing.get_origin(annotation) in _UNIONS:
+    if not isinstance(annotation, type) and typing.get_origin(annotation) is typing.Union:
         return typing.get_args(annotation)
     return (type(None) if annotation is None else annotation,)
 
@@ -116,7 +114,7 @@ def _simplified(annotation: Any, variables: Mapping[Any, Any]) -> Any:
     if origin is typing.Literal or annotation is ... or annotation is None:
         return annotation
     simple_arguments = tuple(_simplified(argument, variables) for argument in arguments)
-    if origin in _UNIONS:
+    if origin is typing.Union:
         return typing.Union[simple_arguments]  # noqa: UP007  # `|` takes no tuple of types.
     if isinstance(origin, type):
         return types.GenericAlias(origin, simple_arguments) if arguments else origin

@@ -1,7 +1,6 @@
 """Defines `Column`, and checks that a list of columns forms a valid schema."""
 
-from types import UnionType
-from typing import Annotated, Any, Union, get_args, get_origin
+from typing import Annotated, Any, get_args, get_origin
 from unicodedata import normalize
 
 from attrs import field, frozen
@@ -31,8 +30,7 @@ def _hashable_type(annotation: Any) -> Any:
             return annotation
         if origin is Annotated:
             return Annotated[(_hashable_type(arguments[0]), *map(_hashable_note, arguments[1:]))]
-        generic: Any = Union if origin is UnionType else origin
-        return generic[tuple(map(_hashable_type, arguments))]
+        return origin[tuple(map(_hashable_type, arguments))]
     return annotation
 
 

@@ -6,7 +6,6 @@ rows that it checks.
 
 from __future__ import annotations
 
-import types
 import typing
 from collections.abc import Callable, Mapping
 from functools import partial
@@ -42,7 +41,7 @@ def check_of(annotation: Any, *, in_all_mappings: bool = False) -> Check:
     origin = typing.get_origin(annotation)
     arguments = typing.get_args(annotation)
     check_of_part = partial(check_of, in_all_mappings=in_all_mappings)
-    if origin is typing.Union or origin is types.UnionType:
+    if origin is typing.Union:
         return _check_union([check_of_part(argument) for argument in arguments], arguments)
     if origin is typing.Annotated and not is_lattice(arguments[0]):  # A column would not merge a lattice that has notes.
         return check_of_part(arguments[0])
@@ -167,12 +166,12 @@ def freezes_dicts(annotation: Any) -> bool:
 
 def is_union_with(annotation: Any, member: type) -> bool:
     """Return whether the annotation is a union that contains `member`. For example, `int | None` contains `int`."""
-    return typing.get_origin(annotation) in (typing.Union, types.UnionType) and member in typing.get_args(annotation)
+    return typing.get_origin(annotation) is typing.Union and member in typing.get_args(annotation)
 
 
 def may_be_tuple(annotation: Any) -> bool:
     """Return whether a column of this type can hold a tuple. A `Row` is a tuple, too."""
-    if typing.get_origin(annotation) in (typing.Union, types.UnionType):
+    if typing.get_origin(annotation) is typing.Union:
         return any(map(may_be_tuple, typing.get_args(annotation)))
     plain_type = typing.get_origin(annotation) or annotation
     return plain_type in (Any, object) or (isinstance(plain_type, type) and issubclass(plain_type, tuple))

@@ -17,7 +17,7 @@ def plain_type_text(annotation: Any) -> str:
         return "None"
     if origin is typing.Literal:
         return f"Literal[{', '.join(map(repr, arguments))}]"
-    if origin in (typing.Union, types.UnionType):
+    if origin is typing.Union:
         return " | ".join(map(plain_type_text, arguments))
     if origin is not None:
         return f"{origin.__name__}[{', '.join(plain_type_text(argument) or 'Any' for argument in arguments)}]"

@@ -27,7 +27,6 @@ from typing import Any
 
 from bloompy.base.markup.value_format import display_width, one_line
 from bloompy.base.stable_repr import stable_repr
-from bloompy.base.thread_safe_parse import syntax_tree
 from bloompy.errors import RowError, UsageError
 from bloompy.language.declarations import Collection
 from bloompy.schema import Column, Row, Schema
@@ -213,7 +212,7 @@ def _is_quoted(cell: str) -> bool:
 def _literal_or_text(cell: str) -> Any:
     """Return the value of a cell that is a Python literal or a `frozenset({…})`. Return any other cell unchanged."""
     try:
-        return _evaluate_literal(syntax_tree(cell, mode="eval").body)
+        return _evaluate_literal(ast.parse(cell, mode="eval").body)
     except ValueError, SyntaxError, TypeError, MemoryError, RecursionError:
         return cell
 

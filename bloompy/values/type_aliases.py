@@ -94,8 +94,6 @@ def _replaced(annotation: Any, variables: Mapping[Any, Any], enclosing: tuple[An
         origin = frozendict
     elif len(arguments) == len(written) and all(map(operator.is_, arguments, written, strict=True)):
         return annotation
-    elif origin is typing.Union and _variables_in(annotation):  # Before Python 3.14, `T | None` prints as `Optional[T]`.
-        origin = types.UnionType
     return _applied(origin, arguments)
 
 
@@ -117,14 +115,14 @@ def _value_of(alias: Any, arguments: list[Any], enclosing: tuple[Any, ...]) -> A
     enclosing = (*enclosing, alias)
     variables = _by_parameter(alias.__type_params__, arguments)
     for parameter in alias.__type_params__[len(variables) :]:
-        has_default = isinstance(parameter, typing.TypeVar) and hasattr(parameter, "has_default") and parameter.has_default()
+        has_default = isinstance(parameter, typing.TypeVar) and parameter.has_default()
         variables[parameter] = _replaced(parameter.__default__, variables, enclosing) if has_default else _widest(parameter, enclosing)
     return _replaced(alias.__value__, variables, enclosing)
 
 
 def _applied(origin: Any, arguments: list[Any]) -> Any:
     """Build a generic type as a user would write it, so that it also prints the same."""
-    if origin is types.UnionType:
+    if origin is typing.Union:
         return reduce(operator.or_, [types.NoneType if argument is None else argument for argument in arguments])
     if origin is tuple and ... in arguments and len(arguments) > 2:  # `*Ts` has no arguments, and stands beside other items.
         return tuple[Any, ...]

@@ -35,7 +35,12 @@ class ClusterExecutor(Executor):
         return self.dispatcher.submit(fn, *args, **kwargs)
 
     def map[T](
-        self, fn: Callable[..., T], *iterables: Iterable[Any], timeout: float | None = None, chunksize: int = 1, **options: Any
+        self,
+        fn: Callable[..., T],
+        *iterables: Iterable[Any],
+        timeout: float | None = None,
+        chunksize: int = 1,
+        buffersize: int | None = None,
     ) -> Iterator[T]:
         """Like the built-in `map`, but the calls run on the cluster, and start at once.
 
@@ -43,7 +48,7 @@ class ClusterExecutor(Executor):
             fn, iterables: the function, and its arguments.
             timeout: seconds from now. The iterator raises TimeoutError if a result is not ready by then.
             chunksize: how many calls one task runs.
-            options: further options of `Executor.map`, such as `buffersize` in Python 3.14 and later.
+            buffersize: how many tasks may be submitted ahead of the results that you have read. By default, all are.
 
         Raises:
             ValueError: `chunksize` is below 1.
@@ -51,10 +56,12 @@ class ClusterExecutor(Executor):
         if chunksize < 1:
             raise ValueError(f"chunksize must be at least 1, not {chunksize!r}")
         if chunksize == 1:
-            return self._kept_alive_by(super().map(fn, *iterables, timeout=timeout, **options))
+            return self._kept_alive_by(super().map(fn, *iterables, timeout=timeout, buffersize=buffersize))
         rows = zip(*iterables, strict=False)
         chunks = iter(lambda: list(itertools.islice(rows, chunksize)), [])
-        return (result for results in self.map(partial(_call_each, fn), chunks, timeout=timeout, **options) for result in results)
+        return (
+            result for results in self.map(partial(_call_each, fn), chunks, timeout=timeout, buffersize=buffersize) for result in results
+        )
 
     def _kept_alive_by[T](self, results: Iterator[T]) -> Iterator[T]:
         """Yield the results, and meanwhile refer to this executor. With `buffersize`, `map` silently stops if its executor is garbage."""

@@ -257,7 +257,7 @@ def _is_fixed_function(function: FunctionType) -> bool:
 
 def _annotations(function: FunctionType) -> Any:
     """Describe the annotations of a function. They can affect its behaviour, as with `functools.singledispatch`."""
-    # Python 3.14 evaluates annotations lazily. Do not trigger that, because they may use names that exist only for type checkers.
+    # Python evaluates annotations lazily. Do not trigger that, because they may use names that exist only for type checkers.
     if annotate := getattr(function, "__annotate__", None):
         return annotate.__code__
     return {name: _ADDRESS.sub("", repr(annotation)) for name, annotation in annotations_of(function).items()}

@@ -5,7 +5,6 @@ Stored jobs refer to `_new_struct`, `_new_enum` and `_fill_enum` by name.
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable
 from contextlib import suppress
 from enum import Enum, Flag
@@ -33,11 +32,10 @@ def as_whole_class(cls: type, reduced: tuple[Any, ...], *, resolves_annotations:
     class_attributes["__module__"] = cls.__module__
     class_attributes["__qualname__"] = cls.__qualname__
     class_attributes.pop("__msgspec_cache__", None)  # msgspec leaves this in each class that it has decoded, and it cannot be pickled.
-    if sys.version_info >= (3, 14):
-        # cloudpickle drops lazy annotations, unless somebody has read them before.
-        for name in ("__annotate_func__", "__annotations_cache__"):
-            class_attributes.pop(name, None)
-        class_attributes["__annotations__"] = annotations_of(cls)
+    # cloudpickle drops lazy annotations, unless somebody has read them before.
+    for name in ("__annotate_func__", "__annotations_cache__"):
+        class_attributes.pop(name, None)
+    class_attributes["__annotations__"] = annotations_of(cls)
     if resolves_annotations:
         with suppress(Exception):  # An annotation can be any text, such as a name that only type checkers import.
             hints = type_hints_of(cls, with_notes=True)

@@ -9,7 +9,6 @@ import re
 import zlib
 from collections.abc import Callable, Mapping
 from functools import partial
-from importlib import import_module
 from typing import Any, BinaryIO
 
 from bloompy_mr.errors import InputError
@@ -190,15 +189,12 @@ def _decompressor_factory(packing: str, path: str) -> Callable[[], Any]:
 
 
 def _zstd(path: str) -> Callable[[], Any]:
-    """Return a function that creates a zstd decompressor. Raise InputError if no zstd library is installed."""
-    # The standard library includes zstd since Python 3.14. The backport serves older versions.
-    for name in ("compression.zstd", "backports.zstd"):
-        try:
-            zstd = import_module(name)
-        except ImportError:
-            continue
-        # Allow the largest compression window, because `zstd --long=31` uses it.
-        _, max_window_log = zstd.DecompressionParameter.window_log_max.bounds()
-        return partial(zstd.ZstdDecompressor, options={zstd.DecompressionParameter.window_log_max: max_window_log})
-    hint = "pip install 'bloompy[zstd]', on this machine and on all TaskTrackers"
-    raise InputError(f"{path} is compressed with zstd, which this Python cannot unpack", hint=hint)
+    """Return a function that creates a zstd decompressor. Raise InputError if this Python was built without zstd."""
+    try:
+        from compression import zstd
+    except ImportError:
+        hint = "use a Python that has the module compression.zstd, on this machine and on all TaskTrackers"
+        raise InputError(f"{path} is compressed with zstd, which this Python cannot unpack", hint=hint) from None
+    # Allow the largest compression window, because `zstd --long=31` uses it.
+    _, max_window_log = zstd.DecompressionParameter.window_log_max.bounds()
+    return partial(zstd.ZstdDecompressor, options={zstd.DecompressionParameter.window_log_max: max_window_log})

@@ -100,8 +100,7 @@ for module, names in {
 }.items():
     for name in names.split():
         vars(module).pop(name, None)
-if hasattr(os, "process_cpu_count"):  # Since Python 3.13. On Linux, it calls sched_getaffinity.
-    os.process_cpu_count = os.cpu_count
+os.process_cpu_count = os.cpu_count  # On Linux, it calls sched_getaffinity.
 """
 """Takes away what these modules have only on Linux."""
 

@@ -1,6 +1,7 @@
 """A user's member never replaces a private one that is newer than 0.5.0 unless it says so, and it causes no warning."""
 
 from contextlib import closing
+from typing import override
 
 import pytest
 
@@ -76,12 +77,6 @@ def test_replicated_namenodes_serve_as_before(form, placement):
         assert fs.read("/file") == DATA
         assert cluster.leader() in cluster.namenodes
         assert {row.word for row in cluster.namenodes[cluster.leader()].proof} == words
-
-
-def override(function):
-    """Do what `typing.override` does since Python 3.12."""
-    function.__override__ = True
-    return function
 
 
 def test_an_override_that_says_so_still_replaces_ours():

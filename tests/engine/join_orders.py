@@ -14,7 +14,7 @@ from typing import Any
 
 from attrs import evolve
 
-from benchmarks.counting import report_instructions, start_tracing
+from benchmarks.counting import report_instructions
 from benchmarks.replayed_leader import MEMBERS, recorded
 from bloompy import Bloom, interface, rule, scratch, table
 from bloompy.engine.rule_codegen.shared_closure_factories import PREFIX
@@ -108,7 +108,7 @@ def counted(work: Callable[[], object]) -> Costs:
         return stepped
 
     before = sys.gettrace()
-    start_tracing(called)
+    sys.settrace(called)
     try:
         work()
     finally:

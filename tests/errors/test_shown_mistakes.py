@@ -19,8 +19,6 @@ from docs.playground.runner.mistakes import mistake_result
 from tests.inspection.notebook.cells import run_cells
 
 ROOT = Path(__file__).parents[2]
-SYSTEM_PYTHON = Path(f"/usr/bin/python3.{sys.version_info.minor}")
-"""On Debian 12, this is Python 3.11.2, which drops the notes of a SyntaxError. It has our minor version, so it can use our packages."""
 
 SOURCE = """\
 from bloompy import Bloom, rule, table
@@ -59,16 +57,9 @@ def assert_shows_each_once(text: str) -> None:
 def output_of(folder: Path, ending: str, *command: str) -> str:
     """Write `SOURCE` and an ending to log.py, and return all that a command prints."""
     (folder / "log.py").write_text(SOURCE + ending, encoding="utf-8")
-    packages = [entry for entry in sys.path if entry.endswith("-packages")]
-    environment = {**os.environ, "PYTHONPATH": os.pathsep.join([str(ROOT), *packages]), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    environment = {**os.environ, "PYTHONPATH": str(ROOT), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     done = subprocess.run(command, cwd=folder, env=environment, capture_output=True, encoding="utf-8", timeout=120)
     return done.stdout + done.stderr
-
-
-@pytest.fixture(params=["ours", "system"] if SYSTEM_PYTHON.exists() else ["ours"])
-def python(request: pytest.FixtureRequest) -> str:
-    """The path of each interpreter to try."""
-    return sys.executable if request.param == "ours" else str(SYSTEM_PYTHON)
 
 
 def test_the_first_error_carries_the_others_without_duplicates() -> None:
@@ -84,7 +75,7 @@ def test_the_first_error_carries_the_others_without_duplicates() -> None:
 
 
 @pytest.mark.slow
-def test_a_script_a_thread_and_a_log_show_each_once(python: str, tmp_path: Path) -> None:
+def test_a_script_a_thread_and_a_log_show_each_once(tmp_path: Path) -> None:
     ending = """
 import inspect, logging, sys, threading
 thread = threading.Thread(target=fail)
@@ -96,7 +87,7 @@ logging.error("failed", exc_info=mistakes[0])
 print("=====", file=sys.stderr)
 fail()
 """
-    in_thread, in_log, at_exit = output_of(tmp_path, ending, python, "log.py").split("=====")
+    in_thread, in_log, at_exit = output_of(tmp_path, ending, sys.executable, "log.py").split("=====")
     assert_shows_each_once(in_thread)
     assert_shows_each_once(in_log)
     assert_shows_each_once(at_exit)
@@ -104,8 +95,8 @@ fail()
 
 @pytest.mark.slow
 @pytest.mark.parametrize("command", ["pytest -rN log.py", "bloompy check log.py:Log"])
-def test_a_command_shows_each_once(python: str, command: str, tmp_path: Path) -> None:
-    output = output_of(tmp_path, "fail()", python, "-m", *command.split())
+def test_a_command_shows_each_once(command: str, tmp_path: Path) -> None:
+    output = output_of(tmp_path, "fail()", sys.executable, "-m", *command.split())
     assert_shows_each_once(output.replace("\nE   ", "\n"))
 
 

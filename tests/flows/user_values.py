@@ -105,8 +105,7 @@ def enum_values() -> list[Any]:
 
         DIME = 10, 3
 
-    # In Python 3.11.2, two flags with the same unnamed bits are unequal. No copy of such a value can be right there.
-    with_unnamed_bits = [Rights(bits) for bits in (8, 16, 9) if Rights(bits) == Rights(bits)]
+    with_unnamed_bits = [Rights(bits) for bits in (8, 16, 9)]
     return [*Planet, Rights.NONE, Rights.READ, Rights.ALL, *with_unnamed_bits, Suit.HEARTS, Level.HIGH, Coin.DIME]
 
 

@@ -53,9 +53,9 @@ def test_each_requirement_has_a_pin_that_it_allows(python: str, system: str) -> 
 
 
 def test_a_stale_lock_would_be_found() -> None:
-    requirements = ["Fits.Well>=1", "raised>=2", "added", "everywhere", "old; python_version < '3.11'"]
+    requirements = ["Fits.Well>=1", "raised>=2", "added", "everywhere", "old; python_version < '3.14'"]
     pins = ["fits-well==1.5", "raised==1.5", "everywhere==1 ; sys_platform == 'linux'"]
-    assert unmet(requirements, pins, "3.11", "Darwin") == ["raised>=2", "added", "everywhere"]
+    assert unmet(requirements, pins, "3.14", "Darwin") == ["raised>=2", "added", "everywhere"]
 
 
 def test_the_lock_has_only_exact_versions_and_names_no_host_or_path() -> None:

@@ -217,7 +217,7 @@ class _Drawer:
     def type(self, depth, kinds=("leaf", "leaf", "leaf", "leaf", "records", "union", "enum", "named tuple", "mapping", "container")):
         kind = self.pick(kinds) if depth else "leaf"
         drawn = getattr(self, f"_{kind.replace(' ', '_')}")(depth - 1)
-        return _Type(self._maybe_alias(drawn.text), drawn.value) if sys.version_info >= (3, 12) else drawn
+        return _Type(self._maybe_alias(drawn.text), drawn.value)
 
     def _maybe_alias(self, text):
         name = self._name("Alias")
@@ -325,7 +325,7 @@ class _Drawer:
             ]
             return _Field(lines, name, _Type(leaf, lambda: self.pick(LEAVES[leaf])))
         if form == "recursive":
-            quote = self.pick(["'", ""]) if sys.version_info >= (3, 14) else "'"
+            quote = self.pick(["'", ""])
             return _Field([f"{name}: {quote}{root} | None{quote} = None"], name, _Type("itself", lambda: "None"), is_optional=True)
         field_type = self.type(depth)
         attribute = f"_{name}" if form.startswith("private") else name

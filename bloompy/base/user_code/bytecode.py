@@ -19,18 +19,18 @@ from bloompy.base.user_code.names import WRITING_METHODS, Import, Names, Origin,
 
 _VERB = re.compile("LOAD|STORE|DELETE")
 _VARIABLE_OPCODES = frozenset((*dis.haslocal, *dis.hasfree))
-_IGNORED_OPNAMES = frozenset({"CACHE", "EXTENDED_ARG", "NOP", "NOT_TAKEN", "PRECALL", "PUSH_NULL"})
+_IGNORED_OPNAMES = frozenset({"CACHE", "EXTENDED_ARG", "NOP", "NOT_TAKEN", "PUSH_NULL"})
 _KINDS = {
     **dict.fromkeys(("LOAD_GLOBAL", "LOAD_NAME", "LOAD_FROM_DICT_OR_GLOBALS"), "global"),
-    **dict.fromkeys(("LOAD_ATTR", "LOAD_METHOD", "LOAD_SUPER_ATTR"), "attribute"),
-    **dict.fromkeys(("LOAD_CONST", "LOAD_SMALL_INT", "RETURN_CONST"), "constant"),
+    **dict.fromkeys(("LOAD_ATTR", "LOAD_SUPER_ATTR"), "attribute"),
+    **dict.fromkeys(("LOAD_CONST", "LOAD_SMALL_INT"), "constant"),
     **dict.fromkeys(("STORE_GLOBAL", "DELETE_GLOBAL", "STORE_NAME"), "store global"),
     **dict.fromkeys(("STORE_ATTR", "DELETE_ATTR"), "store attribute"),
 }
 _COMMON_LITERALS = {repr(value): value for value in (None, True, False, "", -1)}
 """Python 3.15 loads these with the same instruction as some builtins that the source does not name."""
-_SET_CALL = re.compile(rb"(assert .*\blen\()?(frozen)?set\(")
-"""Matches the source of a call that makes a set. Early versions of pytest 8 give each call in an `assert` the place of the statement."""
+_SET_CALL = re.compile(rb"(frozen)?set\(")
+"""Matches the source of a call that makes a set."""
 _LOADS = ("global", "variable")
 _STORES = ("store global", "store variable")
 _LOOKAHEAD = 16
@@ -41,7 +41,7 @@ class _Operation(NamedTuple):
     """An instruction, or a name with all its attributes.
 
     Attributes:
-        kind: a value of `_KINDS`, "variable", "store variable", or else the name of the instruction.
+        kind: a value of `_KINDS`, "variable", "store variable", "subscript", or else the name of the instruction.
         argument: a path for the kinds in `_LOADS` and for "attribute". Otherwise, the instruction's argument.
     """
 
@@ -132,7 +132,7 @@ def _operations_of(code: CodeType) -> list[_Operation]:
             # The value may come from another branch, so an attribute here does not extend the previous path.
             operations.append(_Operation("label"))
         if instruction.opname == "LOAD_SUPER_ATTR":
-            # From Python 3.12 on, `super()` loads `__class__` and `self`, and makes no call. Bit 1 says that the source names both.
+            # `super()` loads `__class__` and `self`, and makes no call. Bit 1 says that the source names both.
             if not (instruction.arg or 0) & 2:
                 del operations[-2:]
             operations.append(_Operation("CALL", 0))
@@ -144,8 +144,8 @@ def _operations_of(code: CodeType) -> list[_Operation]:
             operations.append(_Operation(kind, (instruction.argval,)))
         elif instruction.opcode in _VARIABLE_OPCODES:
             operations += _variable_operations(instruction, code)
-        elif kind == "BINARY_OP" and instruction.argrepr == "[]":  # Python 3.14 has no BINARY_SUBSCR.
-            operations.append(_Operation("BINARY_SUBSCR"))
+        elif kind == "BINARY_OP" and instruction.argrepr == "[]":
+            operations.append(_Operation("subscript"))
         elif kind == "LOAD_COMMON_CONSTANT" and instruction.argrepr in _COMMON_LITERALS:
             operations.append(_Operation("constant", _COMMON_LITERALS[instruction.argrepr]))
         elif kind not in _IGNORED_OPNAMES:
@@ -194,7 +194,7 @@ def _constant_arguments(following: Sequence[_Operation]) -> tuple[Any, ...] | No
     match following[len(constants) :]:
         case [("CALL", count), *_] if count == len(constants):
             return constants
-        case [("BINARY_SUBSCR", _), *_] if len(constants) == 1:
+        case [("subscript", _), *_] if len(constants) == 1:
             return constants
     return None
 

@@ -69,7 +69,7 @@ def _changed_in_place(code: CodeType) -> tuple[str, ...]:
     for instruction in (instruction for inner in with_nested(code) for instruction in dis.get_instructions(inner)):
         positions = instruction.positions or dis.Positions()
         start = positions.lineno, positions.col_offset
-        is_method = instruction.opname in ("LOAD_ATTR", "LOAD_METHOD") and instruction.argval in _CHANGING_METHODS
+        is_method = instruction.opname == "LOAD_ATTR" and instruction.argval in _CHANGING_METHODS
         if instruction.opname.startswith(("LOAD_GLOBAL", "LOAD_DEREF", "LOAD_FAST")):
             variables[start] = instruction.argval[0] if isinstance(instruction.argval, tuple) else instruction.argval
         elif (is_method or instruction.opname in _CHANGING_OPNAMES) and start in variables:

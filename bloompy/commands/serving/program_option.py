@@ -189,9 +189,8 @@ def _can_import_script(file: str, program: type[Bloom]) -> bool:
     """Return whether importing the running script would define `program`, and would skip the statement that is running now."""
     if not file.endswith(".py"):
         return False
-    from bloompy.base.thread_safe_parse import syntax_tree  # Imported late, because no command needs it.
 
-    statements = syntax_tree(Path(file).read_bytes()).body
+    statements = ast.parse(Path(file).read_bytes()).body
     if not any(isinstance(statement, ast.ClassDef) and statement.name == program.__qualname__ for statement in statements):
         return False
     stack = traceback.walk_stack(sys._current_frames()[threading.main_thread().ident or 0])

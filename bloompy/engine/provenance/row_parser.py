@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+import ast
 from collections.abc import Collection, Mapping
 from typing import Any
 
 from bloompy.base.comma_splitting import between_commas
 from bloompy.base.human_readable_text import closest
-from bloompy.base.thread_safe_parse import literal_value
 from bloompy.errors import UsageError
 from bloompy.schema import Schema
 
@@ -54,6 +54,6 @@ def value_of_text(text: str, column_type: Any) -> Any:
     if column_type is str and text[:1] not in "'\"":
         return text
     try:
-        return literal_value(text)
+        return ast.literal_eval(text)
     except ValueError, SyntaxError, MemoryError, RecursionError:
         return text

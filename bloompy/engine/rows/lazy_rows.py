@@ -23,7 +23,7 @@ class LazyRows:
         self._estimate = estimate
 
     def __iter__(self) -> Iterator[PlainRow]:
-        return tee(self._start)[1]  # Before Python 3.13, the first item is `_start` itself, which must never advance.
+        return tee(self._start, 1)[0]  # This is a copy, so `_start` never advances.
 
     def __len__(self) -> int:
         return self._estimate

@@ -13,7 +13,6 @@ from typing import Any
 
 from bloompy.base.source_span import Span
 from bloompy.base.syntax_trees import all_nodes, children, copied
-from bloompy.base.thread_safe_parse import syntax_tree
 from bloompy.engine.planning.expressions_to_python_ast import place
 from bloompy.language.ir.nodes import Target
 
@@ -73,7 +72,7 @@ def _parsed_internal(text: str) -> list[ast.stmt]:
 
     Also remove the positions, so that `fill_positions` can replace them with positions in the user's source.
     """
-    body = syntax_tree(text).body
+    body = ast.parse(text).body
     for node in all_nodes(*body):
         if isinstance(node, ast.Name):
             node.id = internal_name(node.id)
@@ -97,10 +96,7 @@ def target_syntax(target: Target) -> ast.expr:
 def function_syntax(name: str, arguments: list[str], body: list[ast.stmt]) -> ast.stmt:
     """Return the definition of a function with positional parameters."""
     parameters = ast.arguments([], [ast.arg(argument) for argument in arguments], None, [], [], None, [])
-    definition = ast.FunctionDef(name, parameters, body, [])
-    if hasattr(definition, "type_params"):  # This field exists since Python 3.12.
-        definition.type_params = []
-    return definition
+    return ast.FunctionDef(name, parameters, body)
 
 
 def at(statement: ast.stmt, span: Span) -> ast.stmt:

@@ -21,7 +21,6 @@ from typing import Any, Literal
 
 from attrs import frozen
 
-from bloompy.base.thread_safe_parse import syntax_tree
 from bloompy.engine.provenance.why_graph_builder import parse_row_or_key
 from bloompy.runtime.recording.trace_events import shown
 from bloompy.schema import Row, Schema
@@ -95,7 +94,7 @@ def questions_for_expression(condition: ast.expr, names: Names) -> Iterator[RowQ
 def _parse_file(file: str) -> ast.Module:
     """Parse a source file. Return an empty module if the file has a syntax error."""
     try:
-        return syntax_tree("".join(linecache.getlines(file)))
+        return ast.parse("".join(linecache.getlines(file)))
     except SyntaxError:
         return ast.Module([], [])
 

@@ -6,7 +6,6 @@ A template equals only itself, so each evaluation of its rule gives another row.
 from __future__ import annotations
 
 import re
-import sys
 
 from bloompy.errors import UnsupportedStatement
 from bloompy.language.analysis.dependencies import references
@@ -24,8 +23,6 @@ type Columns = set[tuple[str, int]]
 
 def check_keeps_no_template(program: Program) -> None:
     """Raise UnsupportedStatement if the t-string of a rule reaches a table or a recursive view, directly or through scratches."""
-    if sys.version_info < (3, 14):
-        return
     rules = [rule for rule in program.rules if rule.head and rule.operator != "<-"]
     columns: Columns = set()
     while further := {column for rule in rules for column in _filled_by(rule, columns)} - columns:

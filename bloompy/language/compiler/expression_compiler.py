@@ -27,7 +27,6 @@ from attrs import evolve
 
 from bloompy.base.human_readable_text import closest, counted, did_you_mean
 from bloompy.base.source_span import Span
-from bloompy.base.syntax_trees import TemplateStr
 from bloompy.base.user_code.impure_functions import hint_against
 from bloompy.errors import AggregateError, ArityError, UnknownColumn, UnknownName, UnsupportedStatement
 from bloompy.language.compiler import (
@@ -59,7 +58,7 @@ _FORBIDDEN = {
     ast.Await: ("an await", "a rule runs within one tick, and cannot wait"),
     ast.Starred: ("a * here", "to unpack a row in a head, write (*row, more)"),
     ast.Slice: ("a slice here", "write it after a tuple or a text, as in x.entries[:2]"),
-    TemplateStr: ("a t-string here", "build it in a function of the module"),  # `desugaring` rewrites it to calls.
+    ast.TemplateStr: ("a t-string here", "build it in a function of the module"),  # `desugaring` rewrites it to calls.
 }
 
 

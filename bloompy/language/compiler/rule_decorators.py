@@ -5,7 +5,6 @@ Each wraps a method in a `RuleMethod`. When the class is created, bloompy compil
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Callable
 from copy import copy
 from types import FunctionType
@@ -61,11 +60,11 @@ class RuleMethod:
         return f"{name}+{self.depth}" if self.depth else name
 
     def __set_name__(self, owner: type, name: str) -> None:
-        # Only Bloom classes have `_declared`. We warn rather than raise, because Python 3.11 would wrap our error in a RuntimeError.
+        # Only Bloom classes have `_declared`.
         # IPython's %autoreload tries a changed method in a class of its own, before it reloads the module.
         if not hasattr(owner, "_declared") and owner.__name__ != "__autoreload_class__":
             message = f"{owner.__qualname__} has rules, but is not a Bloom class, so they never run"
-            warnings.warn(f"{message}; write `class {owner.__name__}(Bloom):`", SyntaxWarning, stacklevel=2)
+            raise DeclarationError(message, Span.of_code(self.function.__code__), hint=f"write `class {owner.__name__}(Bloom):`")
 
     def __call__(self, *arguments: Any, **named: Any) -> NoReturn:
         raise UsageError(

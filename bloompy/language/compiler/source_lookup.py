@@ -11,7 +11,6 @@ import __future__
 import ast
 import itertools
 import linecache
-import sys
 import threading
 import warnings
 from collections.abc import Iterator
@@ -24,7 +23,6 @@ from weakref import WeakKeyDictionary
 
 from bloompy.base.notebook_cells import ipython_shell
 from bloompy.base.source_span import Span
-from bloompy.base.thread_safe_parse import syntax_tree
 from bloompy.base.user_code.bytecode import vocabulary_of
 from bloompy.errors import SourceNotAvailable
 
@@ -148,7 +146,7 @@ class _SourceFile:
 def quietly_parsed(text: str, file: str = "<unknown>") -> ast.Module:
     """Parse source without warnings. Python has already shown them, when it first compiled this source."""
     with _warnings_lock, warnings.catch_warnings(action="ignore"):
-        return syntax_tree(text, file)
+        return ast.parse(text, file)
 
 
 def function_syntax(function: FunctionType) -> Definition:
@@ -260,15 +258,13 @@ def _read_lines(code: CodeType, namespace: dict[str, Any]) -> list[str]:
     `namespace` has the globals of the code. `linecache` needs them to find a source in a zip archive.
     """
     name = code.co_filename
-    # Python keeps the inputs at its prompt by code object. `inspect` asks the same private function, but not for the frame of a class.
-    lines: list[str] = getattr(linecache, "_getlines_from_code", lambda code: [])(code)
+    # Python keeps the text of `-c`, and the inputs at its prompt, by code object.
+    # `inspect` asks the same private function, but not for the frame of a class.
+    lines: list[str] = linecache._getlines_from_code(code)  # type: ignore[attr-defined]
     if not lines:
-        if file_lines := linecache.getlines(name, namespace):
-            return file_lines
-        if name == "<string>" and "-c" in sys.orig_argv[:-1]:
-            lines = _split_lines(sys.orig_argv[sys.orig_argv.index("-c") + 1])
+        return linecache.getlines(name, namespace)
     # Errors and explanations look up their lines by the name alone. But each text that `exec` runs is called "<string>", too.
-    if lines and (name != "<string>" or namespace.get("__name__") == "__main__"):
+    if name != "<string>" or namespace.get("__name__") == "__main__":
         linecache.cache[name] = (sum(map(len, lines)), None, lines, name)
     return lines
 

@@ -22,7 +22,6 @@ from typing import Any
 from attrs import evolve
 
 from bloompy.base.source_span import Span
-from bloompy.base.thread_safe_parse import syntax_tree
 from bloompy.language.analysis.dependencies import references
 from bloompy.language.compiler.correlated_subquery_variables import substituted
 from bloompy.language.compiler.hidden_temporaries import column_names
@@ -231,7 +230,7 @@ def _renamed_apart(query: nodes.Select, outer_names: set[str], suffix: str) -> n
             case nodes.Variable(name) | nodes.RowVariable(name):
                 return evolve(node, name=renamed(name))
             case nodes.Python(template) if names & own_variables(template):
-                tree = syntax_tree(template, mode="eval")
+                tree = ast.parse(template, mode="eval")
                 for part in ast.walk(tree):
                     if isinstance(part, ast.Name):
                         part.id = renamed(part.id)

@@ -12,13 +12,12 @@ from functools import lru_cache
 from typing import Any
 
 from bloompy.base.syntax_trees import LEAVES, changed
-from bloompy.base.thread_safe_parse import syntax_tree
 
 
 @lru_cache(maxsize=4096)
 def parsed(template: str) -> ast.expr:
     """Return the syntax tree of a template. The tree is cached and shared, so the caller must not change it."""
-    return syntax_tree(template, mode="eval").body
+    return ast.parse(template, mode="eval").body
 
 
 @lru_cache(maxsize=4096)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import types
 import typing
 from collections.abc import Mapping
 from typing import Any
@@ -44,7 +43,7 @@ def declared_types(annotation: Any) -> Types:
         return declared_types(typing.get_args(annotation)[0])
     if annotation is None:
         return frozenset({type(None)})
-    if origin is typing.Union or origin is types.UnionType:
+    if origin is typing.Union:
         return join(*map(declared_types, typing.get_args(annotation)))
     if origin is typing.Literal:
         return frozenset(type(value) for value in typing.get_args(annotation))

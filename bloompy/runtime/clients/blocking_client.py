@@ -178,7 +178,7 @@ class LoopThread[C: AbstractAsyncContextManager[Any]]:
         try:
             self.entered = self._result_of(entered)
         except BaseException:
-            self._leave(entered)
+            self._leave()
             raise
 
     def do[T](self, operation: Callable[..., Awaitable[T]], *args: Any) -> T:
@@ -234,18 +234,18 @@ class LoopThread[C: AbstractAsyncContextManager[Any]]:
         Re-raise any error of the manager. In a forked child process, do nothing.
         """
         if os.getpid() == self._process:
-            self._leave(self._ended)
+            self._leave()
             if self._ended.done():  # A simulation does not always wait.
                 self._ended.result()
 
-    def _leave(self, outcome: Future[Any]) -> None:
-        """Ask the loop to exit the context manager, and wait until the thread has completed `outcome` and ended."""
+    def _leave(self) -> None:
+        """Ask the loop to exit the context manager, and wait until the thread has ended."""
         # If the loop does not exist yet, it will see this flag and not wait for `_stop`.
         self._leaving = True
         if self._loop is not None:
             with suppress(RuntimeError):  # the loop has already closed
                 self._loop.call_soon_threadsafe(self._stop.set)
-        self._machine.wait_for_cleanup(self._thread, outcome)
+        self._machine.wait_for_cleanup(self._thread)
 
     async def _run_tracked[T](self, operation: Callable[..., Awaitable[T]], args: tuple[Any, ...]) -> T:
         """Run an operation, and keep its task in `_in_flight` meanwhile, so that the shutdown can wait for it."""

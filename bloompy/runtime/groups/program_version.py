@@ -6,9 +6,9 @@ release of bloompy. `tests/compat/test_kept_groups.py` pins them.
 
 from __future__ import annotations
 
+import ast
 import dataclasses
 import enum
-import types
 import typing
 from collections.abc import Iterator
 from contextlib import suppress
@@ -18,7 +18,6 @@ from zlib import crc32
 import attrs
 
 from bloompy.base.syntax_trees import portable_text
-from bloompy.base.thread_safe_parse import syntax_tree
 from bloompy.errors import UsageError
 from bloompy.language.ir.printer import rule_text
 from bloompy.program import Bloom, machine_of
@@ -97,7 +96,7 @@ def _type_text(annotation: Any) -> str:
     """Describe the type of a column, however it is spelled. Versions of Python print types in different ways."""
     origin = typing.get_origin(annotation)
     arguments = [_type_text(argument) for argument in typing.get_args(annotation)]
-    if origin in (typing.Union, types.UnionType):
+    if origin is typing.Union:
         return "|".join(sorted(arguments))
     if origin is not None:
         return f"{_type_text(origin)}[{','.join(arguments)}]"
@@ -111,7 +110,7 @@ def _type_text(annotation: Any) -> str:
 def syntax_text(statement: str) -> str:
     """Describe the syntax tree of a statement. Versions of Python print the same tree with other quotes, spaces and parentheses."""
     try:
-        return portable_text(syntax_tree(statement).body)
+        return portable_text(ast.parse(statement).body)
     except SyntaxError:  # A stage has put a constant into the rule that has no literal.
         return statement
 

@@ -182,12 +182,8 @@ class Machine(ABC):
         """Block until a future is done. Call this in a loop: it may return earlier, and does if an event loop of this process closes."""
 
     @abstractmethod
-    def wait_for_cleanup(self, thread: threading.Thread, outcome: Future[Any] | None = None) -> None:
-        """Join a thread that was told to end. A simulation does not wait after a failure, so that its report shows that moment.
-
-        Args:
-            outcome: a future that the thread completes before it ends.
-        """
+    def wait_for_cleanup(self, thread: threading.Thread) -> None:
+        """Join a thread that was told to end. A simulation does not wait after a failure, so that its report shows that moment."""
 
     # -- event loops
 

@@ -79,7 +79,7 @@ class RealMachine(Machine):
 
         try:
             return getpass.getuser()
-        except OSError, KeyError, ImportError:  # Before Python 3.13, it tries to import `pwd` on Windows too.
+        except OSError:
             return ""
 
     def start_number(self) -> int:
@@ -135,11 +135,8 @@ class RealMachine(Machine):
         with suppress(TimeoutError):
             future.exception(_FUTURE_CHECK_S)
 
-    def wait_for_cleanup(self, thread: threading.Thread, outcome: Future[Any] | None = None) -> None:
+    def wait_for_cleanup(self, thread: threading.Thread) -> None:
         thread.join()
-        # Once Ctrl-C has interrupted a `join`, Python 3.11 takes the thread for ended, and later calls return at once.
-        while outcome is not None and not outcome.done():
-            self.wait_for_future(outcome)
 
     # -- event loops
 

@@ -407,11 +407,8 @@ class MainFile:
 
     def leave(self) -> None:
         """Close the file without changing it. A plain `close` makes SQLite copy the WAL into the file, and delete the WAL."""
-        if hasattr(self.connection, "setconfig"):  # since Python 3.12
-            keeps_wal = has_data(f"{self.name}-wal")  # An empty one comes from our own opening of the file, and must not stay behind.
-            self.connection.setconfig(sqlite3.SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, keeps_wal)  # type: ignore[attr-defined]
-        else:
-            self.connection.interrupt()  # this stops SQLite before it copies the first page
+        keeps_wal = has_data(f"{self.name}-wal")  # An empty one comes from our own opening of the file, and must not stay behind.
+        self.connection.setconfig(sqlite3.SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, keeps_wal)
         self._disconnect()
 
     # -- formats

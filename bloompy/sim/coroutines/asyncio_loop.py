@@ -10,15 +10,13 @@ from __future__ import annotations
 
 import asyncio
 import atexit
-import gc
 import sys
 import threading
 import warnings
 from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine
-from contextlib import suppress
 from contextvars import Context
 from functools import partial
-from inspect import isasyncgen, isawaitable
+from inspect import isawaitable
 from itertools import count
 from typing import Any, Protocol
 from weakref import WeakSet
@@ -470,8 +468,6 @@ def _close(loop: SimulatedLoop, task: asyncio.Task[Any]) -> None:
     asyncio._enter_task(loop, task)
     try:
         for _ in range(_MAX_CLOSES):
-            if loop.is_closed():
-                _end_awaited_generators(coroutine)
             try:
                 coroutine.close()
             except RuntimeError as error:
@@ -483,22 +479,6 @@ def _close(loop: SimulatedLoop, task: asyncio.Task[Any]) -> None:
         asyncio._leave_task(loop, task)
     _LOG.warning("%s cannot be ended, because it catches BaseException in a loop; write `except Exception`", task.get_name())
     keep_for_ever(coroutine)
-
-
-def _end_awaited_generators(awaitable: Any) -> None:
-    """End the async generators in which a coroutine is waiting, the innermost first. Each `@asynccontextmanager` is such a generator.
-
-    Before Python 3.13, closing a coroutine leaves them suspended. The garbage collector would end them later, outside their loop.
-    """
-    while hasattr(awaitable, "cr_await"):
-        awaitable = awaitable.cr_await
-    if type(awaitable).__name__ not in ("async_generator_asend", "async_generator_athrow"):
-        return
-    generator = next(filter(isasyncgen, gc.get_referents(awaitable)))  # No attribute leads to it.
-    with suppress(GeneratorExit, Exception, BaseExceptionGroup):
-        for _ in range(_MAX_CLOSES):
-            _end_awaited_generators(generator.ag_await)
-            awaitable.throw(GeneratorExit)
 
 
 def keep_for_ever(coroutine: object) -> None:

@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 import os
 import sys
-import threading
 from collections.abc import Callable
 from functools import cache
 from types import FrameType
@@ -18,7 +17,6 @@ from typing import TYPE_CHECKING, Any, NoReturn
 from bloompy.base.human_readable_text import short_place
 from bloompy.base.user_code.ownership import is_core_frame, is_standard_file, is_users_file
 from bloompy.errors import UsageError
-from bloompy.sim.coroutines.function_wrapping import wrap_method
 
 ALLOW = "real I/O"
 """The name with which a test turns the warnings off: `allow="real I/O"`."""
@@ -123,17 +121,6 @@ for _missing, _names in _REFUSED_METHODS.items():
 def _install_audit_hook() -> None:
     """Install the hook once. Python cannot remove it again, so only a test that uses `main=` pays for it."""
     sys.addaudithook(_on_audit_event)
-    wrap_method(threading.Thread, "start", _start_thread)
-
-
-def _start_thread(start: Callable[[threading.Thread], None], thread: threading.Thread) -> None:
-    """Warn of a thread, and start it. Python 3.11 raises no audit event for that."""
-    loop = asyncio._get_running_loop()
-    if isinstance(loop, LoopWithoutIO) and loop.on_real_io is not None:
-        caller = _first_frame_outside_standard_library(sys._getframe(2))  # The frame between is that of `wrap_method`.
-        if caller is not None and not is_core_frame(caller):
-            _warn(loop.on_real_io, frame_to_blame(caller), "threads")
-    start(thread)
 
 
 def frame_to_blame(caller: FrameType) -> FrameType:

@@ -10,7 +10,6 @@ from functools import lru_cache, partial
 from types import CodeType, FunctionType
 from typing import Any
 
-from bloompy.base.thread_safe_parse import syntax_tree
 from bloompy.base.user_code.variables import closure_of
 
 Function = ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda
@@ -60,7 +59,7 @@ def _parsed(source: str) -> ast.AST:
     try:
         # Python has shown any syntax warnings already, when it compiled the file.
         with warnings.catch_warnings(action="ignore"):
-            return syntax_tree(source)
+            return ast.parse(source)
     except SyntaxError, ValueError:
         return ast.Module([], [])
 

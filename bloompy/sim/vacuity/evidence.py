@@ -20,7 +20,6 @@ from itertools import islice
 
 from attrs import define, evolve, field, frozen
 
-from bloompy.base.gc_pause import gc_disabled
 from bloompy.base.human_readable_text import counted
 from bloompy.errors import NothingChecked
 from bloompy.sim.vacuity.weak_tests import warn_doubtful
@@ -214,12 +213,5 @@ def gathering(ledger: Ledger | None = None) -> Iterator[Ledger]:
         ledger.raise_if_vacuous(runs=100)
     """
     ledger = Ledger() if ledger is None else ledger
-    # CPython 3.11 can start a garbage collection while a context variable changes. It can crash if a finalizer then changes the same
-    # context, as the tasks of an old simulation do.
-    with gc_disabled():
-        token = _LEDGER.set(ledger)
-    try:
+    with _LEDGER.set(ledger):
         yield ledger
-    finally:
-        with gc_disabled():
-            _LEDGER.reset(token)

@@ -16,7 +16,6 @@ from warnings import warn
 
 from bloompy.base.our_packages import OUR_PACKAGES
 from bloompy.base.syntax_trees import portable_text
-from bloompy.base.thread_safe_parse import syntax_tree
 from bloompy.sim.simulation import Simulation
 
 
@@ -51,7 +50,7 @@ def _checksum_of(package: str) -> int:
 
 def checksum_of_code(sources: Iterable[str]) -> int:
     """Return a checksum of the top-level statements in some Python files, without their docstrings and imports."""
-    statements = (statement for source in sources for statement in _effective_statements(syntax_tree(source).body))
+    statements = (statement for source in sources for statement in _effective_statements(ast.parse(source).body))
     return zlib.crc32("\n".join(sorted(map(portable_text, statements))).encode("utf-8", "surrogatepass"))
 
 

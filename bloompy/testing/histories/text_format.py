@@ -12,12 +12,12 @@ Empty lines and lines that begin with `#` are ignored.
 
 from __future__ import annotations
 
+import ast
 import re
 from collections.abc import Iterable, Iterator
 from typing import Any
 
 from bloompy.base.human_readable_text import printable
-from bloompy.base.thread_safe_parse import literal_value
 from bloompy.errors import HistoryError
 from bloompy.testing.histories.operation import Event, freeze
 from bloompy.testing.histories.value_literals import value_of, written
@@ -94,7 +94,7 @@ def _parse_value_and_error(rest: str) -> tuple[Any, str]:
 def _parse_error(rest: str) -> str:
     """Return the error text in `rest`, which is the tail of a line and begins with `#` or `#!`."""
     if re.fullmatch(rf"#!({_QUOTED})", rest):
-        return str(literal_value(rest[2:]))
+        return str(ast.literal_eval(rest[2:]))
     match = _ERROR.fullmatch(rest)
     return match.group(1) if match else ""
 
@@ -105,4 +105,4 @@ def _quoted_if_needed(word: str | int) -> str:
 
 
 def _unquoted(word: str) -> Any:
-    return word if re.fullmatch(_WORD, word) else literal_value(word)
+    return word if re.fullmatch(_WORD, word) else ast.literal_eval(word)

@@ -15,7 +15,6 @@ from typing import Any
 from uuid import UUID
 
 from bloompy.base.human_readable_text import printable
-from bloompy.base.thread_safe_parse import syntax_tree
 from bloompy.errors import HistoryError
 from bloompy.lattices import Bag, Map
 
@@ -90,7 +89,7 @@ def value_of(text: str) -> Any:
         ValueError, SyntaxError: the text is not a supported value.
         ArithmeticError, TypeError: a constructor, such as `Decimal`, rejects its arguments.
     """
-    return _evaluate(syntax_tree(text.strip(), mode="eval").body)
+    return _evaluate(ast.parse(text.strip(), mode="eval").body)
 
 
 def _evaluate(node: ast.expr) -> Any:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import datetime
 import re
-import types
 import typing
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -30,7 +29,6 @@ type Parse = Callable[[Sequence[Any]], Sequence[Any]]
 CONVERSION_ERRORS = (ValueError, TypeError, LookupError, ArithmeticError, msgspec.MsgspecError)
 _BOOLEANS = {"true": True, "t": True, "yes": True, "y": True, "1": True, "false": False, "f": False, "no": False, "n": False, "0": False}
 _NONE = type(None)
-_UNIONS = (typing.Union, types.UnionType)
 
 
 @frozen
@@ -280,7 +278,7 @@ def freeze(value: Any) -> Any:
 
 def without_none(annotation: Any) -> tuple[Any, bool]:
     """Return a type without its `| None`, and whether it allowed None. For `int | None`, the result is `(int, True)`."""
-    if typing.get_origin(annotation) not in _UNIONS:
+    if typing.get_origin(annotation) is not typing.Union:
         return annotation, False
     members = [member for member in typing.get_args(annotation) if member is not _NONE]
     is_optional = len(members) < len(typing.get_args(annotation))

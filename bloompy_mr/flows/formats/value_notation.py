@@ -140,7 +140,7 @@ def _as_texts(argument: Any) -> tuple[str, ...] | None:
 def _is_format(text: str) -> bool:
     """Return whether a string is a valid `strptime` format that includes the day, the month and the year."""
     with suppress(ValueError):
-        # Since Python 3.13, `strptime` warns of a format without a year. After 28 years, all else in the calendar repeats.
+        # `strptime` warns of a format without a year. After 28 years, all else in the calendar repeats.
         if _PROBE_DAY.strftime(text) == _PROBE_DAY.replace(year=_PROBE_DAY.year + 28).strftime(text):
             return False
         return datetime.strptime(_PROBE_DAY.strftime(text), text).date() == _PROBE_DAY.date()

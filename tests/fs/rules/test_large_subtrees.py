@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from random import Random
-from typing import Any
+from typing import Any, override
 
 import pytest
 
@@ -27,10 +27,9 @@ def tiny_pieces(monkeypatch: pytest.MonkeyPatch) -> None:
 class InOneTick(NameNode):
     """Has no tallies and delays nothing, so each entry visits its whole subtree."""
 
+    @override
     def may_delay_entries_of(self, op: str) -> bool:
         return False
-
-    may_delay_entries_of.__override__ = True  # As `typing.override`, which Python 3.11 lacks. Otherwise our private helper would stay.
 
     @rule(override=True)
     def keep_tallies_for_quotas(self) -> None:

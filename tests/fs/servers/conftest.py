@@ -7,7 +7,6 @@ from pathlib import Path
 
 import pytest
 
-import bloompy_fs.commands.backups  # noqa: F401  # in Python 3.11, pytest may fail to load a module while servers run in threads
 from bloompy_fs.cluster import LocalCluster
 from tests.paxos.backups.disasters import done
 

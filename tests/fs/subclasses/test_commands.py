@@ -9,7 +9,6 @@ from contextlib import contextmanager
 
 import pytest
 
-import bloompy_fs.commands.backups  # noqa: F401  # in Python 3.11, pytest may fail to load a module while servers run in threads
 from bloompy.commands.serving.launchers import free_addresses
 from bloompy_fs import Client, namenode_server
 from bloompy_fs.cluster import LocalCluster

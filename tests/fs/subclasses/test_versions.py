@@ -6,7 +6,7 @@ from contextlib import suppress
 
 import pytest
 
-import bloompy_fs.commands.backups  # noqa: F401  # in Python 3.11, pytest may fail to load a module while servers run in threads
+import bloompy_fs
 from bloompy.errors import StoreError
 from bloompy.sim import Simulation
 from bloompy_fs import Client, FsError, LocalCluster, namenode_server

@@ -52,7 +52,7 @@ def test_both_evaluators_agree_on_a_form(rule: str, capsys: pytest.CaptureFixtur
 
 
 def test_the_variable_of_a_list_does_not_hide_a_function() -> None:
-    """From Python 3.12 on variables of list comprehensions are locals of the method."""
+    """The variables of list comprehensions are locals of the method."""
     rules = written(read("self.s <= [(f.src, 1) for f in self.link]\nself.s <= ((l.src, f(l.dst)) for l in self.link)").program_ir)
     assert len(rules) == 2
 

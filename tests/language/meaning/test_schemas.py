@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import sys
-
 import pytest
 
 from bloompy import Bloom, Row, exec_source, key, table
@@ -52,10 +50,10 @@ def declared():
 
 
 @pytest.mark.parametrize("first", ["", "from __future__ import annotations"])
-def test_a_row_class_reads_its_annotations_in_every_python(first):
-    """They are values, text, or from Python 3.14 on a function."""
+def test_a_row_class_reads_its_annotations_in_both_forms(first):
+    """They are text, or a function that Python evaluates lazily."""
     link = exec_source(first + ROWS)["declared"]()
     assert [(one.name, one.type, one.key) for one in link.schema.columns] == [("src", str, True), ("dst", str, True), ("cost", int | None, False)]
     assert link("a", "b", 1).cost == 1
-    with pytest.raises(SchemaError if first or sys.version_info >= (3, 14) else NameError, match="'Later' is not defined"):
+    with pytest.raises(SchemaError, match="'Later' is not defined"):
         exec_source(f"{first}\nfrom bloompy import Row\nclass Link(Row):\n    src: Later")

@@ -1,4 +1,4 @@
-"""A file such as `test_py314_templates.py` needs Python 3.14. Older Pythons cannot parse it, so they do not collect it."""
+"""A file such as `test_py315_values.py` needs Python 3.15. Older Pythons cannot parse it, so they do not collect it."""
 
 import re
 import sys

@@ -59,8 +59,7 @@ class Copy:
             store = opened(directory / "opened", TABLES)
         except StoreError:
             there = {end: (directory / f"opened{end}").read_bytes() for end in files if (directory / f"opened{end}").exists()}
-            assert files.keys() - there.keys() <= {"-wal"}, "with Python 3.11, sqlite3 removes a log of which it takes nothing"
-            assert there.items() <= files.items()
+            assert there == {end: data for end, data in files.items() if data or end in there}, "only an empty file may be gone"
             raise
         return rows_of(store)
 

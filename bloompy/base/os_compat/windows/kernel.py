@@ -12,16 +12,14 @@ import errno
 import msvcrt
 import os
 import struct
-from ctypes.wintypes import DWORD, HANDLE
+from ctypes.wintypes import HANDLE
 
 _KERNEL = ctypes.WinDLL("kernel32", use_last_error=True)
-_KERNEL.CreateFileW.restype = ctypes.c_ssize_t
 
-_INVALID_HANDLE_VALUE = -1
 _FILE_SHARE_ALL = 7
 """Others may read, write, rename and delete the file while it is open."""
 _FILE_FLAG_BACKUP_SEMANTICS = 0x0200_0000
-"""With this flag, `CreateFileW` also opens directories."""
+"""With this flag, `CreateFile` also opens directories."""
 _LOCKFILE_FAIL_IMMEDIATELY = 1
 _LOCKFILE_EXCLUSIVE_LOCK = 2
 _ERROR_LOCK_VIOLATION = 33
@@ -50,15 +48,12 @@ def _handle_of(file: int) -> HANDLE:
 
 
 def create_file(path: str, access: int, disposition: int) -> int:
-    """Open or create a file, and return its handle. Python 3.11's own `CreateFile` garbles names that are not ASCII."""
-    if "\0" in path:
-        raise ValueError("embedded null character")
-    handle: int = _KERNEL.CreateFileW(path, DWORD(access), _FILE_SHARE_ALL, None, disposition, _FILE_FLAG_BACKUP_SEMANTICS, None)
-    if handle == _INVALID_HANDLE_VALUE:
-        error = ctypes.WinError(ctypes.get_last_error())
+    """Open or create a file, and return its handle."""
+    try:
+        return _winapi.CreateFile(path, access, _FILE_SHARE_ALL, _winapi.NULL, disposition, _FILE_FLAG_BACKUP_SEMANTICS, _winapi.NULL)
+    except OSError as error:
         error.filename = path
-        raise error
-    return handle
+        raise
 
 
 def _locked_position() -> ctypes.Array[ctypes.c_char]:

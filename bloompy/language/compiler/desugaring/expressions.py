@@ -5,7 +5,7 @@ from __future__ import annotations
 import ast
 from typing import Any
 
-from bloompy.base.syntax_trees import LEAVES, Interpolation, TemplateStr, all_nodes, changed
+from bloompy.base.syntax_trees import LEAVES, all_nodes, changed
 from bloompy.errors import UnknownName, UnsupportedStatement
 from bloompy.language import declarations
 from bloompy.language.compiler.condition_origins import rewritten_from
@@ -128,7 +128,7 @@ class Rewriter:
                 return self._idiom(changed(node, left=value))
             case ast.UnaryOp(ast.Not(), operand):
                 return changed(node, operand=self.condition(operand, local))
-            case TemplateStr() | Interpolation():
+            case ast.TemplateStr() | ast.Interpolation():
                 return self._noted(node, self._idiom(as_constructor_call(self.names, self._children(node, local))))
         return self._idiom(self._keep_tuple_key(node, self._children(node, local)))
 

@@ -12,7 +12,7 @@ from types import FunctionType
 from typing import TYPE_CHECKING, Any
 
 from bloompy.base.signatures import signature_of
-from bloompy.base.syntax_trees import TypeStatement, all_nodes, changed, without_docstring
+from bloompy.base.syntax_trees import all_nodes, changed, without_docstring
 from bloompy.errors import ArityError, SourceNotAvailable, UnknownName, UnsupportedStatement
 from bloompy.language.compiler.borrowed_names import object_in
 from bloompy.language.compiler.desugaring.branches import branches_of
@@ -313,11 +313,11 @@ def _has_simple_body(body: list[ast.stmt]) -> bool:
 
 def _is_only_for_annotations(statement: ast.stmt, body: list[ast.stmt]) -> bool:
     """Return whether this is a `type` statement whose name the body never evaluates. `Inliner._result` can then skip it."""
-    if not isinstance(statement, TypeStatement):
+    if not isinstance(statement, ast.TypeAlias):
         return False
     nodes = all_nodes(*body)
     annotations = [node.annotation for node in nodes if isinstance(node, ast.AnnAssign)]
-    unevaluated = {*all_nodes(*annotations, *(node for node in nodes if isinstance(node, TypeStatement)))}
+    unevaluated = {*all_nodes(*annotations, *(node for node in nodes if isinstance(node, ast.TypeAlias)))}
     return all(node in unevaluated for node in nodes if isinstance(node, ast.Name) and node.id == statement.name.id)
 
 

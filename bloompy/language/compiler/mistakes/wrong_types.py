@@ -5,7 +5,6 @@ The check is optimistic. It reports a mismatch only if the types can never agree
 
 from __future__ import annotations
 
-import types
 import typing
 from collections.abc import Mapping
 from typing import Any
@@ -80,7 +79,7 @@ def elements_of(annotation: Any) -> list[Any]:
         return [str]
     origin = typing.get_origin(annotation)
     arguments = typing.get_args(annotation)
-    if origin is typing.Union or origin is types.UnionType:
+    if origin is typing.Union:
         return [element_type for argument in arguments for element_type in elements_of(argument)]
     return [argument for argument in arguments if argument is not Ellipsis] if origin in (tuple, frozenset) else [Any]
 

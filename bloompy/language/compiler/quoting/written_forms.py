@@ -10,18 +10,15 @@ import ast
 import re
 from contextlib import suppress
 from functools import cached_property
-from typing import cast
 
 from bloompy.base.source_span import Span, calls_of, written_span
-from bloompy.base.syntax_trees import Interpolation, TemplateStr, all_nodes
-from bloompy.base.thread_safe_parse import syntax_tree
+from bloompy.base.syntax_trees import all_nodes
 from bloompy.language.compiler.quoting.enclosing_lines import contains
 from bloompy.language.compiler.quoting.method_source import in_one_line, method_around, text_at
 from bloompy.language.ir.nodes import Iterate, Rule
 from bloompy.language.ir.rules import TEMPLATE_CLASS
 from bloompy.language.ir.walk import target_names
 
-_HAS_T_STRINGS = issubclass(TemplateStr, ast.AST)
 _GENERATED_VARIABLE = re.compile(r"some_([^\W\d]\w*?)\d*")
 _GENERATED_WORD = re.compile(r"\b(?:some_\w+|keyed|unpacked|is_sequence|rows?_in|key_in|hashable|with_state|tie_winner|Interpolation)\b")
 
@@ -67,7 +64,7 @@ class WrittenForms:
         """Translate an expression that `ir.printer` has printed. Without `renames`, the variables of loops keep their generated names."""
         if _GENERATED_WORD.search(text):
             with suppress(SyntaxError):  # A stage has put a constant into the rule that has no literal.
-                tree = _SupportCallRemover(self._written_names, self._assignments).visit(syntax_tree(text))
+                tree = _SupportCallRemover(self._written_names, self._assignments).visit(ast.parse(text))
                 names = {*self._variables, *(node.id for node in ast.walk(tree) if isinstance(node, ast.Name))}
                 for node in ast.walk(tree):
                     if isinstance(node, ast.Name) and (renames or node.id in self._assignments):
@@ -130,11 +127,11 @@ class _SupportCallRemover(ast.NodeTransformer):
                 return ast.DictComp(key, value, loops)
             case ("tie_winner", [_, items]):
                 return ast.Call(ast.Name("min", ast.Load()), [items], [])
-            case (called, parts) if called == TEMPLATE_CLASS and any(isinstance(part, Interpolation) for part in parts):
-                return cast(ast.expr, TemplateStr(parts))
-            case ("Interpolation", [value, ast.Constant(), ast.Constant(str() | None as conversion), format_spec]) if _HAS_T_STRINGS:
+            case (called, parts) if called == TEMPLATE_CLASS and any(isinstance(part, ast.Interpolation) for part in parts):
+                return ast.TemplateStr(parts)
+            case ("Interpolation", [value, ast.Constant(), ast.Constant(str() | None as conversion), format_spec]):
                 written_spec = format_spec if isinstance(format_spec, ast.JoinedStr) else None
-                return cast(ast.expr, Interpolation(value, ast.unparse(value), ord(conversion) if conversion else -1, written_spec))
+                return ast.Interpolation(value, ast.unparse(value), ord(conversion) if conversion else -1, written_spec)
             case ("numbered", [_]):
                 return ast.Call(ast.Name("enumerate", ast.Load()), node.args, [])
             case ("items_of", [ast.SetComp(ast.Tuple([_, item]), loops)]):

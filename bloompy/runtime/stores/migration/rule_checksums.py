@@ -9,7 +9,6 @@ import ast
 from contextlib import suppress
 from zlib import crc32
 
-from bloompy.base.thread_safe_parse import syntax_tree
 from bloompy.language.ir.migration_rules import MIGRATED, migration_of, without_migration_bookkeeping
 from bloompy.language.ir.nodes import Program
 from bloompy.language.ir.printer import rule_text
@@ -40,7 +39,7 @@ def _checksum(statement: str) -> int:
 def _with_numbered_variables(statement: str) -> str:
     """Return a statement with numbers in place of the names of its loop variables."""
     with suppress(SyntaxError):  # A stage may have put a constant into the rule that has no literal.
-        tree = syntax_tree(statement)
+        tree = ast.parse(statement)
         names = [node for node in ast.walk(tree) if isinstance(node, ast.Name)]
         variables = [name.id for name in names if isinstance(name.ctx, ast.Store)]
         for name in names:

@@ -22,7 +22,6 @@ from typing import Any
 
 import attrs
 
-from bloompy.base.thread_safe_parse import syntax_tree
 from bloompy.lattices import NAMES
 from bloompy.schema import Schema, parse_schema
 from bloompy.schema.sendable_types import declared_classes
@@ -107,7 +106,7 @@ def classes_of(annotation: Any) -> Iterator[type]:
 def _parse_type(written: str) -> ast.expr:
     """Parse the text of a type into a syntax tree."""
     # A class that was defined inside a function has "<locals>." in its name, which is not valid syntax.
-    return syntax_tree(written.replace("<locals>.", ""), mode="eval").body
+    return ast.parse(written.replace("<locals>.", ""), mode="eval").body
 
 
 def _build_type(node: ast.expr, names: Mapping[str, Any]) -> Any:

@@ -8,7 +8,6 @@ Every other change needs a migration: for example narrowing a type, or turning a
 
 from __future__ import annotations
 
-import types
 import typing
 from typing import Any
 
@@ -43,7 +42,7 @@ def _is_base_class(new: Any, old: Any) -> bool:
 
 
 def _is_union(annotation: Any) -> bool:
-    return typing.get_origin(annotation) in (typing.Union, types.UnionType)
+    return typing.get_origin(annotation) is typing.Union
 
 
 def _takes_value(new: Any, value: Any) -> bool:

@@ -26,8 +26,7 @@ def simulate_datetime_and_uuid() -> None:
     (attributes,) = gc.get_referents(vars(_DATETIME))
     attributes["now"] = _SimulatedClassMethod(attributes["now"], _now)
     attributes["utcnow"] = _SimulatedClassMethod(attributes["utcnow"], _utcnow)
-    # Python has cached the old attributes. From 3.13 on, the function that clears this cache has a new name.
-    (getattr(sys, "_clear_internal_caches", None) or sys._clear_type_cache)()
+    sys._clear_internal_caches()  # Python has cached the old attributes.
 
 
 _DATETIME = type(datetime.min)

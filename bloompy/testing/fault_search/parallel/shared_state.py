@@ -179,6 +179,6 @@ def _native_base(value_type: type) -> type:
     return next(
         base
         for base in value_type.__mro__
-        if base.__name__ != "Generic"  # Since Python 3.12 this class is written in C, but it adds nothing to an instance.
+        if base.__name__ != "Generic"  # This class is written in C, but it adds nothing to an instance.
         and (base.__flags__ & (HEAP_TYPE | _IMMUTABLE_TYPE) != HEAP_TYPE or type(vars(base).get("__new__")) is BuiltinFunctionType)
     )

@@ -17,7 +17,6 @@ from types import CodeType
 from typing import Literal, NamedTuple
 
 from bloompy.base.signatures import signature_of
-from bloompy.base.thread_safe_parse import syntax_tree
 from bloompy.testing.model_checker.description.time_terms import (
     CLOCK,
     PACKED,
@@ -251,7 +250,7 @@ def _body_of(code: CodeType) -> list[ast.stmt] | None:
     linecache.checkcache(code.co_filename)
     lines = inspect.getblock(linecache.getlines(code.co_filename)[code.co_firstlineno - 1 :])
     try:
-        definition = syntax_tree(textwrap.dedent("".join(lines))).body[0]
+        definition = ast.parse(textwrap.dedent("".join(lines))).body[0]
     except IndexError, SyntaxError:  # A function without a source has no lines.
         return None
     if not isinstance(definition, ast.FunctionDef) or definition.name != code.co_name or definition.args.vararg or definition.args.kwarg:

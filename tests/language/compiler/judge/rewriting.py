@@ -162,7 +162,7 @@ class _MethodRewriter(ast.NodeTransformer):
             setattr(holder, part, ast.Name(f"_{part}", ast.Load()))
         if any(isinstance(node, ast.NamedExpr) for node in ast.walk(query)):
             return query  # Python allows no `:=` in the source of a `for`.
-        # Since 3.12, CPython inlines comprehensions, and can then confuse a variable in a lambda with another of the same name.
+        # CPython inlines comprehensions, and can then confuse a variable in a lambda with another of the same name.
         # It never inlines a generator, so the loops move into one.
         variables = "".join(f"_{part}," for _, part in _parts_of_head(query))
         [outer_loop] = ast.parse(f"[0 for {variables} in (({variables}) for _ in ())]", mode="eval").body.generators

@@ -1,6 +1,5 @@
-"""Since Python 3.13, the prompt keeps what was typed. So classes can be defined there, over several inputs."""
+"""The prompt keeps what was typed, so classes can be defined there, over several inputs."""
 
-import sys
 from textwrap import indent
 
 import pytest
@@ -24,16 +23,13 @@ INPUTS = [
     "class Twice(Bloom):\n    given = table('x')\n    given = table('y')\n",
 ]
 NEW_PROMPT = f"""
-import linecache, sys
 from _pyrepl.console import InteractiveColoredConsole
 console = InteractiveColoredConsole(globals())
 for number, text in enumerate({INPUTS!r}):
     name = f"<python-input-{{number}}>"
-    if not hasattr(linecache, "_getlines_from_code"):
-        linecache._register_code(name, text, "<stdin>")
     console.runsource(text, name)
 """
-"""Runs the inputs as the prompt of a terminal does. In the first patch releases, the loop around the console registers each text."""
+"""Runs the inputs as the prompt of a terminal does."""
 
 
 @pytest.mark.parametrize("arguments", [("-q", "-i"), ("-c", NEW_PROMPT)], ids=["basic", "new"])
@@ -46,6 +42,5 @@ def test_classes_are_defined_and_redefined_at_the_prompt(arguments):
 
 
 def test_the_text_of_a_command_is_found_as_python_has_compiled_it():
-    removes_indentation = sys.version_info >= (3, 14)
-    done = run("-Bc", indent(PROGRAM, "  ") if removes_indentation else PROGRAM)
+    done = run("-Bc", indent(PROGRAM, "  "))
     assert done.stdout == "[(6,)]\n", done.stderr
