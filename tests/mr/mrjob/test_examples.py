@@ -1,4 +1,4 @@
-"""mrjob's own examples give the same output as with mrjob, once their imports are changed. They are read from the installed package.
+"""mrjob's own examples give the same output as with mrjob, once their imports are changed. They are read from mrjob's environment.
 
 These are all 14 that need neither Spark nor a Hadoop jar for their input or steps.
 """
@@ -6,7 +6,6 @@ These are all 14 that need neither Spark nor a Hadoop jar for their input or ste
 from __future__ import annotations
 
 import gzip
-import importlib.util
 import json
 import re
 import runpy
@@ -20,15 +19,11 @@ import pytest
 
 from bloompy_mr import LocalCluster
 from tests.mr.common import SECRET
+from tests.mr.mrjob import real_mrjob
 
-FOUND = importlib.util.find_spec("mrjob")
-pytestmark = [
-    pytest.mark.skipif(FOUND is None, reason="mrjob is not installed"),
-    pytest.mark.skipif(
-        importlib.util.find_spec("distutils") is None or importlib.util.find_spec("pipes") is None,
-        reason="mrjob needs a Python that still has the modules distutils and pipes",
-    ),
-]
+pytestmark = [pytest.mark.slow, real_mrjob.needs_mrjob]
+
+in_mrjob = real_mrjob.in_mrjob
 
 ARGUMENTS = {
     "most_used_word": ["a.txt", "b.txt.gz"],
@@ -46,7 +41,6 @@ ARGUMENTS = {
     "wc": ["a.txt", "b.txt.gz"],
     "word_freq_count": ["docs-to-classify", "a.txt"],
 }
-QUICK = ["most_used_word", "next_word_stats", "wc"]
 WITH_COMMANDS = ["grep", "words_containing_u_freq_count"]
 PAGES = {"http://a.example/": "call 415-555-0100 or (212) 555 0199", "http://b.example/contact": "415.555.0100", "http://c.example/": "no"}
 
@@ -57,10 +51,9 @@ def web_archive() -> bytes:
 
 
 @pytest.fixture
-def folder(tmp_path: Path) -> Path:
+def folder(tmp_path: Path, in_mrjob: real_mrjob.Evaluate) -> Path:
     """The examples, each also as `changed_NAME.py`, and their input."""
-    assert FOUND is not None
-    folder = shutil.copytree(Path(str(FOUND.origin)).parent / "examples", tmp_path / "examples")
+    folder = shutil.copytree(Path(in_mrjob("mrjob.__file__")).parent / "examples", tmp_path / "examples")
     for path in list(folder.glob("mr_*.py")):
         (folder / f"changed_{path.name}").write_text(re.sub(r"(?m)^from mrjob\.", "from bloompy_mr.mrjob.", path.read_text()))
     (folder / "a.txt").write_bytes("a rose is a rose\nthe rose's thorn\tcuts you\n\nüber uns\n".encode() * 3)
@@ -90,7 +83,7 @@ def unordered(line: bytes) -> str:
     return json.dumps([json.loads(part, parse_float=lambda text: round(float(text), 9)) for part in line.split(b"\t")], sort_keys=True)
 
 
-@pytest.mark.parametrize("name", [pytest.param(name, marks=() if name in QUICK else pytest.mark.slow) for name in ARGUMENTS])
+@pytest.mark.parametrize("name", ARGUMENTS)
 def test_an_example_gives_the_output_of_mrjob(
     name: str, folder: Path, cluster: LocalCluster, monkeypatch: pytest.MonkeyPatch, capsysbinary: pytest.CaptureFixture[bytes]
 ) -> None:
@@ -101,7 +94,7 @@ def test_an_example_gives_the_output_of_mrjob(
     monkeypatch.setenv("BLOOMPY_SECRET", SECRET.decode())
     monkeypatch.setattr(sys, "argv", ["", "--quiet", *arguments_of(name, folder)])
     runner = ["-r", "local", "--no-bootstrap-mrjob"] if name in WITH_COMMANDS else ["-r", "inline"]
-    command = [sys.executable, f"mr_{name}.py", *runner, "--local-tmp-dir", folder, *arguments_of(name, folder)]
+    command = [real_mrjob.python(), f"mr_{name}.py", *runner, "--local-tmp-dir", folder, *arguments_of(name, folder)]
     theirs = subprocess.run(command, capture_output=True)
     status, ours = status_of(f"changed_mr_{name}.py"), capsysbinary.readouterr()
     assert status == theirs.returncode == (name == "boom"), (ours.err + theirs.stderr).decode()

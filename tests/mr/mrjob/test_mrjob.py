@@ -21,6 +21,9 @@ from bloompy_mr.mrjob.job import MRJob
 from bloompy_mr.mrjob.step import JarStep, MRStep, StepFailedException
 from bloompy_mr.mrjob.util import file_ext, to_lines
 from tests.mr.common import SECRET, TEXT
+from tests.mr.mrjob import real_mrjob
+
+in_mrjob = real_mrjob.in_mrjob
 
 
 @pytest.fixture
@@ -239,12 +242,16 @@ VALUES = {"JSON": [None, 0, -1, 10, True, 1.5, "ä\t\n", [1, {"a": []}]], "Text"
 VALUES["Repr"] = VALUES["Pickle"] = [*VALUES["JSON"], (1, b"\\\xff\n"), {1, 2}]
 
 
+@pytest.mark.slow
+@real_mrjob.needs_mrjob
 @pytest.mark.parametrize("name", [f"{kind}{value}Protocol" for kind in VALUES for value in ("", "Value")])
-def test_a_protocol_writes_and_reads_as_that_of_mrjob(name: str) -> None:
-    ours, theirs = getattr(protocol, name)(), getattr(pytest.importorskip("mrjob.protocol", exc_type=ImportError), name)()
+def test_a_protocol_writes_and_reads_as_that_of_mrjob(name: str, in_mrjob: real_mrjob.Evaluate) -> None:
+    ours = getattr(protocol, name)()
     for value in VALUES[name.removesuffix("Protocol").removesuffix("Value")]:
         line = ours.write(value, value)
-        assert ours.read(line) == theirs.read(line) == ours.read(theirs.write(value, value)) == (None if "Value" in name else value, value)
+        their_pair = in_mrjob(f"mrjob.protocol.{name}().read(line)", line=line)
+        their_line = in_mrjob(f"mrjob.protocol.{name}().write(value, value)", value=value)
+        assert ours.read(line) == their_pair == ours.read(their_line) == (None if "Value" in name else value, value)
 
 
 @pytest.mark.slow

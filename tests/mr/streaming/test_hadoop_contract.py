@@ -28,11 +28,12 @@ from bloompy_mr.streaming.key_fields import StreamingKeys, parts_of
 from bloompy_mr.streaming.pipe_lines import PipeLineSplitter
 from bloompy_mr.streaming.stderr_reports import StderrReporter
 from tests.mr.common import SECRET, lines_of
-from tests.mr.mrjob import test_mrjob
+from tests.mr.mrjob import real_mrjob, test_mrjob
 from tests.mr.mrjob.test_mrjob import results, with_steps
 from tests.mr.streaming import test_streaming
 from tests.mr.streaming.test_streaming import Run, succeeded
 
+in_mrjob = real_mrjob.in_mrjob
 on_cluster = test_mrjob.on_cluster
 streaming = test_streaming.streaming
 
@@ -263,17 +264,20 @@ def test_a_wrong_command_line_is_a_value_error_with_the_status_of_argparse() -> 
     assert raised.value.code == 2
 
 
-def test_every_option_of_mrjob_is_known() -> None:
-    theirs = pytest.importorskip("mrjob.job", exc_type=ImportError).MRJob([]).arg_parser._option_string_actions
-    assert theirs.keys() - MRJob([]).arg_parser._option_string_actions.keys() == set()
+@pytest.mark.slow
+@real_mrjob.needs_mrjob
+def test_every_option_of_mrjob_is_known(in_mrjob: real_mrjob.Evaluate) -> None:
+    theirs = in_mrjob("set(mrjob.job.MRJob([]).arg_parser._option_string_actions)")
+    assert theirs - MRJob([]).arg_parser._option_string_actions.keys() == set()
 
 
+@pytest.mark.slow
+@real_mrjob.needs_mrjob
 @pytest.mark.parametrize("name", ["TextProtocol", "TextValueProtocol", "BytesProtocol", "BytesValueProtocol"])
-def test_plain_protocols_read_lines_as_those_of_mrjob(name: str) -> None:
-    theirs = getattr(pytest.importorskip("mrjob.protocol", exc_type=ImportError), name)()
+def test_plain_protocols_read_lines_as_those_of_mrjob(name: str, in_mrjob: real_mrjob.Evaluate) -> None:
     ours = getattr(protocol, name)()
     lines = [b"", b"\t", b"key", b"key\t", b"a\tb\tc", b"\xc3\xb6\t\xc3\xb6", b"\xc3\xb6\t\xf6", b"\xf6\t\xc3\xb6"]
-    assert list(map(ours.read, lines)) == list(map(theirs.read, lines))
+    assert list(map(ours.read, lines)) == in_mrjob(f"list(map(mrjob.protocol.{name}().read, lines))", lines=lines)
 
 
 def test_a_method_that_tasks_would_not_call_is_rejected() -> None:
