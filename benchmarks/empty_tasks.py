@@ -17,6 +17,7 @@ from pathlib import Path
 from benchmarks.figures import Comparison
 from benchmarks.measure import Unavailable, WrongResult, command, in_turns
 from bloompy_mr import Client, Job, LocalCluster
+from bloompy_mr.hosted import on_ray
 from tests.mr.hosted.ray_nodes import ray_nodes
 
 WORKERS = 2
@@ -62,7 +63,8 @@ def rate(run: Callable[[int], int], tasks: int) -> dict[str, float]:
 
 def figures(small: bool = False) -> list[Comparison]:
     if not find_spec("ray"):
-        raise Unavailable("This benchmark needs Ray. Run `pip install -e '.[ray]'`.")
+        where = "" if on_ray.has_release_for_this_python() else f" with Python {on_ray.NEWEST_PYTHON}, the newest that Ray supports"
+        raise Unavailable(f"This benchmark needs Ray. Run `pip install -e '.[ray]'`{where}.")
     tasks, rounds = (20, 1) if small else (1_000, 5)
     with (
         multiprocessing.get_context("spawn").Pool(WORKERS) as pool,

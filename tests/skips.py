@@ -72,4 +72,10 @@ def listing(skips: Sequence[Skip]) -> list[str]:
 def _extras_by_package() -> dict[str, str]:
     pyproject = tomllib.loads((Path(__file__).parents[1] / "pyproject.toml").read_text(encoding="utf-8"))
     requirements = pyproject["project"]["optional-dependencies"]
-    return {canonicalize_name(Requirement(line).name): extra for extra in reversed(_EXTRAS) for line in requirements[extra]}
+    extras = {}
+    for extra in reversed(_EXTRAS):
+        for requirement in map(Requirement, requirements[extra]):
+            # An extra is no remedy where it doesn't install the package, as with Ray on a Python that it doesn't support.
+            if requirement.marker is None or requirement.marker.evaluate():
+                extras[canonicalize_name(requirement.name)] = extra
+    return extras

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import sys
 from contextlib import suppress
 from importlib import import_module
 from typing import Any
@@ -10,6 +11,14 @@ from typing import Any
 from bloompy_mr.errors import ClusterError
 from bloompy_mr.hosted import tracker_launcher
 from bloompy_mr.hosted.ray_dask_cluster_base import STOP_S, HostedCluster, HostedNode
+
+NEWEST_PYTHON = "3.14"
+"""The newest Python for which Ray has a release. On later ones, the extra `ray` installs nothing."""
+
+
+def has_release_for_this_python() -> bool:
+    """Return whether the extra `ray` installs Ray on this Python. Only messages depend on this, so a later release of Ray will work."""
+    return sys.version_info[:2] <= tuple(map(int, NEWEST_PYTHON.split(".")))
 
 
 class TaskTrackerActor:
@@ -43,7 +52,7 @@ def _divide_threads(cpus: int, slots: int) -> None:
 
 
 class RayCluster(HostedCluster):
-    """Runs jobs on Ray nodes. Use it in a `with` statement, after `ray.init()`. It needs `pip install 'bloompy[ray]'`.
+    """Runs jobs on Ray nodes. Use it in a `with` statement, after `ray.init()`. It needs Python 3.14 and `pip install 'bloompy[ray]'`.
 
     For example: `with RayCluster(cpus=4) as cluster: cluster.client.run(job, "/shared/logs", "/shared/counts")`.
 
@@ -88,6 +97,11 @@ class RayCluster(HostedCluster):
         self._actors: dict[HostedNode, Any] = {}
         # These are the actors whose `start` call has returned.
         self._started_actors = set[Any]()
+
+    def _install_hint(self) -> str:
+        if has_release_for_this_python():
+            return super()._install_hint()
+        return f"Ray has no release for this Python, so use Python {NEWEST_PYTHON} on all machines, and run: {super()._install_hint()}"
 
     def _check_started(self) -> None:
         """Raise ClusterError unless Ray is initialized. Most Ray calls would otherwise start a new Ray instance on this machine."""

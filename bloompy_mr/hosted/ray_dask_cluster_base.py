@@ -129,8 +129,12 @@ class HostedCluster(InProcessCluster):
         try:
             return import_module(name)
         except ImportError as error:
-            hint = f"pip install 'bloompy[{self.SYSTEM.lower()}]'"
-            raise ClusterError(f"{type(self).__name__} needs the package {name}, which cannot be imported: {error}", hint=hint) from None
+            message = f"{type(self).__name__} needs the package {name}, which cannot be imported: {error}"
+            raise ClusterError(message, hint=self._install_hint()) from None
+
+    def _install_hint(self) -> str:
+        """Say how to install the host system."""
+        return f"pip install 'bloompy[{self.SYSTEM.lower()}]'"
 
     # -- start
 

@@ -7,7 +7,7 @@ from importlib import import_module
 
 import pytest
 
-from benchmarks import commit_bytecodes, file_memory, graphs
+from benchmarks import commit_bytecodes, empty_tasks, file_memory, graphs
 from benchmarks.catalog import COMPARISONS, GUARDS
 from benchmarks.figures import Comparison, Figure
 from benchmarks.measure import ROOT, Unavailable, WrongResult, compare, in_turns
@@ -114,3 +114,11 @@ def test_a_limit_is_a_bound_from_below_for_rates_and_from_above_for_costs() -> N
 @pytest.mark.slow
 def test_a_commit_keeps_to_its_bytecodes() -> None:
     assert commit_bytecodes.LIMIT / 4 < commit_bytecodes.measured() <= commit_bytecodes.LIMIT
+
+
+@pytest.mark.parametrize(("has_release", "remedy"), [(True, r"\[ray\]'`\.$"), (False, r"\[ray\]'` with Python 3\.14")])
+def test_without_ray_the_benchmark_says_how_to_get_it(has_release: bool, remedy: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(empty_tasks, "find_spec", lambda name: None)
+    monkeypatch.setattr(empty_tasks.on_ray, "has_release_for_this_python", lambda: has_release)
+    with pytest.raises(Unavailable, match=remedy):
+        empty_tasks.figures(small=True)

@@ -11,20 +11,23 @@ import socket
 import subprocess
 import sys
 import time
+import tomllib
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from importlib.util import find_spec
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any, NamedTuple
 
 import psutil
 import pytest
+from packaging.requirements import Requirement
 
 from bloompy import agg, row, rule, table
 from bloompy.errors import ParameterError
 from bloompy_mr import DaskCluster, Flow, Job, RayCluster, files
 from bloompy_mr.errors import ClusterError
-from bloompy_mr.hosted import tracker_launcher
+from bloompy_mr.hosted import on_ray, tracker_launcher
 from bloompy_mr.hosted.ray_dask_cluster_base import HostedCluster, HostedNode
 from bloompy_mr.tracker.worker_pool import Limits
 from tests.mr.common import counts_of, until
@@ -129,6 +132,29 @@ def test_mistakes_are_explained(make: Callable[[], Any], error: type[Exception],
     assert SECRET.decode() not in str(raised.value)
 
 
+def pretend_python(minor: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(on_ray, "sys", SimpleNamespace(version_info=(3, minor, 1, "final", 0)))
+
+
+@pytest.mark.parametrize("minor", [14, 15, 16])
+def test_the_hint_names_another_python_where_the_extra_installs_no_ray(minor: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    pyproject = tomllib.loads((Path(__file__).parents[3] / "pyproject.toml").read_text(encoding="utf-8"))
+    (ray,) = map(Requirement, pyproject["project"]["optional-dependencies"]["ray"])
+    is_installed_by_extra = ray.marker is None or ray.marker.evaluate({"python_version": f"3.{minor}"})
+    pretend_python(minor, monkeypatch)
+    monkeypatch.setitem(sys.modules, "ray", None)
+    with pytest.raises(ClusterError, match=r"pip install 'bloompy\[ray\]'") as raised, RayCluster():
+        pass
+    assert ("use Python 3.14" in "".join(raised.value.__notes__)) != is_installed_by_extra
+
+
+def test_an_installed_ray_is_used_on_any_python(monkeypatch: pytest.MonkeyPatch) -> None:
+    pretend_python(99, monkeypatch)
+    monkeypatch.setitem(sys.modules, "ray", SimpleNamespace(is_initialized=lambda: False))
+    with pytest.raises(ClusterError, match="Ray is not started"), RayCluster():
+        pass
+
+
 # -- with them
 
 
@@ -169,7 +195,10 @@ def dask_system() -> Iterator[System]:
 
 
 def needs(package: str) -> Any:
-    return pytest.mark.skipif(not find_spec(package), reason=f"{package} is not installed")
+    reason = f"{package} is not installed"
+    if package == "ray" and not on_ray.has_release_for_this_python():
+        reason = f"Ray needs Python {on_ray.NEWEST_PYTHON}"
+    return pytest.mark.skipif(not find_spec(package), reason=reason)
 
 
 @pytest.fixture(params=[pytest.param(ray_system, marks=needs("ray"), id="ray"), pytest.param(dask_system, marks=needs("distributed"), id="dask")])
