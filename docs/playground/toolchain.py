@@ -38,7 +38,7 @@ def fetch_tools() -> None:
         BuildError: Node.js is missing, or a download fails.
     """
     if not has_node():
-        raise BuildError("the build needs Node.js, but `node` or `npm` is not on the PATH: install Node.js 20 or later")
+        raise BuildError("the build needs Node.js, but `node` or `npm` is not on the PATH: install Node.js 26 or later")
     if is_current(TOOLS, _VERSION_FILES):
         return
     with remaking(TOOLS, _VERSION_FILES):

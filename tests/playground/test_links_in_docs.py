@@ -50,4 +50,4 @@ def test_without_node_the_command_says_what_to_install(tmp_path: Path) -> None:
     environment = {**os.environ, "PATH": str(tmp_path)}
     done = subprocess.run([sys.executable, "-m", "docs.playground"], cwd=ROOT, env=environment, capture_output=True, text=True, check=False)
     assert done.returncode == 1
-    assert done.stderr.endswith("install Node.js 20 or later\n")
+    assert done.stderr.endswith("install Node.js 26 or later\n")
