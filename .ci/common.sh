@@ -37,6 +37,9 @@ install_locked() { # ENVIRONMENT UV-ARGUMENT…
 # snakebite, a client of HDFS, needs an older protobuf than the lock has. So it gets an environment of its own, with these versions.
 # shellcheck disable=SC2034  # The scripts use it.
 snakebite_requirements=(snakebite-py3==3.0.6 protobuf==3.20.3)
+# So does mrjob, which imports modules that have left the standard library.
+# shellcheck disable=SC2034  # The scripts use it.
+mrjob_requirements=(mrjob==0.7.4 pyyaml==6.0.5 setuptools==84.2.1 six==1.17.0 standard-pipes==3.13.0 warcio==1.8.2)
 
 # Prints the README's command for the tests. Its last part runs pytest, and the parts before it make the environment.
 readme_command() {
@@ -62,13 +65,35 @@ supported_pythons() {
     sed -n 's/.*"Programming Language :: Python :: \(3\.[0-9]*\)".*/\1/p' pyproject.toml
 }
 
-# Installs the newest patch release of a Python from conda-forge, as FOLDER/bin/python.
-install_python() { # 3.N FOLDER
+# Creates FOLDER/bin/python3 for a version of Python. It is the only program there, so that FOLDER/bin can go first on the PATH.
+# Patch releases have broken bloompy before, so micromamba installs the newest one from conda-forge.
+# Without micromamba, this takes the newest that the machine has, and fails if there is none.
+provide_python() { # 3.N FOLDER
+    local python=$2/python/bin/python
     rm -rf "$2"
-    micromamba create --quiet --yes --prefix "$2" --override-channels --channel conda-forge "python=$1"
+    mkdir -p "$2/bin"
+    if command -v micromamba > /dev/null; then
+        micromamba create --quiet --yes --prefix "$2/python" --override-channels --channel conda-forge "python=$1" || exit
+    else
+        python=$(installed_python "$1")
+        [ -n "$python" ] || return 1
+        leave_out "micromamba is not installed" "any patch release of Python after $(version_of "$python")"
+    fi
+    printf '#!/usr/bin/env bash\nexec %q "$@"\n' "$python" > "$2/bin/python3"
+    chmod +x "$2/bin/python3"
 }
 
-# Prints a version such as 3.11.7. Fails if this Python cannot make environments.
+# Prints the path of the newest patch release in pyenv or on the PATH, or nothing.
+installed_python() { # 3.N
+    local python version
+    for python in "${PYENV_ROOT:-$HOME/.pyenv}/versions/$1".*/bin/python "$(command -v "python$1" || true)"; do
+        if version=$(version_of "$python"); then
+            echo "$version $python"
+        fi
+    done | sort --version-sort | tail -n 1 | cut -d ' ' -f 2-
+}
+
+# Prints a version such as 3.15.1. Fails if this Python cannot make environments.
 version_of() { # PYTHON
     "$1" -c 'import ensurepip, sys; print("%d.%d.%d" % sys.version_info[:3])' 2> /dev/null
 }

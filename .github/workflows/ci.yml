@@ -32,13 +32,13 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          # The last version becomes python3, and runs all tests. .ci/pythons finds the other one.
+          # .ci/run finds both by their names, python3.14 and python3.15.
           python-version: |
+            3.14
             3.15
-            3.11
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
+          node-version: 26
       # The runner's user is not root, so the end of the log lists the tests that were left out.
       - run: .ci/run --share ${{ matrix.share }}
 
@@ -52,7 +52,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.13"
+          python-version: "3.15"
       - run: python -m venv .venv
       - run: .venv\Scripts\python -m pip install -c requirements-dev.lock -e ".[test,parquet]" ipykernel
       - run: .venv\Scripts\python -m pytest -n auto -m "not slow" --no-skips

@@ -24,11 +24,11 @@ class Restartable:
     Each replica needs its own instance. Otherwise all replicas would have the same hashes, which could hide a divergence.
     """
 
-    def __init__(self, modules, log, env, cwd):
+    def __init__(self, python, modules, log, env, cwd):
         with log.open("a") as output:
             pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": output}
             # `poll` would miss a line that is in a buffer already.
-            self._script = subprocess.Popen([sys.executable, "-P", __file__, *modules], env=env, cwd=cwd, bufsize=0, **pipes)
+            self._script = subprocess.Popen([python, "-P", __file__, *modules], env=env, cwd=cwd, bufsize=0, **pipes)
         self._pid = None
         self._status = 0
         assert self._script.stdout.readline() == b"ready\n", log.read_text()

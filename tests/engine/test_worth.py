@@ -55,8 +55,11 @@ NEEDED_BY = {
 }
 """For each optimiser a program that we ship, or one that people would write, which is slower without it."""
 
-MOST = {"commit": (13_970, 273), "stat": (3_600, 65), "mkdir": (9_020, 181)}
-"""How many instructions of Python, and calls of its functions, the ticks for a commit of the log and for requests of the NameNode take."""
+MOST = {"commit": (15_210, 234), "stat": (4_831, 55), "mkdir": (10_520, 154)}
+"""How many instructions of Python, and calls of its functions, the ticks for a commit of the log and for requests of the NameNode take.
+
+These are the counts of release 0.7.0 with Python 3.15.
+"""
 
 
 @pytest.mark.parametrize("optimiser", OPTIMISERS)

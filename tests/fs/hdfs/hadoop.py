@@ -17,7 +17,7 @@ import pytest
 
 from benchmarks import hdfs
 
-JAVAS = "2.7.3", "3.4.2"
+JAVAS = "2.7.3", "3.5.0"
 LIMIT_S = 900
 """No program of these tests runs for so long, unless it hangs."""
 _SHORT_LIVED = "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"

@@ -5,7 +5,7 @@
 | hdfs-cli, in Go | apt-get install hdfs-cli |
 | snakebite | pip install snakebite-py3 'protobuf<3.21' in an environment of its own, with its command on PATH |
 | Java 2.7.3, and the real HDFS | HDFS_JARS, see `benchmarks/hdfs.py` |
-| Java 3.4.2, Spark | Java 17 and pip install 'pyspark==4.1.*', or SPARK_HOME |
+| Java 3.5.0, Spark | Java 17 and pip install 'pyspark==4.3.*', or SPARK_HOME |
 
     .ci/foreign tests/fs/hdfs/test_clients.py
 """
