@@ -3,6 +3,7 @@
 Workers cannot import the user's own modules, so functions and classes from these modules are pickled by value.
 A call carries a list of the classes that were pickled by value. Its outcome (the result or exception) does not contain these classes again,
 but only their indexes in that list. So the caller gets instances of its original classes, and unpickling does not modify those classes.
+The list also has the sentinels of the call, because a copy of a sentinel would not be equal to it.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 
+from bloompy.base.user_code.objects import SENTINEL
 from bloompy_mr.data.earlier_pickles import JobUnpickler
 from bloompy_mr.errors import CallFailed
 from bloompy_mr.executor.working_directory import run_in
@@ -64,7 +66,7 @@ def packed(call: Callable[[], Any], needs: MachineNeeds | None = None) -> Pickle
             # The directory is a pickle of its own, because the worker must enter it before it unpickles the arguments.
             pickle.dump(current_directory(), file)
             # It searches the arguments too, because libraries wrap the user's functions and pass them as arguments.
-            pickler = ModuleChoosingPickler(file, stack, _is_pickled_by_value)
+            pickler = _CallPickler(file, stack, _is_pickled_by_value)
             # The call must come first, because pickling it fills the list `pickler.classes`.
             pickler.dump((partial(CallerState.current().run, call), pickler.classes))
     except Exception as error:
@@ -116,6 +118,15 @@ def _loaded(data: bytes, problem: str, classes: Sequence[type], kind: str) -> An
 def _is_pickled_by_value(module: ModuleType) -> bool:
     """Return whether a module is pickled by value: it is the user's own, and has Python source."""
     return is_users(module) and str(module.__file__).endswith(".py")
+
+
+class _CallPickler(ModuleChoosingPickler):
+    """Lists the sentinels of a call among its classes."""
+
+    def reducer_override(self, obj: Any) -> Any:
+        if type(obj) is SENTINEL:
+            self.classes.append(obj)
+        return super().reducer_override(obj)
 
 
 class _OutcomeUnpickler(pickle.Unpickler):

@@ -13,6 +13,7 @@ import re
 import sys
 import weakref
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from functools import cache, cached_property, partial, reduce
 from importlib import import_module
 from io import BytesIO
@@ -27,16 +28,16 @@ from bloompy.base.signatures import annotations_of
 from bloompy.base.user_code.bytecode import behaviour_of, names_in
 from bloompy.base.user_code.impure_functions import ENVIRONMENT, look_up
 from bloompy.base.user_code.names import Names, Use
-from bloompy.base.user_code.objects import MISSING, SCALARS, dictionary_of, members_of, variables_of
-from bloompy.base.user_code.ownership import Owner, home_of, is_users, module_of, owner_of
+from bloompy.base.user_code.objects import MISSING, SCALARS, SENTINEL, dictionary_of, is_users_variable, members_of, variables_of
+from bloompy.base.user_code.ownership import Owner, home_of, is_users, module_of, owner_of, owner_of_module
 from bloompy.base.user_code.variables import Variable, cells_of, closure_of, looks_up_computed_names, variable_of
 from bloompy.base.user_code.walk import Walk
 from bloompy.language.ir.nodes import Collection, Rule
 from bloompy.program import Bloom
 from bloompy.program.stand_in import params_of
 from bloompy.schema import Schema
-from bloompy.values.type_aliases import concrete_type, is_alias
-from bloompy_mr.jobs.annotation_pickling import value_of_alias
+from bloompy.values.type_aliases import concrete_type, is_alias, spelled_out
+from bloompy_mr.jobs.annotation_pickling import parts_of_parameter, value_of_alias
 
 _IGNORED_ATTRIBUTES = frozenset({
     "__dict__", "__weakref__", "__module__", "__doc__", "__firstlineno__", "__static_attributes__", "_abc_impl", "__annotations_cache__",
@@ -116,7 +117,7 @@ class _DigestPickler(pickle.Pickler):
 
     Args:
         homes: the installed packages that count as the user's.
-        seen: for the `id` of each function, class and module that has been visited, its number and the object.
+        seen: for the `id` of each function, class, module and sentinel that has been visited, its number and the object.
     """
 
     dispatch_table = cloudpickle.Pickler.dispatch_table
@@ -168,9 +169,18 @@ class _DigestPickler(pickle.Pickler):
             case ForwardRef():
                 return "forward reference", obj.__forward_arg__
             case TypeVar():
-                return "type variable", obj.__name__, concrete_type(obj)
+                return (
+                    "type variable",
+                    obj.__name__,
+                    concrete_type(obj),
+                    *(part for part in parts_of_parameter(obj).items() if part[0] != "bound"),
+                )
             case TypeVarTuple() | ParamSpec():
-                return "type variables", obj.__name__
+                return "type variables", obj.__name__, *parts_of_parameter(obj).items()
+        if kind is SENTINEL and (owner_of_module(str(obj.__module__)) is Owner.USER or home_of(str(obj.__module__)) in self._homes):
+            # The number tells two sentinels of the same name apart.
+            number, _ = self._seen.setdefault(id(obj), (len(self._seen), obj))
+            return "sentinel", number, obj.__name__, repr(obj)
         if is_alias(obj):
             return "alias", value_of_alias(obj), obj.__type_params__
         if isinstance(obj, _Cached):
@@ -219,7 +229,7 @@ class _DigestPickler(pickle.Pickler):
         if isinstance(obj, ModuleType):
             return "module", variables_of(obj)
         if not is_function:
-            return "class", name, type(obj), obj.__bases__, _written_members(obj)
+            return "class", name, type(obj), obj.__bases__, _written_members(obj), *_lazy_annotations(obj)
         if _is_dispatcher(obj):
             return "dispatcher", dict(obj.registry)
         attributes = {name: value for name, value in vars(obj).items() if name not in _IGNORED_ATTRIBUTES}
@@ -227,7 +237,8 @@ class _DigestPickler(pickle.Pickler):
             variables = list(variables_read(names_in(obj.__code__), obj.__globals__, cells_of(obj), self._homes))
         else:
             variables = [_version_of(module_of(obj)), closure_of(obj)]
-        return "function", obj.__code__, obj.__defaults__, obj.__kwdefaults__, variables, attributes, _annotations(obj)
+        limited = filter(parts_of_parameter, obj.__type_params__)
+        return "function", obj.__code__, obj.__defaults__, obj.__kwdefaults__, variables, attributes, _annotations(obj), *limited
 
 
 def _written_members(cls: type) -> dict[str, Any]:
@@ -239,6 +250,15 @@ def _written_members(cls: type) -> dict[str, Any]:
         ours = [base for base in cls.__mro__ if owner_of(base) is Owner.BLOOMPY]
         ignored.update(cls._declared, annotations_of(Bloom), *map(vars, ours))
     return {name: value for name, value in members_of(cls).items() if name not in ignored}
+
+
+def _lazy_annotations(cls: type) -> list[tuple[str, Any]]:
+    """Return the annotations of a class that its members do not show. They tell libraries such as msgspec how to convert values."""
+    members = vars(cls)
+    if "__annotations__" in members:
+        return []
+    fields = members.get("__dataclass_fields__") or {field.name: field for field in members.get("__attrs_attrs__", ())}
+    return [(name, annotation) for name, annotation in annotations_of(cls).items() if name not in fields or fields[name].type != annotation]
 
 
 def _is_dispatcher(function: FunctionType) -> bool:
@@ -259,5 +279,20 @@ def _annotations(function: FunctionType) -> Any:
     """Describe the annotations of a function. They can affect its behaviour, as with `functools.singledispatch`."""
     # Python evaluates annotations lazily. Do not trigger that, because they may use names that exist only for type checkers.
     if annotate := getattr(function, "__annotate__", None):
-        return annotate.__code__
+        aliases = list(_aliases_read_by(annotate)) if type(annotate) is FunctionType and owner_of(annotate) is Owner.USER else []
+        return (annotate.__code__, aliases) if aliases else annotate.__code__
     return {name: _ADDRESS.sub("", repr(annotation)) for name, annotation in annotations_of(function).items()}
+
+
+def _aliases_read_by(annotate: FunctionType) -> Iterator[str]:
+    """Yield the text of each type that lazy annotations call by another name than its own, as they do after `Amount = float`."""
+    for use in names_in(annotate.__code__).uses:
+        if use.origin == "self" or not is_users_variable(use.path[0]):
+            continue
+        variable = variable_of(use, annotate.__globals__, cells_of(annotate))
+        if variable.value is MISSING or variable.library_name:
+            continue
+        name = use.path[-1 - len(variable.attributes)]
+        if is_alias(variable.value) or getattr(variable.value, "__name__", None) != name:
+            with suppress(NameError):  # Only type checkers know this alias.
+                yield _ADDRESS.sub("", repr(spelled_out(variable.value)))

@@ -5,6 +5,7 @@ This package tests `type(value)`, because `isinstance` asks the value for its `_
 
 from __future__ import annotations
 
+import builtins
 import gc
 import sys
 import weakref
@@ -23,8 +24,15 @@ MISSING: Any = object()
 SCALARS = frozenset({int, str, bytes, float, bool, complex, type(None)})
 """Types whose values are immutable, and refer to no other objects."""
 
+_DICTS: tuple[type, ...] = (dict,)
+if sys.version_info >= (3, 15):
+    _DICTS += (builtins.frozendict,)
+
 MUTABLE_CONTAINERS = (dict, list, set, deque)
-CONTAINERS = (*MUTABLE_CONTAINERS, tuple, frozenset)
+CONTAINERS = (*_DICTS, list, set, deque, tuple, frozenset)
+
+SENTINEL: Any = getattr(builtins, "sentinel", None)
+"""The type of unique markers such as `dataclasses.MISSING` (PEP 661). It is None before Python 3.15."""
 
 _LARGEST_ARRAY = 10_000
 """An array with more objects is taken for data, such as a column of texts."""
@@ -42,9 +50,8 @@ def container_type(container: Any) -> Any:
 
 def items_of(container: Any) -> tuple[Any, ...]:
     """Return the items of a container. For a dict, return its keys followed by its values."""
-    if issubclass(type(container), dict):
-        return (*dict.keys(container), *dict.values(container))
-    return tuple(container_type(container).__iter__(container))
+    kind = container_type(container)
+    return (*kind.keys(container), *kind.values(container)) if kind in _DICTS else tuple(kind.__iter__(container))
 
 
 def is_plain_data(value: Any, max_depth: int = 4) -> bool:

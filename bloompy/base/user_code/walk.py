@@ -59,7 +59,9 @@ _COST_PER_OBJECT = 10
 """An object or a mutable container uses as much of a walk's budget as this many items."""
 
 _CACHED_FUNCTION: Any = type(cache(len))
-_WRAPPER_MODULES = frozenset({"argparse", "builtins", "collections", "configparser", "functools", "operator", "string", "types"})
+_WRAPPER_MODULES = frozenset({
+    "argparse", "builtins", "collections", "configparser", "functools", "operator", "string", "string.templatelib", "types",
+})  # fmt: skip
 """The objects and closures of these modules only hold what the user gave them. Those of others have an internal state."""
 _UNSEARCHED_MODULES = frozenset({"_asyncio", "asyncio", "logging"})
 """The objects of these modules lead to the whole process, and no result depends on what they hold."""

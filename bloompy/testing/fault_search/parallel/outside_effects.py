@@ -1,4 +1,4 @@
-"""Notices whether a run in a worker acts on the world outside its objects: on files, connections, processes or threads.
+"""Notices whether a run in a worker acts on the world outside its objects: on files, connections, processes, threads or interpreters.
 
 A run may do anything inside the temporary files and folders that it creates with `tempfile`, if it removes them again.
 Nobody else knows their names, so nobody can tell which process has made the run. Each simulated cluster has such a folder.
@@ -12,6 +12,7 @@ import sys
 import tempfile
 from collections.abc import Callable
 from contextlib import suppress
+from importlib import import_module
 from typing import Any, NamedTuple
 
 _WRITE_FLAGS = os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_APPEND
@@ -110,6 +111,8 @@ class OutsideEffects:
                 self._watch(event, arguments)
 
         sys.addaudithook(on_audit_event)
+        if on_effect is not None:
+            _report_new_interpreters(on_effect)
 
     def end_run(self) -> None:
         """Report the changes that a run may make, but has not undone."""
@@ -142,6 +145,18 @@ class OutsideEffects:
             if not self._temporary.contain(path) and not (event == "os.mkdir" and os.path.lexists(path)):
                 return f"a run calls {event} for {path}"
         return ""
+
+
+def _report_new_interpreters(on_effect: Callable[[str], object]) -> None:
+    """Treat the start of an interpreter as a side effect. An audit hook sees neither that start, nor what the interpreter does."""
+    interpreters: Any = import_module("_interpreters")
+    create = interpreters.create
+
+    def reporting_create(*arguments: Any, **options: Any) -> Any:
+        on_effect("a run starts an interpreter")
+        return create(*arguments, **options)
+
+    interpreters.create = reporting_create
 
 
 def _real_path(path: Any, dir_fd: int | None = None, *, follows_link: bool = True) -> str:

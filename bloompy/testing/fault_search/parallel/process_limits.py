@@ -79,6 +79,8 @@ def _obstacle_to_forking() -> str:
     if len(sys._current_frames()) > 1:
         # A lock that another thread holds stays locked in the child. The thread may also change what the test reads.
         return "this process has other threads"
+    if (interpreters := sys.modules.get("_interpreters")) is not None and len(interpreters.list_all()) > 1:
+        return "this process has other interpreters"  # The child would crash.
     is_monitored = any(map(sys.monitoring.get_tool, range(_MONITORING_TOOLS)))
     if is_monitored or sys.gettrace() is not None or sys.getprofile() is not None:
         return "a debugger, a profiler or a coverage tool watches this process"

@@ -19,7 +19,7 @@ from functools import cache, partial
 from itertools import chain
 from operator import is_
 from types import BuiltinFunctionType, FunctionType, MethodType, ModuleType
-from typing import Any
+from typing import Any, ForwardRef
 
 from bloompy.base.user_code.objects import referents
 from bloompy.base.user_code.ownership import HEAP_TYPE, Owner, home_of, is_users, owner_of_module
@@ -35,12 +35,18 @@ _CONSTANT_TYPES = frozenset({
     "NoneType", "bool", "int", "float", "complex", "str", "bytes", "range", "ellipsis", "NotImplementedType", "code", "Pattern", "Decimal",
     "date", "time", "datetime", "timedelta", "timezone", "Struct", "lock", "RLock", "_abc_data", "_tuplegetter",
     "member_descriptor", "getset_descriptor", "method_descriptor", "wrapper_descriptor", "classmethod_descriptor",
-    "GenericAlias", "UnionType", "TypeVar", "TypeAliasType",
+    "sentinel", "NoDefaultType", "_PlaceholderType",
 })  # fmt: skip
 """The names of types written in C whose instances hold nothing that a run can change."""
 
+_FROZEN_TYPES = frozenset({
+    "tuple", "frozenset", "frozendict", "Template", "Interpolation",
+    "GenericAlias", "Union", "TypeAliasType", "TypeVar", "TypeVarTuple", "ParamSpec", "ParamSpecArgs", "ParamSpecKwargs",
+})  # fmt: skip
+"""The names of types written in C whose instances may refer to changing objects, but change at most by caching a lazy value."""
+
 _TRANSPARENT_TYPES = frozenset({
-    "object", "list", "tuple", "dict", "set", "frozenset", "deque", "defaultdict", "OrderedDict", "mappingproxy", "SimpleNamespace", "cell",
+    "object", "list", "dict", "set", "deque", "defaultdict", "OrderedDict", "mappingproxy", "SimpleNamespace", "cell",
     "dict_keys", "dict_values", "dict_items", "slice", "method", "builtin_function_or_method", "builtin_method", "method-wrapper",
     "partial", "property", "staticmethod", "classmethod", "itemgetter", "attrgetter", "methodcaller", "_lru_cache_wrapper",
 })  # fmt: skip
@@ -115,7 +121,7 @@ class SharedState:
             if issubclass(type(value), ModuleType | type):
                 if is_users(value, walk.homes):
                     watched += [referent for referent in referents(value) if type(referent) is dict]
-            elif type(value) not in (FunctionType, weakref.ref, tuple, frozenset) and not _is_constant(value):
+            elif type(value) not in (FunctionType, weakref.ref) and not _is_frozen(type(value)) and not _is_constant(value):
                 watched.append(value)
         return list({id(value): value for value in watched}.values())
 
@@ -163,15 +169,24 @@ def _is_constant(value: Any) -> bool:
     # Compiled programs and schemas never change, but they fill caches. A worker watches the loggers in another way.
     if issubclass(value_type, Program | Schema | ClassCache | logging.Logger):
         return True
+    if value_type is ForwardRef:  # It stands for a text, but refers to all variables of its module.
+        return True
     native_base = _native_base(value_type)
     # The operations of a server's subclass have codecs, and msgspec notes its view of a record or an enum in that class.
     # These keep nothing between calls, but may refer to hooks of the user.
     if home_of(native_base.__module__) == "msgspec":
         return False
     native_name = native_base.__name__
-    if native_name not in _CONSTANT_TYPES and native_name not in _TRANSPARENT_TYPES:
+    is_known = native_name in _CONSTANT_TYPES or native_name in _FROZEN_TYPES or native_name in _TRANSPARENT_TYPES
+    # An interpreter or its queue is only a number, under which Python keeps the state.
+    if not is_known or str(value_type.__module__).startswith("concurrent.interpreters"):
         raise CannotWatch(f"the test can reach an object of the type {value_type.__qualname__}, whose changes cannot be seen")
     return native_name in _CONSTANT_TYPES
+
+
+def _is_frozen(value_type: type) -> bool:
+    """Return whether a class is one of the `_FROZEN_TYPES` itself. A subclass can add attributes."""
+    return value_type.__name__ in _FROZEN_TYPES and _native_base(value_type) is value_type
 
 
 def _native_base(value_type: type) -> type:
