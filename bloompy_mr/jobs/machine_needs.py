@@ -15,7 +15,9 @@ import msgspec
 if TYPE_CHECKING:
     from bloompy.base.user_code.walk import Walk
 
-_ALWAYS_LOCAL = frozenset({"time.localtime", "time.mktime", "time.ctime", "datetime.date.fromtimestamp", "datetime.date.today"})
+_ALWAYS_LOCAL = frozenset({
+    "time.localtime", "time.mktime", "time.ctime", "datetime.date.fromtimestamp", "datetime.date.today", "datetime.datetime.today",
+})  # fmt: skip
 _LOCAL_BY_DEFAULT = frozenset({"datetime.datetime.fromtimestamp"})
 """These functions may get a zone. The walk does not see their arguments, so they count only if the code has no zone at all."""
 
@@ -49,6 +51,8 @@ def need_settings(walk: Walk, sends_zone: bool) -> dict[str, Any]:
     variables = tuple(sorted({key for key in constants if isinstance(key, str)}.intersection(os.environ)))
     classes = (reached.value if issubclass(type(reached.value), type) else type(reached.value) for reached in used)
     local_functions = _ALWAYS_LOCAL if any(issubclass(cls, tzinfo) for cls in classes) else _ALWAYS_LOCAL | _LOCAL_BY_DEFAULT
-    needs_zone = not sends_zone and any(full_name(reached.value) in local_functions for reached in used)
+    # Once a simulation has replaced `date.today`, only the name in the library identifies it.
+    functions = (name for reached in used for name in (full_name(reached.value), reached.library_name))
+    needs_zone = not sends_zone and not local_functions.isdisjoint(functions)
     needs = MachineNeeds(variables, (time.timezone, time.altzone) if needs_zone else None)
     return {"needs": needs} if variables or needs_zone else {}

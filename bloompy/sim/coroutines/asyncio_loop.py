@@ -78,7 +78,6 @@ class SimulatedLoop(LoopWithoutIO):
         keep_order_of_coroutines()
         allow_nested_loops()
         simulate_datetime_and_uuid()
-        REPLACEMENTS.add_new_modules()
         self.task_sources: TaskSources | None = None
         self.machine: Machine | None = None
         self.escape_watch: EscapeWatch | None = None
@@ -231,9 +230,11 @@ class SimulatedLoop(LoopWithoutIO):
         self.is_used = True
         coroutine = _result_of(coro) if isawaitable(coro) and not asyncio.iscoroutine(coro) else coro
         task: asyncio.Task[Any]
-        if self._task_factory is not None:
+        if self._task_factory not in (None, asyncio.eager_task_factory):
             task = self._task_factory(self, coroutine, **options)
         else:
+            if self._task_factory is not None:  # asyncio's factory would do the same, but its tasks have no numbers.
+                options.setdefault("eager_start", True)
             number = next(self._numbers)
             task = _NumberedTask(coroutine, self, number, **{**options, "name": options.get("name") or f"Task-{number}"})
         self._tasks[task] = None
@@ -373,7 +374,7 @@ class SimulatedLoop(LoopWithoutIO):
         return self._task_factory
 
     def set_task_factory(self, factory: Any) -> None:
-        """Let a function create the tasks. The order of a set of these tasks can then differ from run to run."""
+        """Let a function create the tasks. Unless it is `eager_task_factory`, the order of a set of them can differ from run to run."""
         self._task_factory = factory
 
     def get_debug(self) -> bool:

@@ -10,12 +10,13 @@ import random
 import sys
 import time
 from collections.abc import Callable
-from datetime import datetime
+from datetime import date, datetime
 from types import BuiltinFunctionType, FrameType
 from typing import Any
 
 from bloompy.base.human_readable_text import short_place
 from bloompy.base.user_code.ownership import is_core_frame, is_standard_file
+from bloompy.sim.coroutines.stdlib.datetime_and_uuid import TODAY_READS_CLOCK
 from bloompy.sim.coroutines.stdlib.replacements import REPLACEMENTS
 from bloompy.sim.coroutines.stdlib.sources import running_sources
 from bloompy.sim.coroutines.unsimulated_io import frame_to_blame
@@ -27,7 +28,7 @@ _DRAWS = frozenset({random.random, random.getrandbits})
 """All other functions of `random` are written in Python, and call these."""
 _CLOCKS = frozenset(
     function
-    for function in (*REPLACEMENTS.real_functions, datetime.now, datetime.utcnow)
+    for function in (*REPLACEMENTS.real_functions, datetime.now, datetime.utcnow, *([date.today] if TODAY_READS_CLOCK else []))
     if isinstance(function, BuiltinFunctionType) and function not in _DRAWS and function is not time.sleep
 )
 _HINT = "look the function up when you call it, as `lambda: time.monotonic()` does, and give that to the code that keeps it"

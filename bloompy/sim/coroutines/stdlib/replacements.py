@@ -17,6 +17,7 @@ from pkgutil import resolve_name
 from types import ModuleType
 from typing import Any
 
+from bloompy.base.lazy_imports import LAZY_IMPORT
 from bloompy.base.user_code.ownership import is_users_file
 from bloompy.sim.coroutines.stdlib.sources import TaskSources, sources_for, watch_garbage_collector
 
@@ -105,6 +106,7 @@ class Replacements:
     def __init__(self) -> None:
         self._by_real_id = {id(replacement.real): replacement for replacement in _all_replacements()}
         self._names: dict[int, _ReplacedNames] = {}  # by the id of the namespace, which the value keeps alive
+        self._lazy_names: dict[int, tuple[Namespace, list[str]]] = {}  # those that were not imported yet, by the id of the namespace
         self._seen_modules = set[str]()
         self._module_count = 0
         self._depth = 0
@@ -119,6 +121,11 @@ class Replacements:
 
     def __enter__(self) -> None:
         with self._lock:
+            if self._depth == 0:
+                # The test may have completed a `lazy` import since the last callback, which loads a module or binds a name.
+                self._add_new_modules()
+                if self._lazy_names:
+                    self._add_imported_names()
             self._depth += 1
             if self._depth == 1:
                 watch_garbage_collector()
@@ -132,7 +139,7 @@ class Replacements:
                 for names in tuple(self._names.values()):
                     names.restore()
 
-    def add_new_modules(self) -> None:
+    def _add_new_modules(self) -> None:
         """Add the user's modules that were imported since the last call."""
         if len(sys.modules) == self._module_count:
             return
@@ -144,10 +151,20 @@ class Replacements:
             if type(module) is ModuleType and isinstance(file := vars(module).get("__file__"), str) and is_users_file(file):
                 self.add_namespace(vars(module))
 
+    def _add_imported_names(self) -> None:
+        """Look again at each namespace in which a `lazy` import has bound its name."""
+        for key, (namespace, names) in tuple(self._lazy_names.items()):
+            if set(map(type, map(namespace.get, names))) != {LAZY_IMPORT}:
+                del self._lazy_names[key]
+                self.add_namespace(namespace)
+
     def add_namespace(self, namespace: Namespace) -> None:
         """Replace the real functions among these globals, too."""
         by_id = self._by_real_id
-        replacements = {name: by_id[id(value)] for name, value in tuple(namespace.items()) if id(value) in by_id}
+        variables = tuple(namespace.items())
+        if LAZY_IMPORT is not None and (lazy_names := [name for name, value in variables if type(value) is LAZY_IMPORT]):
+            self._lazy_names[id(namespace)] = namespace, lazy_names
+        replacements = {name: by_id[id(value)] for name, value in variables if id(value) in by_id}
         if not replacements:
             return
         with self._lock:

@@ -37,6 +37,7 @@ class TaskSources:
         self._blocked_until_s = float("-inf")
         self._last_reading_s: float | None = None
         self._equal_readings = 0
+        self._last_stamps: dict[str, int] = {}
 
     @cached_property
     def random(self) -> Random:
@@ -45,8 +46,13 @@ class TaskSources:
 
     @cached_property
     def uuid_random(self) -> Random:
-        """The generator behind `uuid4`. It is separate, because `random.seed` must not make ids repeat."""
+        """The generator behind `uuid4` and its relatives. It is separate, because `random.seed` must not make ids repeat."""
         return Random(f"{self._seed} uuid")
+
+    def increasing(self, series: str, stamp: int) -> int:
+        """Return the time stamp for a new id. It is raised above the last one of its series, as `uuid` does if the clock stands still."""
+        stamp = self._last_stamps[series] = max(stamp, self._last_stamps.get(series, -1) + 1)
+        return stamp
 
     def time(self) -> float:
         """Return what `time.time` shows."""
