@@ -16,6 +16,7 @@ from bloompy.base.user_code.walk import QUICK_ITEMS, Walk
 from bloompy.language.compiler.rule_decorators import RuleMethod
 from bloompy.language.declarations import ModuleDeclaration
 from bloompy.program.class_cache import cached_per_class
+from bloompy.values.frozen_mappings import FROZENDICTS
 
 _PREFIX = "edition:"
 _CONSTANTS = (type(None), bool, int, float, str, bytes)
@@ -63,6 +64,10 @@ def _text_of(value: Any) -> str:
         return _text_of((value.co_code, value.co_names, value.co_consts))
     if type(value) is tuple:
         return f"({','.join(map(_text_of, value))})"
+    if type(value) is slice:
+        return f"slice{_text_of((value.start, value.stop, value.step))}"
+    if type(value) in FROZENDICTS:
+        return f"{{{','.join(sorted(map(_text_of, value.items())))}}}"
     if type(value) is frozenset:
         return f"{{{','.join(sorted(map(_text_of, value)))}}}"
     return repr(value) if type(value) in _CONSTANTS else ""

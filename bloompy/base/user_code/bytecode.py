@@ -98,13 +98,18 @@ def behaviour_of(code: CodeType) -> tuple[Any, ...]:
     return *instructions, *names, code.co_argcount, code.co_posonlyargcount, code.co_kwonlyargcount
 
 
+def literals_of(code: CodeType) -> list[Any]:
+    """Return the literals of one code object. Unlike its `co_consts`, they include the small numbers, which are part of instructions."""
+    return [argument for kind, argument in _operations_of(code) if kind == "constant"]
+
+
 def vocabulary_of(code: CodeType) -> set[tuple[str, Any]]:
     """Return the names, operators, numbers and texts in a function. Unlike its bytecode, these do not depend on Python's patch release."""
     words: set[tuple[str, Any]] = set()
     for inner in with_nested(code):
         words.update(("name", name) for name in inner.co_names)
         for kind, argument in _operations_of(inner):
-            if kind in ("BINARY_OP", "COMPARE_OP") or (kind == "constant" and type(argument) in (int, float, str, bytes)):
+            if kind in ("BINARY_OP", "COMPARE_OP") or (kind == "constant" and type(argument) in (int, float, str, bytes, slice)):
                 words.add((kind, repr(argument)))
     return words
 

@@ -108,9 +108,9 @@ class ImpurityWalk(Walk):
             if row is None or self._is_allowed(reached):
                 continue
             is_certain = "replicas" in row.rejected_by and _is_named(reached)
-            if is_certain and _has_its_input(reached, row):
+            if is_certain and row.impurity is CLOCK and _has_its_input(reached, row):
                 row = row._replace(impurity=MACHINE)  # `time.localtime(seconds)` reads no clock, but the time zone of its machine.
-            elif not is_certain and not _is_impure_use(reached, row):
+            elif _has_its_input(reached, row) or (not is_certain and not _is_impure_use(reached, row)):
                 continue
             callers = [] if reached.parent is None else reached.parent.chain()
             name = reached.name
@@ -134,13 +134,12 @@ def _row_of(reached: Reached) -> ImpureFunctions | None:
 
 
 def _is_impure_use(reached: Reached, row: ImpureFunctions) -> bool:
-    """Return False if the code gives the function a seed or a time, or only tests for a class."""
+    """Return False if the code only tests for a class, or if a library merely keeps the function."""
     use = reached.use
     if use is not None and use.is_type_test and issubclass(type(reached.value), type):
         return False
-    if reached.is_internal and (use is not None or not reached.library_name) and row.impurity not in DRAWS:
-        return False  # Libraries keep clocks for their timeouts and caches.
-    return not _has_its_input(reached, row)
+    # Libraries keep clocks for their timeouts and caches.
+    return not (reached.is_internal and (use is not None or not reached.library_name) and row.impurity not in DRAWS)
 
 
 def _has_its_input(reached: Reached, row: ImpureFunctions) -> bool:

@@ -16,12 +16,14 @@ from types import FunctionType
 from typing import NamedTuple, get_origin
 
 from bloompy.base.human_readable_text import counted
+from bloompy.base.user_code.bytecode import literals_of
 from bloompy.engine.rows.tick_types import Environment
 from bloompy.language.analysis.dependencies import expressions
 from bloompy.language.ir import nodes
 from bloompy.language.ir.walk import parts, walk
 from bloompy.sim.node_host import SimHost
 from bloompy.testing.fault_search.nemesis.declared_timeouts import Timeout, declared_timeouts, declared_total_waits_s, environment_of
+from bloompy.values.frozen_mappings import FROZENDICTS
 
 FROM_INPUT = "a number in an input"
 """The source of a timeout whose length may come with an input of a model."""
@@ -282,8 +284,10 @@ class _TimeFlow:
             code = function.__code__
             prefix = f"{rule.module}." if rule.module else ""
             named = [self._environment.parameters.get(prefix + name, function.__globals__.get(name)) for name in code.co_names]
-            return [*code.co_consts, *(function.__defaults__ or ()), *named]
+            return [*literals_of(code), *(function.__defaults__ or ()), *named]
         if isinstance(constant, dict):
+            return constant.values()
+        if isinstance(constant, FROZENDICTS):
             return constant.values()
         return constant if isinstance(constant, tuple | list) else [constant]
 
