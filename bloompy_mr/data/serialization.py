@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Any, cast
 import msgspec
 from msgspec.msgpack import Ext
 
+from bloompy.base.user_code.objects import SENTINEL
 from bloompy.values.frozen_mappings import FROZENDICTS, frozendict, is_frozen_mapping
 from bloompy.values.records import RecordClass, record_class
 from bloompy_mr.data import class_registry
@@ -211,6 +212,8 @@ def _pack_object(value: Any) -> Ext:
     Reject the object unless it can be rebuilt from its class, arguments and state.
     """
     kind: Any = type(value)
+    if kind is SENTINEL:
+        raise refusal(value, "equals only itself, so its copy would not equal it", "use None, or a member of an enum")
     if kind.__eq__ is object.__eq__:
         raise refusal(value, "has no ==, so its copy would not equal it", "make its class a dataclass, or define __eq__")
     try:

@@ -108,7 +108,8 @@ VALUES = {
 }
 
 
-@pytest.mark.filterwarnings("ignore:old:DeprecationWarning")
+# pickle searches all modules for the `__new__` of a deprecated class, and numpy warns of that.
+@pytest.mark.filterwarnings("ignore:old:DeprecationWarning", "ignore:In the future:FutureWarning")
 @pytest.mark.parametrize(("check", "case"), cells(VALUES, HOLDERS))
 def test_a_place_understands_an_object(check, case, bench):  # noqa: F811
     check(case, bench)

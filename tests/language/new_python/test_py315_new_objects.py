@@ -1,6 +1,7 @@
 """Each place that inspects a user's objects understands the objects that are new in Python 3.15."""
 
 import asyncio
+import dataclasses
 import sys
 from contextlib import closing
 from datetime import date
@@ -14,6 +15,8 @@ from bloompy.errors import DoubtfulTest
 from bloompy.runtime.groups.program_version import _value_checksum
 from bloompy.sim import Simulation
 from bloompy.sim.coroutines.stdlib.replacements import REPLACEMENTS
+from bloompy_mr.data.serialization import pack
+from bloompy_mr.errors import DataError
 from tests.base.user_code.conftest import without_users_modules  # noqa: F401 - this is a fixture
 from tests.language.new_python.new_objects import Idle, bench, cells, edition_with, longest_timeout_s, simulated  # noqa: F401 - `bench` is a fixture
 
@@ -108,6 +111,16 @@ def test_texts_and_checksums_depend_neither_on_addresses_nor_on_the_order_of_a_s
 def test_the_sentinel_of_a_module_that_workers_import_stays_itself(bench):  # noqa: F811
     module = bench.load("from typing import NoExtraItems\ndef mapper(*arguments): return NoExtraItems is typing.NoExtraItems")
     assert bench.run_job(module.mapper) is True
+
+
+def test_a_shuffle_refuses_a_sentinel_and_names_the_remedy():
+    with pytest.raises(DataError, match="(?s)sentinel.*enum"):
+        pack((1, sentinel("UNSET")))
+
+
+@pytest.mark.filterwarnings("error")
+def test_generic_code_may_compare_a_collection_with_a_sentinel():
+    assert Idle().note not in (sentinel("UNSET"), dataclasses.MISSING)
 
 
 def test_the_search_for_faults_finds_a_timeout_in_a_frozendict(bench):  # noqa: F811
