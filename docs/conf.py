@@ -13,7 +13,7 @@ from sphinx.application import Sphinx
 sys.path.insert(0, str(Path(__file__).parents[1]))
 
 from bloompy.base.markup import theme  # noqa: E402
-from docs.making import commands, core, docstrings, errors, members, names, playground_links, programs  # noqa: E402
+from docs.making import aliases, commands, core, docstrings, errors, members, names, playground_links, programs  # noqa: E402
 
 # The trees of all pages stay until the end. At its usual pace, the garbage collector would scan them again and again.
 gc.set_threshold(200_000)
@@ -73,5 +73,5 @@ copybutton_selector = "div:not(.highlight-text) > div.highlight > pre"
 
 def setup(app: Sphinx) -> None:
     """Have the pages made that are made from the code."""
-    for part in (commands, core, docstrings, errors, members, names, playground_links, programs):
+    for part in (aliases, commands, core, docstrings, errors, members, names, playground_links, programs):
         part.setup(app)

@@ -66,7 +66,7 @@ def _documented(name: str) -> Iterator[tuple[str, Any, str]]:
         module = import_module(above)
         yield name, getattr(module, last), _about(module, last)
         return
-    for one in getattr(module, "__all__", None) or _own_docstrings(module):
+    for one in getattr(module, "__all__", None) or own_docstrings(module):
         if about := _about(module, one):
             yield f"{name}.{one}", getattr(module, one), about
 
@@ -74,12 +74,12 @@ def _documented(name: str) -> Iterator[tuple[str, Any, str]]:
 def _about(module: ModuleType, name: str) -> str:
     """The first paragraph of what is said about a name in its module: "" for data of another module, which is shown there."""
     value = getattr(module, name)
-    text = inspect.getdoc(value) if isinstance(value, type | FunctionType) else _own_docstrings(module).get(name)
+    text = inspect.getdoc(value) if isinstance(value, type | FunctionType) else own_docstrings(module).get(name)
     return " ".join((text or "").partition("\n\n")[0].split())
 
 
 @cache
-def _own_docstrings(module: ModuleType) -> dict[str, str]:
+def own_docstrings(module: ModuleType) -> dict[str, str]:
     """The public names that a module defines, in its order, with their docstrings."""
     found: dict[str, str] = {}
     body = ast.parse(inspect.getsource(module)).body
@@ -88,5 +88,7 @@ def _own_docstrings(module: ModuleType) -> dict[str, str]:
             case ast.ClassDef() | ast.FunctionDef(), _:
                 found[node.name] = ast.get_docstring(node) or ""
             case ast.Assign(targets=[ast.Name(name)]) | ast.AnnAssign(target=ast.Name(name)), ast.Expr(ast.Constant(str(text))):
+                found[name] = text
+            case ast.TypeAlias(name=ast.Name(name)), ast.Expr(ast.Constant(str(text))):
                 found[name] = text
     return {name: text for name, text in found.items() if text and not name.startswith("_")}

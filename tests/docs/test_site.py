@@ -90,6 +90,12 @@ def check_reference(folder: Path) -> None:
     assert [name for name, page in pages.items() if "<blockquote" in page] == []
     assert sum(len(re.findall(r"<dt[^>]*>Returns<", page)) for page in pages.values()) > 40
 
+    # A signature shows the value of a private type alias, and a public alias has its docstring and its line in the table of names.
+    texts = {name: re.sub(r"<[^>]*>", "", page) for name, page in pages.items()}
+    assert "durable: bool | 'delayed' = False" in texts["programs"]
+    assert "The type of a stage that is a function" in texts["programs"]
+    assert texts["testing"].count("The inputs of each tick.") == 2
+
     first_cells = re.findall(r"<tr[^>]*><td>(.*?)</td>", pages["core"])
     assert len(first_cells) > 100
     assert [cell for cell in first_cells if "href=" not in cell] == []
