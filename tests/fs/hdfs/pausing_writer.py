@@ -75,7 +75,7 @@ def with_fsspec(url: str, appends: bool) -> None:
     address = urlsplit(url)
     client = fsspec.filesystem("webhdfs", host=address.hostname, port=address.port, user=getuser())
     # Each piece exceeds this buffer, so each `write` is a whole request.
-    with client.open(PATH, "wb", block_size=1) as file:
+    with client.open(PATH, "ab" if appends else "wb", block_size=1) as file:
         for piece in pieces():
             file.write(piece)
             print("synced", flush=True)
@@ -83,8 +83,8 @@ def with_fsspec(url: str, appends: bool) -> None:
 
 OVER_HDFS = {"hdfs-native": with_hdfs_native, "hdfs-cli": with_hdfs_cli}
 OVER_WEBHDFS = {"hdfs": with_hdfs, "pyhdfs": with_pyhdfs, "pywebhdfs": with_pywebhdfs, "fsspec": with_fsspec}
-CANNOT_APPEND = {"hdfs-cli", "fsspec"}
-"""hdfs-cli has no command for that. In the mode "ab", fsspec's WebHDFS client forgets the address of the DataNode."""
+CANNOT_APPEND = {"hdfs-cli"}
+"""hdfs-cli has no command for that."""
 
 if __name__ == "__main__":
     client_name, namenode_url, mode = sys.argv[1:]

@@ -322,7 +322,7 @@ def test_fsspec_and_pandas(fs: Served) -> None:
     host, _, port = fs.web.partition(":")
     files = fsspec.filesystem("webhdfs", host=host, port=int(port), user=SUPERUSER, skip_instance_cache=True)
     files.makedirs("/spec/a dir")
-    with files.open("/spec/a dir/f", "wb", block_size=1_000_000, replication=1) as file:  # in several requests to one address
+    with files.open("/spec/a dir/f", "wb", block_size=1_000_000, replication=1) as file:  # in several requests
         file.write(BIG)
     with files.open("/spec/a dir/f") as file:
         file.seek(1_500_000)
@@ -332,6 +332,9 @@ def test_fsspec_and_pandas(fs: Served) -> None:
     files.cp_file("/spec/a dir/f", "/spec/g")
     files.mv("/spec/g", "/spec/h")
     assert files.info("/spec/h")["size"] == len(BIG)
+    with files.open("/spec/h", "ab") as file:
+        file.write(b"appended")
+    assert files.cat_file("/spec/h") == BIG + b"appended"
     with pytest.raises(ValueError, match="does not support GETDELEGATIONTOKEN"):
         files.get_delegation_token()
     url = f"webhdfs://{SUPERUSER}@{fs.web}/spec/t.csv"
