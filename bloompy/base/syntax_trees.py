@@ -82,8 +82,8 @@ def portable_text(node: Any) -> str:
         return ascii(node.value)
     if isinstance(node, ast.Set):  # A set of texts is printed in another order in each process.
         return f"Set({','.join(sorted(map(portable_text, node.elts)))})"
-    if isinstance(node, ast.JoinedStr):  # Some versions of Python put empty texts between the parts of an f-string.
-        return f"JoinedStr({','.join(text for text in map(portable_text, node.values) if text != ascii(''))})"
+    if isinstance(node, ast.JoinedStr):
+        return f"JoinedStr({','.join(map(portable_text, node.values))})"
     if isinstance(node, ast.AST):
         fields = (
             f"{name}={portable_text(value)}" for name, value in sorted(ast.iter_fields(node)) if name != "ctx" and value not in (None, [])

@@ -83,11 +83,10 @@ def _run_all[T](work: Callable[[T], object], items: Iterable[T], at_once: int) -
             work(item)
         return
     from concurrent.futures import ThreadPoolExecutor
-    from itertools import islice
+    from itertools import batched
 
-    remaining = iter(items)
     with ThreadPoolExecutor(at_once) as pool:
         # Submit in batches: `pool.map` takes all its items at once, and a large tree may not fit into memory.
-        while batch := list(islice(remaining, 1_000)):
+        for batch in batched(items, 1_000, strict=False):
             for _ in pool.map(work, batch):
                 pass

@@ -7,7 +7,7 @@ import sys
 import time
 from collections.abc import Callable, Iterable, Iterator
 from errno import EACCES
-from itertools import chain, islice
+from itertools import batched, chain, islice
 from typing import TYPE_CHECKING, Any
 
 import click
@@ -85,7 +85,7 @@ def ls(
 
 def _print_listing(rows: Iterator[Status], format_size: Callable[[int], str]) -> None:
     """Print the table of `ls`, in batches of `_TABLE_ROWS` rows."""
-    while batch := list(islice(rows, _TABLE_ROWS)):
+    for batch in batched(rows, _TABLE_ROWS, strict=False):
         cells = [
             (
                 modes.filemode((modes.S_IFDIR if row.is_dir else modes.S_IFREG) | row.permission),

@@ -9,7 +9,7 @@ It collects the pairs in a `MapOutputBuffer`, which spills them to temporary fil
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator
-from itertools import islice
+from itertools import batched, islice
 from pathlib import Path
 from sys import getsizeof
 from typing import Any, BinaryIO
@@ -231,8 +231,7 @@ class MapOutputBuffer:
 
     def emit(self, moment: Moment | None) -> None:
         """Add the pairs of a `begin_map` or `end_map` hook. They are added in chunks, so that memory stays bounded."""
-        pairs = emitted(moment)
-        while chunk := list(islice(pairs, EMITTED_AT_ONCE)):
+        for chunk in batched(emitted(moment), EMITTED_AT_ONCE, strict=False):
             for pair in chunk:
                 if len(pair) != 2 and self.named_outputs.takes(pair):
                     continue

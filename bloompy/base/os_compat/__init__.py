@@ -32,8 +32,6 @@ else:
 IS_WINDOWS = sys.platform == "win32"
 FOLDERS_LACK_FSYNC = IS_WINDOWS
 """Whether a power failure can lose the name of a new file, whatever the program does."""
-MAX_C_LONG = 2**31 - 1 if IS_WINDOWS else sys.maxsize
-"""The largest `long` of C, which has 32 bits even on a 64-bit Windows."""
 COUNTS_DELETED_LINKS = IS_WINDOWS
 """Whether the `st_nlink` of an open file may include names that were deleted."""
 SIGKILL = 9

@@ -8,6 +8,7 @@ from __future__ import annotations
 import csv
 import keyword
 import re
+import sys
 import unicodedata
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -19,7 +20,6 @@ from typing import Any
 from attrs import frozen
 
 from bloompy.base.human_readable_text import closest, counted
-from bloompy.base.os_compat import MAX_C_LONG
 from bloompy.schema import Column
 from bloompy_mr.errors import InputError
 from bloompy_mr.flows.formats.csv_quotes import BACKSLASH, ESCAPE_HINT, escapes_quotes, ignores_quotes, is_well_quoted, quote_of
@@ -348,7 +348,7 @@ def missing_column_error(path: str, names: Sequence[str], columns: Sequence[Colu
 @contextmanager
 def long_fields() -> Iterator[None]:
     """Let Python's `csv` read fields of any length, inside a `with` block. The length limit is global to the process."""
-    old_limit = csv.field_size_limit(MAX_C_LONG)
+    old_limit = csv.field_size_limit(sys.maxsize)
     try:
         yield
     finally:

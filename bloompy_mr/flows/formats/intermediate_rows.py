@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
-from itertools import chain, islice
+from itertools import batched, chain
 from operator import itemgetter
 from typing import Any, BinaryIO
 from zlib import crc32
@@ -50,8 +50,7 @@ _decode = msgspec.msgpack.Decoder(list[list]).decode  # type: ignore[type-arg]
 def write_rows(out: BinaryIO, rows: Iterable[PlainRow], classes: class_registry.JobClassRegistry | None = None) -> int:
     """Write a complete file with these rows, and return the number of rows. `classes` replaces the current registry for this file."""
     count = 0
-    remaining = iter(rows)
-    while batch := list(islice(remaining, ROWS_PER_BLOCK)):
+    for batch in batched(rows, ROWS_PER_BLOCK, strict=False):
         # This is inside the loop, because the iterator may decode its rows from files that need the current registry.
         with class_registry.using(classes or class_registry.current()):
             out.write(block_of(batch))

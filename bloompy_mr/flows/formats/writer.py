@@ -14,7 +14,7 @@ import lzma
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from decimal import Decimal
-from itertools import groupby, islice, starmap
+from itertools import batched, groupby, starmap
 from operator import itemgetter
 from pathlib import PurePosixPath
 from typing import Any, BinaryIO
@@ -253,8 +253,7 @@ _WRITERS: dict[str, FormatWriter] = {
 def columns_of(schema: Schema, rows: Iterable[PlainRow], count: int = _BATCH_ROWS) -> Iterator[list[Sequence[Any]]]:
     """Cut rows into batches of `count`, and yield each batch as a list of columns. Warn once if objects lose their class."""
     has_warned = False
-    remaining = iter(rows)
-    while batch := list(islice(remaining, count)):
+    for batch in batched(rows, count, strict=False):
         # `zip(*batch)` would create an iterator for each row, which makes garbage collection slow.
         columns: list[Sequence[Any]] = [list(map(itemgetter(i), batch)) for i in range(schema.width)]
         has_warned = has_warned or any(map(warn_of_objects, schema.columns, columns, strict=True))

@@ -56,8 +56,7 @@ def test_the_matches_are_those_of_glob(tmp_path: Path, seeds: Seeds, monkeypatch
             if parts[0] == "" or parts.count("..") > 1 or parts.count("**") > 2 - directory_links:
                 continue
             pattern = chance.choice(["", "./", f"{glob.escape(str(root))}/"]) + "/".join(parts)
-            # Some versions of Python let `missing/**` match `missing/`.
-            expected = set(filter(os.path.lexists, glob.glob(pattern, recursive=True)))
+            expected = set(glob.glob(pattern, recursive=True))
             assert set(matching_paths(pattern)) == expected, pattern
 
 
