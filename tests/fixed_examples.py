@@ -21,7 +21,7 @@ def pytest_configure(config: pytest.Config) -> None:
     """With fixed seeds, keep Hypothesis from mixing the literals of all imported modules into its examples.
 
     Otherwise a test's examples would depend on the tests that its process has run before. The long form keeps the literals.
-    Hypothesis has no setting for this, and its early versions look for no literals.
+    Hypothesis has no setting for this, so we patch a private function, which a later release may drop.
     """
     providers = getattr(conjecture, "providers", None)
     has_fresh_seeds = config.getoption("--seeds") or config.getoption("--turn", None)

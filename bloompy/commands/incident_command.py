@@ -30,7 +30,7 @@ _NO_SOURCE_MESSAGE = """name a cluster, or the recordings of its servers:
 _NAME_FILES_HINT = "To read the files of a server that is down, name its store or directory before FILE."
 
 
-class _TimeOfDayParam(click.ParamType):  # type: ignore[type-arg]  # older versions of click take no argument
+class _TimeOfDayParam(click.ParamType[float]):
     """A time of day, in the local time zone by default. Without a date, it means the most recent occurrence of that time."""
 
     name = "time"

@@ -23,8 +23,7 @@ _PATH = re.compile(rf"(?<![\w.])(?P<root>\w+)(?P<steps>(?:{_STEP.pattern})+)\.(?
 def complete_nodes_in(shell: Any) -> None:
     """Add our matcher to a shell of IPython. Further calls change nothing."""
     completer: Any = getattr(shell, "Completer", None)
-    # This option came with the second version of the API for matchers, in IPython 8.6.
-    if hasattr(completer, "suppress_competing_matchers") and _match_behind_node not in completer.custom_matchers:
+    if completer is not None and _match_behind_node not in completer.custom_matchers:
         vars(_match_behind_node)["matcher_api_version"] = 2
         completer.custom_matchers.append(_match_behind_node)
 

@@ -16,7 +16,7 @@ from bloompy.errors import DoubtfulTest
 from bloompy.sim.vacuity.evidence import is_gathering
 from bloompy.sim.vacuity.weak_tests import is_decorator_running
 
-_RUNNER_PACKAGES = frozenset({"bloompy", "_pytest", "contextlib", "pluggy", "pytest_subtests", "unittest"})
+_RUNNER_PACKAGES = frozenset({"bloompy", "_pytest", "contextlib", "pluggy", "unittest"})
 
 
 def warn_if_in_search() -> None:

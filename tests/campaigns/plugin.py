@@ -48,7 +48,7 @@ def seeds_of_ci(*, size: int, regressions: Sequence[int] = ()) -> Seeds:
 
 def is_property(item: pytest.Item) -> bool:
     """Return whether Hypothesis draws the arguments of this test."""
-    return isinstance(item, pytest.Function) and getattr(item.obj, "is_hypothesis_test", False)
+    return isinstance(item, pytest.Function) and hypothesis.is_hypothesis_test(item.obj)
 
 
 @pytest.hookimpl(tryfirst=True)  # before `-m` selects tests

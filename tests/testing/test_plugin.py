@@ -380,7 +380,7 @@ def test_long_campaigns_and_explorations_say_how_far_they_are_where_somebody_wai
     monkeypatch.setattr("bloompy.testing.model_checker.search.model_search.PROGRESS_S", 0.0)
     pytester.makeconftest(f"""
 def pytest_runtest_call(item):
-    item.config.pluginmanager.getplugin("terminalreporter").isatty = {terminal}  # a bool, as up to pytest 8.4.0
+    item.config.pluginmanager.getplugin("terminalreporter").isatty = lambda: {terminal}
 """)
     result = run(
         """
@@ -687,8 +687,6 @@ def test_skips_too_late(sim):
 @pytest.mark.slow
 @pytest.mark.parametrize(("test", "warns"), [("inside", True), ("around", False)])
 def test_subtests_inside_a_search_get_a_warning(run, test, warns):
-    if not hasattr(pytest, "Subtests"):
-        return  # The fixture came with pytest 9.
     tests = """
 @random_faults(runs=2, faults=Faults())
 def test_inside(sim, subtests):

@@ -160,5 +160,5 @@ def test_hypothesis_knows_row_classes(row):
 
 def test_literal_types_and_own_classes_have_values():
     assert find(bst.values(Literal["u", "v"]), lambda value: value == "v") == "v"
-    with pytest.raises(Unsatisfiable, match="impossible to satisfy|Unable to satisfy"):
+    with pytest.raises(Unsatisfiable, match="impossible to satisfy"):
         find(bst.values(list), lambda value: True)

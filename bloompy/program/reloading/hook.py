@@ -25,6 +25,7 @@ _INSTALLED = "_bloompy_follows_reloads"
 _NEEDED_ATTRIBUTES = (
     "check",
     "check_all",
+    "deduper_reloader",
     "enabled",
     "failed",
     "filename_and_mtime",
@@ -97,9 +98,9 @@ def _is_edited(reloader: Any, name: str, module: ModuleType) -> bool:
 
 def _text_to_patch(reloader: Any, name: str, module: ModuleType) -> str:
     """Return the earlier text against which IPython would patch a module, or "" if the module must run again in any case."""
-    patcher = getattr(reloader, "deduper_reloader", None)  # IPython 8 never patches.
+    patcher = reloader.deduper_reloader
     # After a failed reload, IPython remembers a text that has never run.
-    if patcher is None or not patcher.enabled or reloader.autoload_obj or module.__file__ in reloader.failed:
+    if not patcher.enabled or reloader.autoload_obj or module.__file__ in reloader.failed:
         return ""
     return str(patcher.source_by_modname.get(name, ""))
 
@@ -111,8 +112,7 @@ def _demand_reload(reloader: Any, name: str) -> None:
         reloader.modules[name] = reloader.modules.pop(name)
     reloader.modules_mtimes[name] = -math.inf
     reloader.failed.pop(module.__file__, None)  # The edit of another file may have mended it.
-    if patcher := getattr(reloader, "deduper_reloader", None):
-        patcher.source_by_modname[name] = ""
+    reloader.deduper_reloader.source_by_modname[name] = ""
     linecache.checkcache(module.__file__)
 
 

@@ -108,17 +108,8 @@ type _Task = Callable[[], None]
 
 def _run_all(pool: ThreadPoolExecutor, tasks: Iterable[_Task]) -> Iterator[float]:
     """Run tasks in a pool. After each, yield the fraction of them that has ended, or raise the task's error."""
-    import numpy as np
-
-    # The tasks call the user's functions. Before version 2, numpy keeps its error state in the thread, not in a context variable.
-    numpy_errors = np.geterr()
-    numpy_callback: Any = np.geterrcall()
-
-    def run(task: _Task) -> None:
-        with np.errstate(call=numpy_callback, **numpy_errors):
-            task()
-
-    futures = [pool.submit(callers_context().run, run, task) for task in tasks]
+    # The tasks call the user's functions, which must see the caller's decimal context and numpy's error state.
+    futures = [pool.submit(callers_context().run, task) for task in tasks]
     for done, future in enumerate(as_completed(futures), 1):
         future.result()
         yield done / len(futures)

@@ -74,7 +74,7 @@ def test_a_reloaded_program_does_what_it_does_in_a_new_process(seeds, tmp_path):
 
 
 def test_an_afternoon_of_edits_with_mistakes_and_running_programs(tmp_path):
-    pytest.importorskip("IPython", minversion="9.5")
+    pytest.importorskip("IPython")
     command = [sys.executable, "-P", Path(__file__).with_name("awkward_edits.py")]
     done = subprocess.run(command, cwd=tmp_path, env={**os.environ, "IPYTHONDIR": str(tmp_path)}, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr

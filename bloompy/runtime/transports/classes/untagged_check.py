@@ -12,11 +12,10 @@ The test may fail for a value that the form would keep. The caller then decodes 
 
 from __future__ import annotations
 
-import dataclasses
 from collections.abc import Callable, Sequence
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
-from functools import cache, lru_cache
+from functools import lru_cache
 from types import CodeType
 from typing import Any
 from uuid import UUID
@@ -180,7 +179,7 @@ class _CheckGenerator:
         if record is None or record.caches_hash:
             raise TypeError("msgspec makes instances that cannot be hashed")
         tests = [self._is(record.cls, value), *(self._part_test(field.type, f"{value}.{field.name}") for field in info.fields)]
-        loses_fields = any(name.startswith("_") for name in record.names) and (record.is_attrs or not _writes_private_fields())
+        loses_fields = record.is_attrs and any(name.startswith("_") for name in record.names)  # msgspec skips these fields.
         if loses_fields or record.has_own("__eq__") or (record.is_struct and record.post_init is not None):
             return "False"
         if record.post_init is not None and not _only_validates(record):
@@ -211,9 +210,3 @@ def _only_validates(record: RecordClass) -> bool:
 def _equals_its_instant(moment: datetime) -> bool:
     """Return whether a time with a zone equals the time in UTC that the decoder makes of it."""
     return datetime.min.year < moment.year < datetime.max.year and moment.utcoffset() is not None and not zone_name_if_ambiguous(moment)
-
-
-@cache
-def _writes_private_fields() -> bool:
-    """Return whether this version of msgspec writes the fields of a data class whose names begin with an underscore."""
-    return b"_private" in ENCODER.encode(dataclasses.make_dataclass("Probe", ["_private"])(0))

@@ -155,7 +155,7 @@ def _as_kind(array: Array, kind: Any, takes_integers: bool = False) -> Array:
             array.validate(full=True)  # This checks that the strings are valid UTF-8.
         elif kind in (date, datetime):
             check_years(array)
-    except (pa.ArrowInvalid, pa.ArrowNotImplementedError, ValueError) as error:  # Older pyarrow lacks some casts.
+    except (pa.ArrowInvalid, ValueError) as error:
         raise RowFallback(str(error)) from None
     return array
 
