@@ -15,6 +15,7 @@ From Stoica, Morris, Karger, Kaashoek, Balakrishnan, "Chord: A Scalable Peer-to-
 from typing import Any
 
 from bloompy import Bloom, agg, bootstrap, channel, expired, interface, param, periodic, row, rule, scratch, table
+from bloompy.language.declarations.hooks import hook
 from bloompy.values.hashing import BITS, stable_hash
 
 TURN = 1 << BITS
@@ -132,6 +133,7 @@ class Chord(Bloom):
     # A lookup whose owner has replied in this tick.
     found = scratch("request -> node, hops")
 
+    @hook
     def begins(self, me: str) -> bool:
         """Return whether node `me` may start a ring on its own. It may if it is a landmark, or if there are no landmarks."""
         return not self.landmark or me in self.landmark

@@ -11,6 +11,7 @@ A detector with both properties is *eventually perfect*.
 from math import erfc, inf, log10, sqrt
 
 from bloompy import Bloom, bootstrap, channel, interface, param, periodic, row, rule, scratch, table
+from bloompy.language.declarations.hooks import hook
 
 
 class Heartbeats(Bloom):
@@ -184,6 +185,7 @@ class AccrualFailureDetector(Heartbeats):
     gaps = table("peer: str -> time: float, mean_s: float, variance: float")
     estimate = scratch("peer -> phi")  # the phi of a watched peer that has no heartbeat in this tick
 
+    @hook
     def deviation_s(self, variance: float) -> float:
         """Return the standard deviation to assume for gaps with this variance. It is at least `least_deviation_s`."""
         return float(max(self.least_deviation_s, sqrt(variance)))

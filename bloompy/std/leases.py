@@ -17,6 +17,7 @@ sequencers.
 """
 
 from bloompy import Bloom, agg, channel, interface, param, periodic, row, rule, scratch, table
+from bloompy.language.declarations.hooks import hook
 
 
 class LeaseProtocol(Bloom):
@@ -152,6 +153,7 @@ class LeaseHolder(LeaseProtocol):
     gained = scratch("resource -> token, until")  # the `newest` grant, if it outlasts the lease in `held`
     have = scratch("resource -> token")           # a lease that has neither expired nor been released
 
+    @hook
     def safe_s(self, term_s: float) -> float:
         """Return how long a lease is certain to last on this node's clock. `term_s` is its length on the server's clock."""
         return term_s * (1 - self.drift) / (1 + self.drift)

@@ -18,6 +18,7 @@ from operator import itemgetter
 from typing import Any
 
 from bloompy import Bloom, agg, aggregate, channel, interface, invariant, param, periodic, row, rule, scratch, table
+from bloompy.language.declarations.hooks import hook
 from bloompy.values.stable_order import in_stable_order
 
 MOST_PACES = 10
@@ -169,6 +170,7 @@ class Mirror(Bloom):
         """
         return pause[0] <= now < pause[1]
 
+    @hook
     def pause(self, now: float, before: tuple[float, float]) -> tuple[float, float]:
         """Return the (start, end) of the pause that follows a deletion at time `now`. `before` is the previous pause.
 

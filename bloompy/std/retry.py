@@ -5,6 +5,7 @@ from typing import Any
 from zlib import crc32
 
 from bloompy import Bloom, interface, param, periodic, row, rule, scratch, table
+from bloompy.language.declarations.hooks import hook
 from bloompy.values.stable_order import stable_text
 
 _SUMMED_GAPS = 1_000
@@ -114,6 +115,7 @@ class Retry(Bloom):
     due = scratch("key -> number")                    # an attempt that is made in this tick
     spent = scratch("key")                            # a key whose last allowed attempt has timed out in this tick
 
+    @hook
     def gap_s(self, number: int, draw: float, key: object) -> float:
         """Return the seconds between attempt `number` and the next, with jitter. `draw` is the random number of the tick."""
         return backoff_s(number, self.first_s, self.factor, self.most_s) * (1.0 - self.jitter * spread(draw, key))

@@ -15,6 +15,7 @@ from math import inf
 from typing import NamedTuple
 
 from bloompy import agg, param, row, rule, scratch
+from bloompy.language.declarations.hooks import hook
 from bloompy_mr.rules.fcfs import Fcfs
 
 
@@ -39,6 +40,7 @@ class Fair(Fcfs):
     running = scratch("kind, pool -> tasks", default=0)
 
     @rule
+    @hook
     def pools(self) -> None:
         # The jobs of one user form a pool, which the scheduler treats as a unit.
         self.pool_of <= (row(j, pool=j.user) for j in self.job)

@@ -13,6 +13,7 @@ These terms occur in all files of MultiPaxos:
 from typing import Any
 
 from bloompy import Bloom, channel, param, periodic, scratch, table
+from bloompy.language.declarations.hooks import hook
 from bloompy_paxos.quorums import LOWEST
 
 
@@ -123,6 +124,7 @@ class Messages(Bloom):
         """
         return (self.window, self.custom_quorum.size) if self.custom_quorum else self.window
 
+    @hook
     def group(self, founded: float) -> tuple[Any, ...]:
         """Return the `group` column for this node's messages: the founding time (0 if it is not known yet) and the shared settings."""
         return founded, self.shared_settings()

@@ -12,6 +12,7 @@ Here they are durable collections, which bloompy fsyncs before it sends any mess
 """
 
 from bloompy import Bloom, agg, channel, interface, invariant, lattice, param, periodic, row, rule, scratch, table
+from bloompy.language.declarations.hooks import hook
 from bloompy_paxos.quorums import LOWEST
 
 
@@ -36,6 +37,7 @@ class Protocol(Bloom):
     # Phase 2b: the acceptor tells a learner that it has accepted `value` in `ballot`.
     voted = channel("@learner: str, acceptor: str, ballot: tuple, value")
 
+    @hook
     def quorum(self, count: int) -> bool:
         """Return whether this many acceptors are a quorum."""
         return count > len(self.acceptors) // 2

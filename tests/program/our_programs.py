@@ -13,11 +13,11 @@ _DIRECT_SUBCLASS = re.compile(r"^class \w+\(.*\bBloom\b", re.MULTILINE)
 
 
 @cache
-def our_programs():
+def our_programs(root=ROOT):
     """Import each module with rules or with a subclass of `Bloom`, and return the programs that these modules define."""
     programs = {}
-    for file in sorted(file for package in PACKAGES for file in (ROOT / package).rglob("*.py")):
-        parts = file.relative_to(ROOT).with_suffix("").parts
+    for file in sorted(file for package in PACKAGES for file in (root / package).rglob("*.py")):
+        parts = file.relative_to(root).with_suffix("").parts
         if {"rules", "std"} & {*parts[:-1]} or _DIRECT_SUBCLASS.search(file.read_text(encoding="utf-8")):
             module = import_module(".".join(parts).removesuffix(".__init__"))
             classes = [value for value in vars(module).values() if isinstance(value, type) and issubclass(value, Bloom)]

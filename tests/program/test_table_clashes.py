@@ -103,15 +103,7 @@ def test_a_declaration_above_or_below_both_classes_says_that_they_share_the_tabl
 
 
 @pytest.mark.slow
-def test_a_private_table_of_ours_is_another_table():
-    writes = "@bootstrap\n def NAME(self): self._proposed <= [(1, 2, 3)]"
-    source = "from bloompy_fs.boom import BoomNameNode, BoomReplicas\n"
-    source += mixin("A(Bloom)", "_proposed = table('session, reqid, ballot', ttl_s=BoomReplicas._proposed.said['ttl_s'])", writes)
-    assert warnings_of(source + "class Both(A, BoomReplicas, BoomNameNode): pass") == []
-
-
-@pytest.mark.slow
-def test_each_run_warns_at_the_class_statement_although_our_rules_come_from_the_disk(tmp_path):
+def test_each_run_refuses_a_table_of_ours_although_our_rules_come_from_the_disk(tmp_path):
     source = dedent("""\
         from bloompy import Bloom, rule, table
         from bloompy_mr.boom import BoomJobTracker
@@ -129,9 +121,9 @@ def test_each_run_warns_at_the_class_statement_although_our_rules_come_from_the_
     """)
     (tmp_path / "mine.py").write_text(source)
     for _ in range(2):
-        stderr = subprocess.run([sys.executable, "mine.py"], cwd=tmp_path, capture_output=True, text=True, check=True).stderr
-        assert "mine.py:11: SyntaxWarning: Mine and" in stderr
-        assert stderr.count("each declare and write the table 'job'") == 1
+        stderr = subprocess.run([sys.executable, "mine.py"], cwd=tmp_path, capture_output=True, text=True, check=False).stderr
+        assert 'mine.py", line 5' in stderr
+        assert "InheritanceConflict: [BLM103] Mine.job collides with bloompy's" in stderr
 
 
 @pytest.mark.slow

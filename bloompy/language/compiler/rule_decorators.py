@@ -98,7 +98,7 @@ def rule(function: Any = None, *, override: bool = False) -> RuleMethod | Callab
     rules replace the inherited ones. To keep those as well, call the inherited method through `super()`, as in `super().keep_mail()`.
 
     Args:
-        override: set this to True to confirm that you mean to override an inherited method. Otherwise, you get a warning if you replace the
+        override: set this to True to confirm that you mean to override an inherited method. Otherwise, you get an error if you replace the
             rules of a method from one of bloompy's own classes.
 
     Raises:

@@ -8,6 +8,7 @@ A declaration only stores its arguments and its place in the source. `bloompy.pr
 - `python_operations.py`: what Python's other operations do with them, such as `reversed`, `copy` and the truth of a lattice.
 - `argument_checks.py`: checks the arguments of these functions.
 - `params.py` and `inner_programs.py`: `param` and `module`.
+- `hooks.py`: marks the helpers and constants of our own programs that are meant for subclasses.
 - `row_function.py`: `row`, for the heads of rules.
 """
 

@@ -56,8 +56,8 @@ def param[T](default: T, *, private: bool = False, override: bool = False) -> T:
         default: the value to use if none is passed to the constructor.
         private: whether to keep the value out of the recordings that a node makes for replay. They then contain only a keyed hash of it, as
             they do for `private` columns.
-        override: set this to True to confirm that you mean to redeclare a parameter from one of bloompy's own classes. Otherwise, you get a
-            warning if your class both redeclares and reads such a parameter.
+        override: set this to True to confirm that you mean to redeclare a parameter from one of bloompy's own classes. Otherwise, you get
+            an error if your class both redeclares and reads such a parameter.
     """
     declaration = Param(default, Span.of_caller(), private)
     declaration.overrides = override

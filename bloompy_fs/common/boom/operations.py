@@ -8,6 +8,7 @@ from typing import Annotated, Any, ClassVar, get_args
 from bloompy import Bloom, frozendict
 from bloompy.base.source_span import UNKNOWN
 from bloompy.errors import DeclarationError
+from bloompy.language.declarations.hooks import hook
 from bloompy.language.ir.nodes import Program
 from bloompy.stages import stated
 from bloompy_fs.common.extension_checks import errno_name, verdict_for, verdict_without_result
@@ -79,10 +80,12 @@ class DeclaredOperations(Bloom, stages=[classmethod(declared_rules)]):
         """Return whether an operation is declared with `write`."""
         return op in self._ops.writes
 
+    @hook
     def expected_at_path(self, op: str) -> str:
         """Return what must be at the path of an operation, such as `FILE`."""
         return self._ops.operations[op].at
 
+    @hook
     def objection_to(self, request: Any) -> tuple[str, str]:
         """Return the name of an errno and a message if no rule may see a request. Return ("", "") for a well-formed one."""
         op = request.op

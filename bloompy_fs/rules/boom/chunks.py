@@ -5,6 +5,7 @@ Unlike in the paper, the writer then sends `commit` with their number. Only an u
 """
 
 from bloompy import row, rule, scratch
+from bloompy.language.declarations.hooks import hook
 from bloompy.values.hashing import stable_hash
 from bloompy_fs.common.argument_types import ChunkLength, Holders, Name, PageSize
 from bloompy_fs.common.argument_types import Names as NodeNames
@@ -42,6 +43,7 @@ class Chunks(Names, Placement):
         """Return the rank of a DataNode for a chunk. The lowest ranks get the replicas, so a hash spreads the chunks evenly."""
         return stable_hash((chunk, node))
 
+    @hook
     def choose_sites(self, chunk: int, sites: Sites, excluded: tuple[str, ...], writer_host: str = "") -> Sites:
         """Return the sites that are not excluded, the best one for this chunk first.
 

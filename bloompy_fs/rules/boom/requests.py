@@ -9,6 +9,7 @@ Unlike the paper's NameNode, this one remembers its answers. So a client can res
 from typing import Any
 
 from bloompy import bootstrap, row, rule, scratch, table
+from bloompy.language.declarations.hooks import hook
 from bloompy_fs.rules.boom.compatibility import Compatibility
 from bloompy_fs.rules.boom.heartbeats import Heartbeats
 from bloompy_fs.rules.boom.tree import Tree
@@ -65,6 +66,7 @@ class Requests(Tree, Heartbeats, Compatibility):
                 target = self.target_of(r.op, r.path, arguments)
                 self.checked_request <= row(r, index=self.next_write.index, target=target, arguments=arguments, user="")
 
+    @hook
     def refuse(self, request: Any, code: str, words: str = "") -> None:
         """Refuse the request of this turn, so that it changes nothing. `code` is the name of an errno, and `words` may explain it."""
         self.refused_request <= row(request, code=code, words=words)
@@ -112,14 +114,17 @@ class Requests(Tree, Heartbeats, Compatibility):
 
     # The two mixins override these methods.
 
+    @hook
     def is_leader(self) -> bool:
         """Return whether this NameNode answers clients and gives orders. `BoomReplicas` overrides this."""
         return True
 
+    @hook
     def is_responsible(self, op: str, path: str) -> bool:
         """Return whether an operation at this path belongs to this NameNode. `BoomPartitions` overrides this."""
         return True
 
+    @hook
     def first_id(self) -> int:
         """Return the lowest id that this NameNode gives to a file or a chunk. `BoomPartitions` overrides this."""
         return 1

@@ -5,10 +5,11 @@ its view (`bloompy_fs.common.operation_dispatch`).
 """
 
 from random import Random
-from typing import Any
+from typing import Any, ClassVar
 from zlib import crc32
 
 from bloompy import agg, row, rule, scratch
+from bloompy.language.declarations.hooks import Hook, hook
 from bloompy_fs.common.directory_removal import keeping_condition
 from bloompy_fs.common.extension_checks import (
     checked_rewriting,
@@ -63,7 +64,7 @@ class ExtensionPoints(Permissions, Mistakes):
     """The collections and the method through which a subclass takes part in all requests."""
 
     # A subclass sets this if its rules must see all files, for example to limit a subtree. It then refuses to run in partitions.
-    NEEDS_ALL_FILES = False
+    NEEDS_ALL_FILES: ClassVar[Hook[bool]] = False
 
     # A read or write that this tick checks. `arguments` has its arguments by name. `target` is the path that a `create`, `mkdir` or
     # `rename` would add to the tree, the final path of the upload that a `begin` starts, or else "".
@@ -83,6 +84,7 @@ class ExtensionPoints(Permissions, Mistakes):
     # A request needs an operation that the group has not adopted yet.
     unadopted_request = scratch("session, reqid, op")
 
+    @hook
     def rewritten(self, op: str, path: str, args: tuple[Any, ...]) -> tuple[str, tuple[Any, ...]]:
         """Return the operation and the arguments that the NameNode carries out in place of a request. Override it in a subclass.
 

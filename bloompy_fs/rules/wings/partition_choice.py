@@ -3,6 +3,7 @@
 `several/partitioning.py` routes requests by this method, and `several/dividing.py` guards against its changes.
 """
 
+from bloompy.language.declarations.hooks import hook
 from bloompy_fs.placement import partition_of
 from bloompy_fs.rules.wings.balancer import Balancer
 
@@ -10,6 +11,7 @@ from bloompy_fs.rules.wings.balancer import Balancer
 class PartitionChoice(Balancer):
     """The base of `NameNode` that has the method `partition_for_files_in`. To override it, inherit from `NameNode`."""
 
+    @hook
     def partition_for_files_in(self, directory: str, fid: int) -> int:
         """Return the partition that holds the files directly in a directory. Override it in a subclass; the default is a hash of `fid`.
 

@@ -1,6 +1,6 @@
 """Health reports: how many chunks are under-replicated or missing, and which files they belong to."""
 
-from bloompy import agg, row, rule, scratch
+from bloompy import row, rule
 from bloompy_fs.common.argument_types import PageSize
 from bloompy_fs.common.declarations import read
 from bloompy_fs.common.operations import EVERYWHERE, FIELDS
@@ -21,10 +21,6 @@ class Shortages(Histories, Surveys, FullDisk):
     # A request for the numbers of all, under-replicated and missing chunks.
     to_health = read(EVERYWHERE, needs=ANYONE, returns=FIELDS)
 
-    # For a `short` request, `few` counts the under-replicated chunks of a file, and `none` those without any replica.
-    # That reads all such chunks in one tick, so this scratch is filled only if a subclass reads it.
-    shortage = scratch("session, reqid, fid -> few, none")
-
     @rule
     def health(self) -> None:
         # The result has the fields of `bloompy_fs.files.Health`, in their order.
@@ -39,5 +35,3 @@ class Shortages(Histories, Surveys, FullDisk):
         self.flaw_query <= (row(a, sought="awaited", below="/") for a in self.to_short(awaited=True) if a in self.allowed)
         # For each file, the result has its path, and the numbers of its under-replicated and of its missing chunks.
         self.flaw_answer <= (row(p, value=tuple(file[:3] for file in p.files)) for p in self.flaw_page if p.sought != "all")
-        self.shortage <= (row(a, fid=self.owner[s].fid, few=agg.count(), none=agg.sum(0 if s in self.copies else 1))
-                          for a in self.to_short if a in self.allowed for s in self.short)

@@ -83,8 +83,6 @@ class Summaries(TreePermissions):
     walk_fault = scratch("session, reqid, code, result")
     # A walk ends in this tick, with this answer.
     walk_outcome = scratch("session, reqid -> code, result")
-    # The totals for a request that is answered in this tick. This scratch is filled only if a subclass reads it.
-    weight = scratch("session, reqid -> directories, files, length, space")
     # The quotas of the directory at which a walk has begun, or -1 for no limit. `Quotas` fills it.
     limits = scratch("session, reqid -> names, space", default=(-1, -1))
 
@@ -103,10 +101,6 @@ class Summaries(TreePermissions):
         # The first visits do not wait for `allowed`, because a subclass may see their checks (`grants.py`).
         self.walk_visit <= (row(a, fid=p.fid, budget=pieces.WALK_PIECE) for a in self.attempt(op="summary") if a not in self.summary_walk
                             for p in self.found(a.path, is_dir=True))
-        self.weight <= (row(a, directories=0, files=1, length=self.fsize[i].size, space=self.fsize[i].size * i.replication)
-                        for a in self.allowed(op="summary") for p in self.found(a.path, is_dir=False) for i in self.by_id(p))
-        self.weight <= ((o.session, o.reqid, directories, files, length, space) for o in self.walk_outcome(code="") if o.session != OWN
-                        for directories, files, length, space in [o.result[:4]])
 
     @rule
     def resume_a_walk(self) -> None:

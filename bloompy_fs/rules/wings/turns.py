@@ -9,8 +9,10 @@ Many entries may wait for their turn. `queue` gets only those up to the first so
 """
 
 from math import inf
+from typing import ClassVar
 
 from bloompy import agg, rule, scratch
+from bloompy.language.declarations.hooks import Hook
 from bloompy_fs.rules.wings.backlog import Backlog
 
 
@@ -18,7 +20,7 @@ class Turns(Backlog):
     """Fills `queue` and `waiting` in place of `Sessions.order`. bloompy's own classes drop these rules."""
 
     # With None, the writes that a subclass watches get a tick of their own. With True, all writes do. With False, none does.
-    ONE_WRITE_PER_TICK: bool | None = None
+    ONE_WRITE_PER_TICK: ClassVar[Hook[bool | None]] = None
     # A subclass that only checks bloompy's own rules sets this to False, and so runs the same rules as the plain class.
     __takes_turns__ = True
 

@@ -16,6 +16,7 @@ For a majority, neither the messages nor the store name a size. So the members a
 from typing import Any
 
 from bloompy import invariant, row, rule, scratch, table
+from bloompy.language.declarations.hooks import hook
 from bloompy_paxos.common.quorum_checks import custom_size, has_promised, stop_at_leader, stop_at_store
 from bloompy_paxos.quorums import changed, majority_of, size_in
 from bloompy_paxos.rules.wings.reads import Reads
@@ -30,6 +31,7 @@ class QuorumSize(Reads):
     # The waiting membership change, if the quorums before or after it are not majorities.
     impossible_change = scratch("session, number, change, command, since")
 
+    @hook
     def write_quorum(self, members: int) -> int:
         """Return how many members, the leader included, must have a command on disk before it is decided. The default is a majority.
 

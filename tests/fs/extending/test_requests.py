@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from bloompy import row, rule, scratch, table
+from bloompy import row, rule, table
 from bloompy_fs import NameNode
 from bloompy_fs.extending import ANYONE, SOMETHING, read, write
 from tests.fs.extending.examples import Allowances, Note, Notes, Tags, Trash
@@ -31,8 +31,6 @@ REWRITINGS = {
 class Careless(NameNode):
     to_echo = read(SOMETHING, needs=ANYONE)
     to_stamp = write(SOMETHING, needs=ANYONE)
-    # Earlier releases had no such scratch, so a subclass may have its own.
-    to_exists = scratch("session, reqid -> path")
     replicas = table("path -> count")
     held_back = table("feature")
 
