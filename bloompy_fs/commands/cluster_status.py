@@ -11,7 +11,7 @@ import click
 
 from bloompy.base.human_readable_text import printable
 from bloompy.commands.command_base import DefaultListGroup
-from bloompy.commands.options import RenamedOption
+from bloompy.commands.options import HadoopOption
 from bloompy.commands.output import data_of, json_option, number_of, write_json, write_table
 from bloompy_fs.commands.byte_sizes import human
 from bloompy_fs.commands.command_group import client_command, fs
@@ -120,9 +120,9 @@ def health(client: Client, as_json: bool, every: bool) -> None:
 
 
 @client_command()
-@click.option("--files", "-files", cls=RenamedOption, is_flag=True, help="List all files first.")
+@click.option("--files", "-files", cls=HadoopOption, is_flag=True, help="List all files first.")
 @click.option(
-    "--chunks", "-blocks", "-locations", cls=RenamedOption, is_flag=True, help="List all files first, with the locations of their chunks."
+    "--chunks", "-blocks", "-locations", cls=HadoopOption, is_flag=True, help="List all files first, with the locations of their chunks."
 )
 @json_option
 @click.argument("path", default="/")

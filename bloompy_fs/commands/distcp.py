@@ -10,7 +10,7 @@ import click
 
 from bloompy.commands.credential_options import read_secret
 from bloompy.commands.existing_path import ExistingPath
-from bloompy.commands.options import RenamedOption
+from bloompy.commands.options import HadoopOption
 from bloompy.commands.output import number_of
 from bloompy.commands.serving.stop_signals import termination
 from bloompy_fs.commands.command_group import client_at, connection_options, fs
@@ -30,9 +30,9 @@ _DIRECTORY = ExistingPath(file_okay=False)
 @fs.command()
 @connection_options
 @click.option(
-    "--update", "-update", cls=RenamedOption, is_flag=True, help="Skip files that TARGET already has with the same size and checksum."
+    "--update", "-update", cls=HadoopOption, is_flag=True, help="Skip files that TARGET already has with the same size and checksum."
 )
-@click.option("--overwrite", "-overwrite", cls=RenamedOption, is_flag=True, help="Replace all files that TARGET already has.")
+@click.option("--overwrite", "-overwrite", cls=HadoopOption, is_flag=True, help="Replace all files that TARGET already has.")
 @click.option("-p", "--preserve", is_flag=True, help="Also copy owners, groups, permissions and times.")
 @click.option("--source-secret-file", type=_FILE, help="A file with the secret of the source file system, if it differs.")
 @click.option("--source-tls", type=_DIRECTORY, metavar="DIRECTORY", help="TLS directory for the source file system, if it differs.")

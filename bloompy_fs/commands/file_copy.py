@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from bloompy.base.human_readable_text import printable
-from bloompy.commands.options import RenamedOption
+from bloompy.commands.options import HadoopOption
 from bloompy_fs.commands.byte_sizes import ByteSize
 from bloompy_fs.commands.command_group import client_command
 from bloompy_fs.commands.error_reports import ErrorReporter, each
@@ -147,7 +147,7 @@ def get(client: Client, sources: tuple[str, ...], target: str | None, force: boo
 
 
 @client_command()
-@click.option("--newline", "-nl", cls=RenamedOption, is_flag=True, help="Add a newline after each file.")
+@click.option("--newline", "-nl", cls=HadoopOption, is_flag=True, help="Add a newline after each file.")
 @click.argument("sources", nargs=-1, required=True)
 @click.argument("target")
 def getmerge(client: Client, sources: tuple[str, ...], target: str, newline: bool) -> None:

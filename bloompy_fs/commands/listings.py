@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from bloompy.base.human_readable_text import printable
-from bloompy.commands.options import RenamedOption
+from bloompy.commands.options import HadoopOption
 from bloompy.commands.output import as_click_error, data_of, json_option, number_of, write_json
 from bloompy_fs.commands.byte_sizes import ByteSize, human
 from bloompy_fs.commands.command_group import client_command
@@ -190,18 +190,18 @@ def _local_time(time_s: float) -> str:
 
 
 @client_command()
-@click.option("--name", "-name", cls=RenamedOption, metavar="PATTERN", help="Match the name, for example '*.txt'.")
-@click.option("--iname", "-iname", cls=RenamedOption, metavar="PATTERN", help="Like --name, but case-insensitive.")
-@click.option("--type", "-type", "kind", cls=RenamedOption, type=click.Choice(["f", "d"]), help="Only files (f) or only directories (d).")
+@click.option("--name", "-name", cls=HadoopOption, metavar="PATTERN", help="Match the name, for example '*.txt'.")
+@click.option("--iname", "-iname", cls=HadoopOption, metavar="PATTERN", help="Like --name, but case-insensitive.")
+@click.option("--type", "-type", "kind", cls=HadoopOption, type=click.Choice(["f", "d"]), help="Only files (f) or only directories (d).")
 @click.option(
     "--size",
     "-size",
-    cls=RenamedOption,
+    cls=HadoopOption,
     metavar="[+|-]BYTES",
     help="Match files of exactly this size. Use +1M for larger files and -1M for smaller ones.",
 )
 @click.option("-print", "printed", is_flag=True, hidden=True, expose_value=False)  # ignored: find always prints
-@click.option("--print0", "-print0", cls=RenamedOption, is_flag=True, help="End each path with a NUL, for xargs -0.")
+@click.option("--print0", "-print0", cls=HadoopOption, is_flag=True, help="End each path with a NUL, for xargs -0.")
 @json_option
 @click.argument("paths", nargs=-1)
 def find(

@@ -46,7 +46,7 @@ class Echo(Bloom):
         self.ask <~ ((a.sender, self.me) for a in self.ask)
 
 
-@pytest.mark.parametrize(("restart", "up_count"), [(None, 5), ("all", 5), ("majority", 3), ("none", 1), (["a", "b"], 3), ([], 1), ("a", 2)])
+@pytest.mark.parametrize(("restart", "up_count"), [(None, 5), ("all", 5), ("majority", 3), ("none", 1), (["a", "b"], 3), ([], 1), (["a"], 2)])
 def test_calm_takes_what_must_takes(restart, up_count):
     sim = Simulation()
     for name in "abcd":
@@ -56,11 +56,14 @@ def test_calm_takes_what_must_takes(restart, up_count):
     assert len(sim.up) == up_count
 
 
-def test_calm_names_a_word_that_it_does_not_know():
+@pytest.mark.parametrize("word", ["most", "a", "ab", ""])
+def test_calm_names_a_word_that_it_does_not_know(word):
     sim = Simulation()
-    sim.add(Api, "a")
-    with pytest.raises(UsageError, match="restart='most' must be 'all', 'majority'"):
-        sim.calm(restart="most")
+    for address in "ab":
+        sim.add(Api, address).crash()
+    with pytest.raises(UsageError, match=f"restart='{word}' must be 'all', 'majority', 'none' or a list of addresses"):
+        sim.calm(restart=word)
+    assert not sim.up
 
 
 def test_settle_names_the_heartbeats_that_keep_it_busy():
