@@ -150,7 +150,7 @@ class DefaultListGroup(CommandGroup):
 
 
 def _names(option: click.Option) -> Iterator[str]:
-    """Return the names of an option that appear in the help. Hidden aliases are left out."""
+    """Return the names of an option that appear in the help. Hadoop's spellings are left out."""
     record = option.get_help_record(click.Context(click.Command("")))
     return (part for part in (record[0] if record else "").replace("/", " ").replace(",", " ").split() if part.startswith("-"))
 

@@ -25,7 +25,7 @@ def check_of(annotation: Any, *, in_all_mappings: bool = False) -> Check:
 
     It supports classes, lattices, unions, `Literal`, `tuple[…]`, `frozenset[…]` and `frozendict[…]`, and ignores the notes of `Annotated`.
     For any other generic type, it checks only the class of the container, and not the items. The codecs set `in_all_mappings`, which also
-    checks the items of other frozen mappings. A column does not, because earlier releases have taken any items there.
+    checks the items of other frozen mappings. A column does not, because existing stores may hold any items there.
 
     Raises:
         TypeError: the annotation is not a type.

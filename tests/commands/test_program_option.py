@@ -13,7 +13,8 @@ from click.testing import CliRunner, Result
 
 from bloompy import Bloom, param
 from bloompy.commands.command_base import CommandGroup
-from bloompy.commands.options import settings_option
+from bloompy.commands.config_file import Configuration
+from bloompy.commands.options import ProgramTargetParam, settings_option
 from bloompy.commands.serving.program_option import checked_program, program_arguments, program_option, target_of, typed_settings
 from bloompy.errors import ParameterError, UsageError
 
@@ -76,6 +77,20 @@ def test_a_file_is_relative_to_the_configuration(tmp_path: Path) -> None:
     (tmp_path / "beside_toml.py").write_text(f"from {__name__} import Tuned\n")
     (tmp_path / "bloompy.toml").write_text('[mr.jobtracker]\nprogram = "beside_toml.py:Tuned"\nset = {words = ["a", "b"], strict = true}\n')
     assert serve("--config", f"{tmp_path}/bloompy.toml").stdout == "Tuned {'words': ('a', 'b'), 'strict': True}"
+
+
+def test_a_policy_is_relative_to_the_configuration_even_if_the_working_directory_has_such_a_file(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "mine.py").touch()
+    monkeypatch.chdir(tmp_path)
+    file = tmp_path / "settings" / "bloompy.toml"
+    file.parent.mkdir()
+    file.write_text('policy = "mine.py:Fair"\n')
+    option = click.Option(["--policy"], type=ProgramTargetParam())
+    entry = Configuration.read(str(file)).entry(("mr", "jobtracker"), option)
+    assert entry is not None
+    assert entry.for_option(option) == f"{file.parent / 'mine.py'}:Fair"
 
 
 @pytest.mark.parametrize(("heading", "exit_code"), [("", 0), ("[mr]", 2)])

@@ -25,7 +25,7 @@ SQLITE_BLOCKS_RENAMES = IS_WINDOWS
 _FLOCK = Struct("hhqqi4x")
 """Linux's `struct flock`: the kind of lock, whence, start, length and a process id."""
 _SQLITE_RANGE = (2**30, 512)
-"""The start and the length of the bytes that SQLite locks. Earlier releases of bloompy rely on those locks."""
+"""The start and the length of the bytes that SQLite locks. A lock on them also keeps out any other program that uses SQLite."""
 
 
 class NoFileLocks(OSError):

@@ -114,7 +114,7 @@ class ProcessServer:
         self.name = name
         self.log = directory / f"{name}.log"
         with open(self.log, "ab", opener=partial(os.open, mode=0o600)) as log:
-            # The log names files and users, so it must be private, even if an earlier version created it with another mode.
+            # The log names files and users, so it must be private, even if the file already exists with another mode.
             os.fchmod(log.fileno(), 0o600)
             self._log_offset = log.tell()
             self.process = subprocess.Popen(

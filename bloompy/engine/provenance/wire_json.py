@@ -6,7 +6,7 @@ The node and the UI may run different bloompy versions, so the keys must not cha
      "facts": {number: {"n": node, "k": tick, "i": incarnation, "t": time, "c": collection, "r": row, "d": derivation}},
      "rules": {number: [label, place, text, and the local rules if there are any]}}
 
-A fact may also have "l": label, and "e": comment. Nodes of 0.3.0 and earlier send neither.
+A fact may also have "l": label, and "e": comment.
 
 A derivation is {"h": how, "p": premises}. The following keys are optional, and are left out if their value is the default:
 

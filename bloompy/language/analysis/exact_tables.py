@@ -1,7 +1,7 @@
 """Finds the *exact* tables, in which `<+-` also replaces an equal row if its values differ in type, as `0` and `False` do.
 
 In any other table, the first of two equal rows stays. That is wrong for a key-value store, whose clients expect the value that they put
-last. The store's columns can't tell the two apart, because stores and replicas of earlier releases have the same columns.
+last. The store's columns can't tell the two apart, because the stores of earlier releases have the same columns.
 """
 
 from __future__ import annotations

@@ -20,7 +20,7 @@ We also detect damage to the WAL. SQLite silently drops everything after a damag
 state. The seal of that state names the first log record that is needed. Recovery replays from there, or reports that records are missing.
 
 SQLite overwrites the rows that it deletes (`secure_delete`), and the file can shrink (`auto_vacuum`).
-Neither option changes the format: earlier versions of bloompy can read and write such a file.
+Neither option changes the format of the file.
 """
 
 from __future__ import annotations

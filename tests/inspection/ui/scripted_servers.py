@@ -43,7 +43,9 @@ class Stage:
         numbers = range(max(self.roll.contacts[address].after, last - 8) + 1, last + 1)
         halves = [[number, 1, said.get("frames", {}), 0, said.get("leader") == address] for number in numbers]
         figures = {"figures": [[number, *said["each"]] for number in numbers]} if "each" in said else {}
-        self.roll.record_answer(address, read_who(json.dumps({"now": now, "halves": halves, **figures, **said}).encode()), self.now)
+        wanders = not said.get("identity", "").startswith("store-")  # A server with a store keeps its port.
+        answer = {"now": now, "halves": halves, "wanders": wanders, **figures, **said}
+        self.roll.record_answer(address, read_who(json.dumps(answer).encode()), self.now)
 
     @property
     def members(self) -> dict[str, ServerHistory]:

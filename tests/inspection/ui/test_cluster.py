@@ -106,18 +106,18 @@ def test_questions_that_come_together_are_answered_from_the_whole_run(sim: Simul
 
 @pytest.mark.slow
 def test_a_node_that_does_not_know_the_questions_is_named() -> None:
-    """As one of an older version does, a `ProtocolPeer` refuses a message that it does not know, and goes on."""
+    """A `ProtocolPeer` refuses a message that it does not know, and goes on."""
 
-    class Older(ProtocolPeer):
+    class Mute(ProtocolPeer):
         async def __aenter__(self) -> Self:
             await super().__aenter__()
             await self._transport.start(self)  # without what answers questions
             return self
 
-    older = BlockingClient(Older({"some": "@to: str, no: int"}, TcpTransport("127.0.0.1:0")))
-    with older, closing(cluster_site([older._client.address])) as site:
-        until_sync(lambda: "older bloompy" in site.cluster.overview(0)["silent"][0]["why"])
-        until_sync(lambda: older._client.counters.refused["undeclared"] > 0)
+    mute = BlockingClient(Mute({"some": "@to: str, no: int"}, TcpTransport("127.0.0.1:0")))
+    with mute, closing(cluster_site([mute._client.address])) as site:
+        until_sync(lambda: "does not answer questions" in site.cluster.overview(0)["silent"][0]["why"])
+        until_sync(lambda: mute._client.counters.refused["undeclared"] > 0)
 
 
 def test_who_was_down_before_anybody_looked_is_told_by_those_who_miss_it() -> None:

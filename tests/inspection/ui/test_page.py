@@ -518,7 +518,7 @@ def test_the_page_says_what_is_wrong_and_goes_to_what_happened(page: Page) -> No
         expect(page.locator(".aside b")).to_have_text(["3", "20", "4.0 ms"])
         expect(page.locator(".present")).to_contain_text("30 %")
         gap = re.compile(r"^boss was not recorded from \d\d:\d\d:41 to \d\d:\d\d:43: too busy\.$")
-        expect(page.locator(".remark")).to_have_text(["a-till-disk1 does not record: an older bloompy.", f"a-till-disk2 does not record: {EVIL}.", gap])
+        expect(page.locator(".remark")).to_have_text([f"a-till-disk2 does not record: {EVIL}.", gap])
         with staged.lock:
             stage.servers["a:1"] |= {"each": stage.servers["a:2"]["each"], "recording": stage.servers["a:2"]["recording"]}
             stage.run(1)
@@ -565,6 +565,7 @@ def test_the_page_names_servers_that_cannot_serve_many_elections_and_mixed_versi
     stage = shop("a:1", "a:2")
     staged, headline, below = Staged(stage), page.locator("h1"), page.locator(".said p")
     stage.servers["boss:1"]["version"] = "0.2.0"
+    stage.servers["a:2"]["version"] = "0.1.0"
     stage.servers["a:1"] |= {"version": "0.2.0", "healthy": False, "why": f"no boss: {EVIL}"}
     stage.run(1)
     with staged.opened(page):

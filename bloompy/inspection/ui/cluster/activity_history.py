@@ -79,7 +79,7 @@ class ServerHistory:
         kind: the kind of its program, or "" if that is unknown. The page groups servers by kind.
         views: the names of the views that its program declares.
         has_leader: whether its program elects a leader.
-        measures: whether it reports its CPU time. Simulated nodes and older nodes do not.
+        measures: whether it reports its CPU time. Every real node does once it has answered, whereas simulated nodes do not.
         recording: the state of its recorder, with times converted to the page's clock. None if it reports no state.
         version: the version of bloompy that it runs, or "" if it has never answered.
         healthy, why: the result of its /health check at its last answer.

@@ -460,7 +460,7 @@ class PollFailureDetector:
         server.healthy = reply.healthy
         server.why = reply.why
         server.has_leader = reply.leader is not None
-        server.measures = reply.figures is not None
+        server.measures = True
         server.recording = _shifted(reply.recording, contact.shift * HALF_S)
         self._learn_receivers(reply, contact.shift * HALF_S, now)
         self._note_moments(server, contact, reply)
@@ -480,7 +480,7 @@ class PollFailureDetector:
     def _note_moments(self, server: ServerHistory, contact: PolledAddress, reply: WhoReply) -> None:
         """Copy the new moments of a reply into the history, oldest first. Their numbers are converted to the poller's clock."""
         halves = {half.number: half for half in reply.halves if half.number > contact.after}
-        figures = {costs.number: costs for costs in reply.figures or () if costs.number > contact.after}
+        figures = {costs.number: costs for costs in reply.figures if costs.number > contact.after}
         for number in sorted(halves.keys() | figures.keys()):
             moment = self.history.moment(server, number + contact.shift)
             if (half := halves.get(number)) is not None:

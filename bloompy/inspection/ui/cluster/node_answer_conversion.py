@@ -1,7 +1,7 @@
 """Converts the answers of nodes into the JSON of the page.
 
-A node may run another version of bloompy than the page's server. To stay compatible, nodes keep answering in an old format, with short keys
-and positional lists. The functions here give descriptive names to the short keys and list positions, and pass on the rest unchanged.
+A node may run another version of bloompy than the page's server. Its answers therefore have a fixed format, with short keys and
+positional lists. The functions here give descriptive names to the short keys and list positions, and pass on the rest unchanged.
 """
 
 from __future__ import annotations

@@ -4,7 +4,7 @@ The scripts in `page/nodes` draw them. Time is divided into numbered intervals o
 The page shows each server as a column.
 
 Only the page reads this JSON, and the page always has the same version as its server. Nodes, however, may run other versions, so they
-answer in an older format that must not change. `node_answer_conversion.py` converts their answers to these Structs.
+answer in a separate format that must not change. `node_answer_conversion.py` converts their answers to these Structs.
 """
 
 from __future__ import annotations

@@ -44,7 +44,7 @@ _KEEP_POLLING_S = 75.0
 """Polling continues for this long after a page's last request. Browsers let a hidden page ask only once a minute."""
 _AFTER_S = 0.03
 """Servers report their activity per half second. A poll round begins this long after a half second has ended, so that its data is ready."""
-_OLDER = "it is there, but does not answer questions. Does it run an older bloompy?"
+_NO_ANSWER = "it is there, but does not answer questions. Is it overloaded or suspended?"
 
 
 class ClusterPoller:
@@ -237,7 +237,7 @@ class ClusterPoller:
         contact = self._detector.contacts[address]
         if trouble == REFUSED:
             return f"{trouble}. Is it running, and is this its port?"
-        return trouble or contact.refusal or (_OLDER if contact.missed else "")
+        return trouble or contact.refusal or (_NO_ANSWER if contact.missed else "")
 
     # -- the rounds
 

@@ -11,10 +11,8 @@ from bloompy.inspection.ui.cluster.status_reply_decoding import WhoReply
 
 def own_name(who: WhoReply, address: str) -> str:
     """Return a server's configured name, or else its default name. Its recording uses the same name."""
-    # The default name includes the identity only if the server may restart on another port. Older releases do not report whether it may.
-    # In those releases, DataNodes may change their port, but servers with a store may not.
-    wanders = who.wanders if who.wanders is not None else not who.identity.startswith("store-")
-    return who.name or default_name(who.kind, address, who.identity if wanders else "")
+    # The default name includes the identity only if the server may restart on another port.
+    return who.name or default_name(who.kind, address, who.identity if who.wanders else "")
 
 
 def assign_unique_names(members: Iterable[ServerHistory]) -> None:

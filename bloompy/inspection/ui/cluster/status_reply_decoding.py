@@ -1,4 +1,4 @@
-"""Decodes a node's answer to the status poll, which is the question "who". Older nodes may omit the fields that have defaults."""
+"""Decodes a node's answer to the status poll, which is the question "who"."""
 
 from __future__ import annotations
 
@@ -9,7 +9,6 @@ import msgspec
 from msgspec import Struct
 
 from bloompy.errors import UsageError
-from bloompy.runtime.transports.greeting import FIRST_VERSION
 
 
 class HalfSecondActivity(Struct, array_like=True, gc=False):
@@ -51,7 +50,7 @@ class WhoReply(Struct):
 
     Attributes:
         began, now: when its process started, and when it answered, by its own clock.
-        halves, figures: its activity and costs in recent half seconds. `figures` is None if the node's release is too old to measure costs.
+        halves, figures: its activity and costs in recent half seconds.
         leader: the address of the leader as the node sees it. None if its program has no leader.
         knows: its peers.
         replicas: for the replica of a group, the members of its own partition. Only these elect a leader together.
@@ -76,12 +75,12 @@ class WhoReply(Struct):
     memory_bytes: int | None = None
     data_bytes: int | None = None
     recording: dict[str, Any] | None = None
-    figures: list[HalfSecondCosts] | None = None
+    figures: list[HalfSecondCosts] = []
     stories: dict[str, Any] | None = None
-    version: str = FIRST_VERSION
+    version: str = ""
     healthy: bool = True
     why: str = ""
-    wanders: bool | None = None
+    wanders: bool = False
     removed: list[str] = []
     replicas: list[str] = []
 

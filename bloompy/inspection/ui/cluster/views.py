@@ -73,7 +73,7 @@ class NodesView:
         number(params, "moment")  # checked outside the `try`, because a malformed question must raise an error
         try:
             return {"holds": convert_tables(self._source.ask(node, "tables", node_query))}
-        except BloomError as error:  # the node is down or runs an old release; the page still shows what it knows about the node
+        except BloomError as error:  # the node may be down, but the page still shows what it knows about it
             return {"holds": None, "error": error.message, "hint": error.hint}
 
 

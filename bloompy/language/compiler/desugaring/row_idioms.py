@@ -76,7 +76,7 @@ def _call(names: MethodNames, node: ast.Call) -> ast.expr:
             return built(names, f"dict(zip({collection.schema.names[: collection.schema.shown]!r}, tuple(_0)))", node, row)
         case ast.Call(ast.Attribute(source, "get"), [key, *more], options) if (collection := names.collection(source)) is not None:
             defaults = [*more, *(option.value for option in options)]
-            # For a single column, `get(key, None)` has always meant a default row that holds None.
+            # For a single column, `get(key, None)` means a default row that holds None.
             if not defaults or (len(defaults) == 1 and is_none(defaults[0]) and collection.schema.width > 1):
                 lookup = rewritten(names, built(names, "_0[_1]", node, source, key))
                 test = rewritten(names, built(names, "_1 in _0", node, source, key))

@@ -39,7 +39,7 @@ class GroupIdentity(msgspec.Struct, frozen=True):
         group: the address of the group. It is "" in a backup, and if the group is one node that is not a replica.
         origin: for a store that a command has written, a checksum of the rows from which the command made it.
         store_name: a random name, if this store of a partition without replicas began empty. See `groups/store_witness.py`.
-        witnessed: the `store_name` of its neighbours, by their numbers. Releases before 0.4.0 ignore this field and the one before.
+        witnessed: the `store_name` of its neighbours, by their numbers.
     """
 
     partition: int

@@ -41,7 +41,7 @@ const VIEW_HELP = {
       "A program with more than 100 rules counts only after this click, which holds the server up for a moment.",
       "On a busy machine, a leader may lose its leadership by that.",
     ],
-    Versions: ["Each server's panel shows its version. An older bloompy may show only its ticks."],
+    Versions: ["Each server's panel shows its version."],
   },
   request: {
     "The time": [

@@ -125,10 +125,9 @@ function requestItem(request, maxSeconds) {
 }
 
 /** Return why a server does not record. Return "" if it does, or if that is unknown. */
-function whyNotRecording({ recording, until, measures }) {
-  if (recording) return recording.records ? "" : recording.why || "the recorder is off";
-  // A real server that has answered, but reports neither a recorder nor its processor time, is too old to have them.
-  return cluster.live && until && !measures ? "an older bloompy" : "";
+function whyNotRecording({ recording }) {
+  if (!recording || recording.records) return "";
+  return recording.why || "the recorder is off";
 }
 
 /** Create the section that lists the servers that do not record, and the five latest gaps in recordings. Return null if it is empty. */
