@@ -1,9 +1,7 @@
 """The messages between clients, the NameNode and DataNodes."""
 
 from bloompy import Bloom, channel
-from bloompy_fs.common.client_namenode_schemas import ALONE as ALONE
 from bloompy_fs.common.client_namenode_schemas import MESSAGES
-from bloompy_fs.common.client_namenode_schemas import REMOTE as REMOTE
 
 
 class Protocol(Bloom):

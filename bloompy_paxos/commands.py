@@ -353,7 +353,8 @@ def _check_is_new(directory: Path, address: str, members: Sequence[str], secret:
     An empty directory does not prove that a replica is new: its disk may just not be mounted.
     """
     from bloompy_paxos.client import Client
-    from bloompy_paxos.server import LostStore, replacing
+    from bloompy_paxos.errors import replacing
+    from bloompy_paxos.server import LostStore
     from bloompy_paxos.status import has_taken_part
 
     others = [member for member in members if member != address]

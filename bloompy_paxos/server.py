@@ -32,7 +32,7 @@ from bloompy_paxos.common.parameter_checks import check_parameters
 from bloompy_paxos.common.program_checks import WrongProgram, added_params, adopted_in, check_has_classes, check_same_members, log_of
 from bloompy_paxos.common.timeouts_and_size_limits import RHYTHM
 from bloompy_paxos.errors import LostStore as LostStore
-from bloompy_paxos.errors import replacing as replacing
+from bloompy_paxos.errors import replacing
 from bloompy_paxos.extensions import deployed
 from bloompy_paxos.kvs import ReplicatedKeyValueStore
 from bloompy_paxos.multipaxos import MultiPaxos

@@ -9,8 +9,9 @@ import click
 from click.core import ParameterSource
 
 from bloompy.commands.command_base import ConfigurableCommand
+from bloompy.commands.credential_options import secret_option
 from bloompy.commands.explain_node import ExplainNodeOptions, explain_node
-from bloompy.commands.options import ProgramTargetParam, secret_option
+from bloompy.commands.options import ProgramTargetParam
 from bloompy.commands.output import as_click_error, json_option, prints_to_stderr, write_json, write_out, write_page
 from bloompy.errors import BloomError
 

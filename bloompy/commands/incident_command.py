@@ -16,7 +16,7 @@ import click
 from bloompy.base.human_readable_text import counted, printable
 from bloompy.base.os_compat.paths import shell_quoted
 from bloompy.commands.command_base import CommandGroup, ConfigurableCommand
-from bloompy.commands.options import secret_option
+from bloompy.commands.credential_options import secret_option
 
 if TYPE_CHECKING:
     from bloompy.runtime.recording.incident import Incident

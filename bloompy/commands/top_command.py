@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from bloompy.commands.command_base import ConfigurableCommand
-from bloompy.commands.options import secret_option
+from bloompy.commands.credential_options import secret_option
 from bloompy.commands.output import as_click_error, json_option, write_json, write_table
 from bloompy.errors import BloomError
 

@@ -14,7 +14,8 @@ import click
 from bloompy.base.human_readable_text import printable
 from bloompy.base.os_compat.paths import shell_quoted
 from bloompy.commands.command_base import ConfigurableCommand
-from bloompy.commands.options import secret_option, typed
+from bloompy.commands.credential_options import secret_option
+from bloompy.commands.options import typed
 from bloompy.commands.serving.log_setup import ServerLog
 from bloompy.commands.serving.stop_signals import StopSignal
 

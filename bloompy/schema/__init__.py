@@ -15,7 +15,6 @@ Users get `Row`s, which are tuples whose columns they can read by name.
 This folder may import only `base`, `errors`, `values` and `lattices`.
 """
 
-from bloompy.schema.column_parser import Resolve as Resolve
 from bloompy.schema.column_parser import resolver as resolver
 from bloompy.schema.columns import Column as Column
 from bloompy.schema.keyless_row import KeylessRow as KeylessRow

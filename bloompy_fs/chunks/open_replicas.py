@@ -22,8 +22,8 @@ from typing import NamedTuple
 from bloompy.base.file_errors import exists, naming_file, paths_in
 from bloompy_fs.chunks.crash_recovery import salvage
 from bloompy_fs.chunks.disk_file_writer import ChunkTaken, ChunkWriter
-from bloompy_fs.chunks.file_format import ChunkUnreadable
-from bloompy_fs.chunks.store import ChunkDamaged, ChunkStore
+from bloompy_fs.chunks.file_format import ChunkDamaged, ChunkUnreadable
+from bloompy_fs.chunks.store import ChunkStore
 from bloompy_fs.common.hdfs_tickets import VALID_S
 
 log = logging.getLogger(__name__)

@@ -13,7 +13,6 @@ Where to begin:
 from __future__ import annotations
 
 from bloompy_fs.client.tree_copy import TreeCopyOperations
-from bloompy_fs.client.writes import Progress as Progress
 
 
 class AsyncClient(TreeCopyOperations):

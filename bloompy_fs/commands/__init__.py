@@ -12,5 +12,4 @@ Shared helpers:
 
 from __future__ import annotations
 
-from bloompy_fs.commands.byte_sizes import human as human
 from bloompy_fs.commands.command_group import fs as fs

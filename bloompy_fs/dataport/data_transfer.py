@@ -21,8 +21,7 @@ from bloompy.runtime.transports.certificate_subjects import Subject
 from bloompy.runtime.transports.credentials import credentials_of
 from bloompy_fs.chunks.checksums import PIECE_BYTES
 from bloompy_fs.chunks.disk_file_writer import ChunkTaken, ChunkWriter
-from bloompy_fs.chunks.file_format import ChunkReader
-from bloompy_fs.chunks.store import ChunkDamaged
+from bloompy_fs.chunks.file_format import ChunkDamaged, ChunkReader
 from bloompy_fs.common.hdfs_tickets import keys_for
 from bloompy_fs.common.tickets import TicketExpired
 from bloompy_fs.dataport import packets

@@ -20,8 +20,8 @@ from attrs import define, field
 from bloompy.errors import ParameterError
 from bloompy.runtime.machine import Machine
 from bloompy_fs.chunks.background_error_handling import BackgroundTask
-from bloompy_fs.chunks.file_format import ChunkUnreadable
-from bloompy_fs.chunks.store import ChunkDamaged, ChunkFileStamp
+from bloompy_fs.chunks.file_format import ChunkDamaged, ChunkUnreadable
+from bloompy_fs.chunks.store import ChunkFileStamp
 from bloompy_fs.dataport.server import DataPortServer
 
 log = logging.getLogger("bloompy_fs.chunks.scanner")  # Operators filter their logs by this name.

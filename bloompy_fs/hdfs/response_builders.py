@@ -7,10 +7,10 @@ from functools import lru_cache
 from typing import Any
 
 from bloompy.runtime.transports.addresses import split_address
+from bloompy_fs import DEFAULT_RACK
 from bloompy_fs.chunks.checksums import PIECE_BYTES
 from bloompy_fs.common.operations import CHUNK_BYTES
 from bloompy_fs.dataport.hdfs_messages import MESSAGES
-from bloompy_fs.placement import DEFAULT_RACK
 
 NO_TOKEN: Mapping[str, Any] = {"identifier": b"", "password": b"", "kind": "", "service": ""}
 POOL = "bloompy"

@@ -15,7 +15,7 @@ import anyio
 from bloompy.base.traceback_logger import traceback_logger
 from bloompy_fs.chunks.background_error_handling import BackgroundTask
 from bloompy_fs.chunks.disk_file_writer import ChunkTaken
-from bloompy_fs.chunks.store import ChunkDamaged
+from bloompy_fs.chunks.file_format import ChunkDamaged
 from bloompy_fs.dataport.server import DataPortServer
 from bloompy_fs.rules.datanode import DataNode
 

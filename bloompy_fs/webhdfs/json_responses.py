@@ -6,10 +6,10 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from bloompy.runtime.transports.addresses import split_address
+from bloompy_fs import DEFAULT_RACK
 from bloompy_fs.chunks.checksums import PIECE_BYTES
 from bloompy_fs.common.operations import CHUNK_BYTES
 from bloompy_fs.files import Chunk, Holder, Member, Status
-from bloompy_fs.placement import DEFAULT_RACK
 
 _NO_TOKEN = "AAAAAA"
 """An empty HDFS block token, in its URL encoding."""

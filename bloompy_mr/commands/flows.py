@@ -7,7 +7,8 @@ from contextlib import ExitStack
 import click
 
 from bloompy.base.human_readable_text import printable
-from bloompy.commands.options import ProgramTargetParam, secret_option
+from bloompy.commands.credential_options import secret_option
+from bloompy.commands.options import ProgramTargetParam
 from bloompy.commands.output import data_of, json_option, prints_to_stderr, write_json, write_out
 from bloompy_mr.commands.command_group import connection_options, mr, require_secret, user_option, values_option
 from bloompy_mr.commands.job_progress import progress_display

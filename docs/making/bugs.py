@@ -12,8 +12,7 @@ from typing import Any
 
 from bloompy.errors import CounterexampleFound, InvariantViolation
 from bloompy.inspection.pictures.spacetime import SpaceTime
-from bloompy.testing.fault_search.failure_report import REPORT
-from bloompy.testing.fault_search.running import replay
+from bloompy.testing.fault_search.running import REPORT, replay
 from bloompy.testing.model_checker import Counterexample, Model
 
 BUGS = Path(__file__).parents[1] / "bugs"

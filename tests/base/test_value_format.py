@@ -5,7 +5,8 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from bloompy.base.markup.value_format import cut, display_width, number, one_line, value_text
+from bloompy.base.human_readable_text import counted
+from bloompy.base.markup.value_format import cut, display_width, one_line, value_text
 from tests.texts import any_text
 
 
@@ -37,7 +38,7 @@ def test_width_counts_columns_of_a_terminal() -> None:
 
 
 def test_counts_have_their_noun() -> None:
-    assert (number(1, "event"), number(2_000, "event")) == ("1 event", "2,000 events")
+    assert (counted(1, "event"), counted(2_000, "event")) == ("1 event", "2,000 events")
 
 
 @given(any_text(), st.integers(0, 20))

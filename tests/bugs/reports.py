@@ -12,8 +12,7 @@ from pathlib import Path
 
 from bloompy.inspection.ui import save
 from bloompy.testing.fault_search.campaign import campaign
-from bloompy.testing.fault_search.failure_report import REPORT
-from bloompy.testing.fault_search.running import plan_of, replay
+from bloompy.testing.fault_search.running import REPORT, plan_of, replay
 from bloompy.testing.fault_search.shrinking import shrink
 from bloompy.testing.runner_session import Session
 from bloompy.testing.simulation_runs import reported_error

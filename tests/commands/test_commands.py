@@ -131,10 +131,10 @@ def test_commands_are_known_without_what_they_run() -> None:
 
 
 def test_the_command_of_a_datanode_has_the_default_rack_of_the_rules() -> None:
-    from bloompy_fs import placement
     from bloompy_fs.commands import servers
+    from bloompy_fs.rules import datanode
 
-    assert servers.DEFAULT_RACK is placement.DEFAULT_RACK
+    assert servers.DEFAULT_RACK is datanode.DEFAULT_RACK
 
 
 # --- shells -----------------------------------------------------------------------------------------------------

@@ -18,11 +18,12 @@ import pytest
 from bloompy.errors import UsageError
 from bloompy.inspection.ui.cluster.site import cluster_site
 from bloompy_fs import AsyncClient, ChunkLost, Client, DataNodeServer, FsError
-from bloompy_fs.chunks.file_format import data_offset
-from bloompy_fs.chunks.store import BLOCK_BYTES, ChunkDamaged, ChunkStore
-from bloompy_fs.cluster import QUICK_HEARTBEAT_S, LocalCluster
+from bloompy_fs.chunks.file_format import BLOCK_BYTES, ChunkDamaged, data_offset
+from bloompy_fs.chunks.store import ChunkStore
+from bloompy_fs.cluster import LocalCluster
 from bloompy_fs.commands import cluster_status
 from bloompy_fs.servers import ClusterMismatch
+from bloompy_fs.servers.local.quick_defaults import QUICK_HEARTBEAT_S
 from tests.fs.patience import await_deaths, hasty_client
 
 CLUSTER = {"datanodes": 3}

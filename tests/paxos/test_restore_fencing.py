@@ -9,7 +9,8 @@ import pytest
 from bloompy.runtime.transports.greeting import FIRST_VERSION, Greeting
 from bloompy.runtime.transports.tcp import TcpTransport
 from bloompy.runtime.transports.value_codec import ENCODER
-from bloompy_paxos.servers.restore_fencing import ANY_GROUP, GroupFence, OtherGroup, founded_at_restore
+from bloompy_paxos.common.group_names import founded_at_restore
+from bloompy_paxos.servers.restore_fencing import ANY_GROUP, GroupFence, OtherGroup
 
 RESTORED = "00000000002a"
 OF_THE_LOG = ENCODER.encode([("log.heartbeat", [])])

@@ -9,7 +9,7 @@ from bloompy.errors import CallTimeout, NodeStopped, SimulationError, UsageError
 from bloompy.sim import Faults, Simulation
 from bloompy.stages import asked, staged
 from bloompy.testing import random_faults
-from bloompy.testing.fault_search.failure_report import REPORT
+from bloompy.testing.fault_search.running import REPORT
 
 
 class Api(Bloom):

@@ -11,7 +11,7 @@ from contextlib import aclosing
 from itertools import pairwise
 
 from bloompy_fs import AsyncClient, Client, LocalCluster
-from bloompy_fs.chunks.store import ChunkDamaged
+from bloompy_fs.chunks.file_format import ChunkDamaged
 
 Interlude = Callable[[], Awaitable[object]]
 """What other clients do while one is in the middle of an operation."""

@@ -10,7 +10,7 @@ from bloompy.inspection.ui import save
 from bloompy.sim import Simulation
 from bloompy.stages import partitioned
 from bloompy.testing import random_faults, run_once
-from bloompy.testing.fault_search.failure_report import REPORT
+from bloompy.testing.fault_search.running import REPORT
 from bloompy_paxos import replicated
 from tests.inspection.notebook.shop import Shelf
 

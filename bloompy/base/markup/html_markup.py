@@ -12,10 +12,11 @@ from html import escape
 from itertools import islice
 from typing import Any
 
+from bloompy.base.human_readable_text import counted
 from bloompy.base.markup.height_limit import NO_FORMULAS, limited
 from bloompy.base.markup.svg import as_image
 from bloompy.base.markup.theme import piece
-from bloompy.base.markup.value_format import cut, number, one_line, value_text
+from bloompy.base.markup.value_format import cut, one_line, value_text
 
 SHOWN_ROWS = 20
 """How many rows of a collection a notebook shows."""
@@ -75,7 +76,7 @@ def table(name: str, columns: Iterable[str], lines: Iterable[str], *, note: str 
     """
     heads = [f"<th>{safe(column)}</th>" for column in columns]
     beside = f" <small>{safe(note)}</small>" if note else ""
-    below = f"<tr><td></td><td colspan='{max(len(heads), 1)}' class='none'>… {number(more, 'more row')}</td></tr>" if more > 0 else ""
+    below = f"<tr><td></td><td colspan='{max(len(heads), 1)}' class='none'>… {counted(more, 'more row')}</td></tr>" if more > 0 else ""
     head = f"<thead><tr><th></th>{''.join(heads)}</tr></thead>"
     return f"<table><caption><strong>{safe(name)}</strong>{beside}</caption>{head}<tbody>{''.join(lines)}{below}</tbody></table>"
 

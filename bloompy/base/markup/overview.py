@@ -8,9 +8,10 @@ from typing import Any
 
 from attrs import frozen
 
+from bloompy.base.human_readable_text import counted
 from bloompy.base.markup import html_markup
 from bloompy.base.markup.row_layout import aligned_lines, in_order, omitted_note
-from bloompy.base.markup.value_format import number, one_line, value_text
+from bloompy.base.markup.value_format import one_line, value_text
 
 _SHOWN_ROWS = 10
 _OPEN_TABLES = 8
@@ -102,7 +103,7 @@ class Overview:
         if further:
             rest = _listed("also with rows", [excerpt.name for excerpt in further[_NAMED_TABLES:]], _NAMED_TABLES)
             inside = _side_by_side(further[:_NAMED_TABLES]) + _quiet(rest)
-            parts.append(html_markup.folded(f"{number(len(further), 'more collection')} with rows", inside))
+            parts.append(html_markup.folded(f"{counted(len(further), 'more collection')} with rows", inside))
         return html_markup.framed(*parts, _quiet(self._empty_names()))
 
     def _with_rows(self) -> tuple[list[Excerpt], list[Excerpt]]:

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from bloompy.base.markup.value_format import cut, display_width, number, value_text
+from bloompy.base.human_readable_text import counted
+from bloompy.base.markup.value_format import cut, display_width, value_text
 from bloompy.base.plain_text import escaped_for_stdout
 
 _CELL_COLUMNS = 40
@@ -36,4 +37,4 @@ def aligned_lines(lines: Sequence[Sequence[str]], ruled: bool = True) -> list[st
 
 def omitted_note(count: int, shown: int) -> list[str]:
     """Return a line that says how many of `count` rows are not shown, or no line if all are."""
-    return [f"… {number(count - shown, 'more row')}"] if count > shown else []
+    return [f"… {counted(count - shown, 'more row')}"] if count > shown else []

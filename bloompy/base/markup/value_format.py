@@ -7,10 +7,8 @@ import unicodedata
 from enum import Enum
 
 from bloompy.base.display_names import with_names_in_use
-from bloompy.base.human_readable_text import counted, float_text, model_time_text, printable
+from bloompy.base.human_readable_text import float_text, model_time_text, printable
 from bloompy.base.stable_repr import stable_repr
-
-number = counted
 
 _BARE = re.compile(r"[^\W\d][\w.:/@-]*")
 _KEYWORDS = frozenset({"None", "True", "False"})

@@ -19,8 +19,8 @@ from bloompy.inspection.pictures.spacetime import SpaceTime
 from bloompy.sim.simulation import Simulation
 from bloompy.sim.violation_witnesses import witnesses_of
 from bloompy.testing.fault_search.campaign import Campaign
-from bloompy.testing.fault_search.failure_report import REPORT, Report, shorten_tracebacks
-from bloompy.testing.fault_search.running import Outcome, Test, replay
+from bloompy.testing.fault_search.failure_report import Report, shorten_tracebacks
+from bloompy.testing.fault_search.running import REPORT, Outcome, Test, replay
 from bloompy.testing.runner_session import Session, install_session
 
 PROTOCOL_FAILURES = (InvariantViolation, NoProgress, OutcomeMissing, AssertionError)

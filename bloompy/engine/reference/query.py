@@ -25,7 +25,7 @@ from bloompy.engine.rule_codegen.runtime_support import ordered
 from bloompy.errors import UnorderableValues
 from bloompy.language.compiler.value_guards.insertion import binds_function
 from bloompy.language.compiler.value_guards.sorted_sets import sorted_if_set
-from bloompy.language.ir.inlined_subqueries import MissingRow as MissingRow
+from bloompy.language.ir.inlined_subqueries import MissingRow
 from bloompy.language.ir.nodes import (
     Aggregate,
     Clause,

@@ -7,8 +7,9 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import groupby
 
+from bloompy.base.human_readable_text import counted
 from bloompy.base.markup.row_format import RowChange, rounded_text
-from bloompy.base.markup.value_format import cut, display_width, number
+from bloompy.base.markup.value_format import cut, display_width
 from bloompy.inspection.pictures.log_entries import commands_in
 
 _TABLE = re.compile(r"([\w.]+)(?:\(|: [^:]* → )")
@@ -27,7 +28,7 @@ def brief_text(value: object) -> str:
     if commands := commands_in(value):
         texts = [_command_text(command) for command in commands[:_SHOWN_COMMANDS]]
         if others := len(commands) - len(texts):
-            texts.append(number(others, "more command"))
+            texts.append(counted(others, "more command"))
         return f"(…, {', '.join(texts)})"
     text = rounded_text(value)
     if len(text) <= _VALUE_START + _VALUE_END + 6:
@@ -45,7 +46,7 @@ def brief_text(value: object) -> str:
 def _command_text(command: object) -> str:
     """Format a command. A group logs the effects of a tick as bytes, whose start would tell the reader nothing."""
     text = rounded_text(command)
-    return number(len(command), "byte") if isinstance(command, bytes) and len(text) > _COMMAND_COLUMNS else cut(text, _COMMAND_COLUMNS)
+    return counted(len(command), "byte") if isinstance(command, bytes) and len(text) > _COMMAND_COLUMNS else cut(text, _COMMAND_COLUMNS)
 
 
 def _has_entry(value: object) -> bool:
@@ -121,7 +122,7 @@ def change_lines(changes: Sequence[str], columns: int, most_lines: int) -> list[
         if len(lines) > most_lines:
             break
         if omitted := len(changes) - len(wrapped):
-            lines = _joined([lines, [cut(f"… {number(omitted, 'more row')}", columns)]], columns)
+            lines = _joined([lines, [cut(f"… {counted(omitted, 'more row')}", columns)]], columns)
         if len(lines) <= most_lines:
             best = lines
     return best

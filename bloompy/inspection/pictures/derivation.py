@@ -18,10 +18,10 @@ from typing import TYPE_CHECKING
 
 from attrs import define, evolve, frozen
 
-from bloompy.base.human_readable_text import time_text
+from bloompy.base.human_readable_text import counted, time_text
 from bloompy.base.markup import html_markup, theme
 from bloompy.base.markup.svg import document, element, text, text_width, title
-from bloompy.base.markup.value_format import cut, number, one_line
+from bloompy.base.markup.value_format import cut, one_line
 from bloompy.base.plain_text import fitted_to_stdout
 from bloompy.inspection.pictures.spacetime import page
 from bloompy.inspection.pictures.spacetime_svg import FONT, head
@@ -99,7 +99,7 @@ class DerivationPicture:
 
     def page(self) -> str:
         """Return the picture as a complete HTML page."""
-        return page(f"Why {self._subject}", self.svg(), number(len(self.why.facts), "fact"))
+        return page(f"Why {self._subject}", self.svg(), counted(len(self.why.facts), "fact"))
 
     @fitted_to_stdout
     def text(self) -> str:
@@ -110,7 +110,7 @@ class DerivationPicture:
         return self.text()
 
     def __repr__(self) -> str:
-        return f"<DerivationPicture of {self._subject}: {number(len(self.why.facts), 'fact')}>"
+        return f"<DerivationPicture of {self._subject}: {counted(len(self.why.facts), 'fact')}>"
 
     def _repr_html_(self) -> str:
         return html_markup.scrollable(self.svg())
@@ -127,7 +127,7 @@ class DerivationPicture:
         if len(derivations) > _ALTERNATIVES:
             from bloompy.engine.provenance.answers import at_least
 
-            lines.append(("dim", f"and in {at_least(derivations)}{number(len(derivations) - _ALTERNATIVES, 'other way')}"))
+            lines.append(("dim", f"and in {at_least(derivations)}{counted(len(derivations) - _ALTERNATIVES, 'other way')}"))
         if fact not in self.why.derivations:
             lines.append(("dim", "… (not traced further)"))
         return [(style, part) for style, line in lines for part in _wrapped(self.why.with_server_names(line))]
@@ -236,7 +236,7 @@ class DerivationPicture:
         """Draw a note that says how many facts the picture omits, if it omits any."""
         omitted = len(self.why.facts) - len(self.boxes)
         if omitted:
-            yield element("text", text(f"… {number(omitted, 'fact')} left out"), class_="dim", x=_MARGIN, y=self.height - _PAD)
+            yield element("text", text(f"… {counted(omitted, 'fact')} left out"), class_="dim", x=_MARGIN, y=self.height - _PAD)
 
 
 def _wrapped(line: str) -> list[str]:
@@ -330,7 +330,7 @@ class WhyNotPicture:
         shown = folded_why_not(self.why_not)
         lines = [evolve(line, shown=shown.with_server_names(line.shown)) for line in _missing_row_lines(shown, 0)]
         omitted = len(lines) - self.limit
-        return lines if omitted <= 0 else [*lines[: self.limit], TreeLine(0, "dim", f"… {number(omitted, 'line')} left out")]
+        return lines if omitted <= 0 else [*lines[: self.limit], TreeLine(0, "dim", f"… {counted(omitted, 'line')} left out")]
 
     def svg(self) -> str:
         """Return the picture as an SVG document."""

@@ -14,8 +14,9 @@ from html import escape
 from typing import TYPE_CHECKING
 
 from bloompy.base.display_names import DisplayNames
+from bloompy.base.human_readable_text import counted
 from bloompy.base.markup import html_markup
-from bloompy.base.markup.value_format import number, one_line
+from bloompy.base.markup.value_format import one_line
 from bloompy.base.plain_text import fitted_to_stdout
 from bloompy.inspection.pictures.event_selection import choose
 from bloompy.inspection.pictures.spacetime_folding import folded_run
@@ -117,8 +118,8 @@ class SpaceTime:
         """Return how many nodes, ticks and messages the run has, as one line of text."""
         ticks = sum(moment.kind == "tick" for moment in self.story.moments)
         lost = sum(arrow.fate == "lost" for arrow in self.story.arrows)
-        messages = f"{number(len(self.story.arrows), 'message')}{f', {lost:,} of them lost' if lost else ''}"
-        return f"{number(len(self.story.lanes), 'node')}, {number(ticks, 'tick')}, {messages}"
+        messages = f"{counted(len(self.story.arrows), 'message')}{f', {lost:,} of them lost' if lost else ''}"
+        return f"{counted(len(self.story.lanes), 'node')}, {counted(ticks, 'tick')}, {messages}"
 
     def __str__(self) -> str:
         return self.text()

@@ -13,9 +13,9 @@ from collections.abc import Collection, Iterable, Iterator
 from itertools import groupby
 from typing import NamedTuple
 
-from bloompy.base.human_readable_text import time_text
+from bloompy.base.human_readable_text import counted, time_text
 from bloompy.base.markup.row_format import RowChange
-from bloompy.base.markup.value_format import number, one_line
+from bloompy.base.markup.value_format import one_line
 from bloompy.inspection.pictures.event_selection import focal_moment, important_groups
 from bloompy.inspection.pictures.spacetime_joining import joined_lines
 from bloompy.inspection.pictures.spacetime_model import DiagramModel, DiagramMoment, MessageArrow
@@ -45,7 +45,7 @@ def folded_run(story: DiagramModel, limit: int, focus: int | None = None, select
     omissions = []
     if fold:
         if refreshed := _drop_refreshes(story, lines, stamps):
-            omissions.append(f"{number(len(refreshed), 'change')} of only a time stamp ({_listed(refreshed)})")
+            omissions.append(f"{counted(len(refreshed), 'change')} of only a time stamp ({_listed(refreshed)})")
         focal = focal_moment(story, focus) if focus is not None else None
         lines = [line for line in lines if not _is_empty(line) or line.moment is focal] or lines[-1:]
         contents = {arrow: _content(story, arrow, stamps) for arrow in story.arrows}
@@ -55,9 +55,9 @@ def folded_run(story: DiagramModel, limit: int, focus: int | None = None, select
     kept = important_groups(story, groups, limit, focus, selected)
     shortened = list(_with_gaps(lines, kept))
     if folds := {line for line in lines if line.hidden}.intersection(shortened):
-        omissions.append(f"{number(_count_events(folds), 'event')} in repeated rounds")
+        omissions.append(f"{counted(_count_events(folds), 'event')} in repeated rounds")
     if gaps := set(shortened) - set(lines):
-        omissions.append(f"{number(_count_events(gaps), 'event')} for lack of room")
+        omissions.append(f"{counted(_count_events(gaps), 'event')} for lack of room")
     options = "fold=False" + (f", limit={all_lines}" if all_lines > limit else "")
     if story.omits_noise:
         omissions.append("what the classes declare as noise")
@@ -208,7 +208,7 @@ def _with_gaps(lines: list[DiagramLine], kept: Collection[int]) -> Iterator[Diag
         crashed = _listed(moment.node for moment in gap.moments if moment.kind == "crash")
         tables = _listed(change.collection for _, change in gap.node_changes)
         phrases = [crashed and f"crashes of {crashed}", _losses(gap), tables and f"changes of {tables}"]
-        gap.summary = f"… {number(_count_events([gap]), 'event')} left out: {'; '.join(filter(None, phrases))}".removesuffix(": ")
+        gap.summary = f"… {counted(_count_events([gap]), 'event')} left out: {'; '.join(filter(None, phrases))}".removesuffix(": ")
         yield gap
 
 

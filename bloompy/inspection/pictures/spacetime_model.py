@@ -15,9 +15,9 @@ from typing import TYPE_CHECKING, Any, Literal
 
 from attrs import Factory, define, evolve, field, frozen
 
-from bloompy.base.human_readable_text import StepNumber, time_text
+from bloompy.base.human_readable_text import StepNumber, counted, time_text
 from bloompy.base.markup.row_format import RowChange, row_changes, row_text
-from bloompy.base.markup.value_format import number, one_line
+from bloompy.base.markup.value_format import one_line
 from bloompy.inspection.pictures.change_notes import brief_text
 from bloompy.inspection.pictures.mirror_payloads import MirrorPayloads
 from bloompy.inspection.pictures.node_roles import Role, RoleTracker
@@ -121,7 +121,7 @@ class DiagramMoment:
             return self.text
         omitted = len(self.changes) - SHOWN_CHANGES
         listed = "  ".join(change.text() for change in self.changes[:SHOWN_CHANGES])
-        return listed + (f"  and {number(omitted, 'more change')}" if omitted > 0 else "")
+        return listed + (f"  and {counted(omitted, 'more change')}" if omitted > 0 else "")
 
     @property
     def idle(self) -> bool:
@@ -236,7 +236,7 @@ class DiagramModel:
                 texts.append(_MODULES.sub("", row_text(channel, self.columns(first, channel), cells, without=address, show=str)))
         fitting = max(sum(length <= columns for length in accumulate(len(text) + 2 for text in texts)), 1)
         others = sum(map(len, first.rows.values())) - fitting
-        listed = ", ".join([*texts[:fitting], *([number(others, "more row")] if others > 0 else [])])
+        listed = ", ".join([*texts[:fitting], *([counted(others, "more row")] if others > 0 else [])])
         return ("again " if first.is_duplicate else "") + (listed or f"frame {first.frame}")
 
     def label(self, arrow: MessageArrow, *, with_names: bool = True) -> str:
@@ -263,7 +263,7 @@ class DiagramModel:
         facts += [f"sends {fact} to {one_line(arrow.target)}" for arrow in moment.sends for fact in self.facts(arrow)]
         details = [line for line in (moment.text, *facts[:SHOWN_FACTS]) if line]
         if len(facts) > SHOWN_FACTS:
-            details.append(f"and {number(len(facts) - SHOWN_FACTS, 'more row')}")
+            details.append(f"and {counted(len(facts) - SHOWN_FACTS, 'more row')}")
         return "\n".join([head, *details])
 
     def tooltip(self, arrow: MessageArrow) -> str:
@@ -449,7 +449,7 @@ class DiagramBuilder:
         for name, rows in event.batch.events.items():
             declared = self.programs[event.node].by_name.get(name)
             if rows and declared is not None and declared.kind == "input" and not self._is_left_out(event.node, name):
-                others = f" and {number(len(rows) - 1, 'more row')}" if len(rows) > 1 else ""
+                others = f" and {counted(len(rows) - 1, 'more row')}" if len(rows) > 1 else ""
                 texts.append(row_text(name.rpartition(".")[2], declared.schema.names, rows[0], show=brief_text) + others)
         return texts
 

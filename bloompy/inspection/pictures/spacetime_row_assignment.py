@@ -12,9 +12,8 @@ from itertools import pairwise
 
 from attrs import Factory, define
 
-from bloompy.base.human_readable_text import StepNumber, time_text
+from bloompy.base.human_readable_text import StepNumber, counted, time_text
 from bloompy.base.markup.row_format import RowChange
-from bloompy.base.markup.value_format import number
 from bloompy.inspection.pictures.event_selection import OmittedMoments
 from bloompy.inspection.pictures.spacetime_model import DiagramModel, DiagramMoment, MessageArrow
 
@@ -93,7 +92,7 @@ class DiagramLine:
     def note(self) -> str:
         """The text to the right of this line."""
         if self.gap is not None:
-            return f"… {number(self.gap.count, 'event')} left out"
+            return f"… {counted(self.gap.count, 'event')} left out"
         if self.moment is None or not self.last:
             return f"… {time_text(self.pause_s)} later" if self.pause_s else ""
         return f"✗ {self.moment.note}" if self.failed else self.moment.note

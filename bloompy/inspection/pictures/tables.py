@@ -8,8 +8,7 @@ from typing import TYPE_CHECKING, Any, Literal
 from attrs import field, frozen
 
 from bloompy.base.markup import html_markup
-from bloompy.base.markup.row_layout import aligned_lines, omitted_note, sort_key
-from bloompy.base.markup.row_layout import in_order as in_order
+from bloompy.base.markup.row_layout import aligned_lines, in_order, omitted_note, sort_key
 from bloompy.base.markup.value_format import one_line, value_text
 from bloompy.base.notebook_cells import print_as_text
 from bloompy.base.plain_text import fitted_to_stdout

@@ -39,13 +39,13 @@ from bloompy.language.compiler import (
     scalar_subqueries,
     singleton_columns,
 )
-from bloompy.language.compiler.borrowed_names import NameOf, OwnClass
+from bloompy.language.compiler.borrowed_names import MISSING, NameOf, OwnClass
 from bloompy.language.compiler.class_scope import TICK_VALUES
 from bloompy.language.compiler.helper_methods import is_property
 from bloompy.language.compiler.mistakes import rows_as_scalars
 from bloompy.language.compiler.query_compiler_base import QueryBindings
 from bloompy.language.compiler.subquery_variable_renaming import rename_apart
-from bloompy.language.compiler.symbol_table import MISSING, AsFunction, shown
+from bloompy.language.compiler.symbol_table import AsFunction, shown
 from bloompy.language.ir import nodes
 from bloompy.language.ir.lookup_key_expressions import default_row
 from bloompy.lattices import Growth, growth_of

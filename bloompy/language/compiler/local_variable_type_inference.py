@@ -13,8 +13,9 @@ from typing import Any
 
 from bloompy.base.signatures import annotations_of
 from bloompy.language import declarations
+from bloompy.language.compiler.borrowed_names import MISSING
 from bloompy.language.compiler.mistakes.wrong_types import type_of
-from bloompy.language.compiler.symbol_table import MISSING, MethodNames
+from bloompy.language.compiler.symbol_table import MethodNames
 from bloompy.language.ir import nodes
 from bloompy.language.ir.ast_templates import hole, parsed
 from bloompy.language.ir.value_types import declared_types

@@ -14,7 +14,8 @@ from typing import Any, Self
 
 from bloompy.base.source_span import Span
 from bloompy.language.compiler import subquery_variable_renaming
-from bloompy.language.compiler.symbol_table import MISSING, MethodNames
+from bloompy.language.compiler.borrowed_names import MISSING
+from bloompy.language.compiler.symbol_table import MethodNames
 from bloompy.language.ir import nodes
 
 type Head = list[tuple[nodes.Expression, ast.expr]]

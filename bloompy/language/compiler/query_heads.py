@@ -17,9 +17,9 @@ from collections.abc import Iterator, Sequence
 from bloompy.base.human_readable_text import counted, did_you_mean
 from bloompy.errors import ArityError, UnknownColumn, UnknownName, UnsupportedStatement
 from bloompy.language.compiler import keyword_heads
+from bloompy.language.compiler.borrowed_names import MISSING
 from bloompy.language.compiler.mistakes.suspicious_code import warn_at
 from bloompy.language.compiler.query_compiler_base import Head, QueryBindings
-from bloompy.language.compiler.symbol_table import MISSING
 from bloompy.language.ir import nodes
 from bloompy.language.ir.program import plain_name
 from bloompy.schema import Column, Row

@@ -6,10 +6,11 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from typing import NamedTuple, cast
 
-from bloompy.engine.reference.query import Facts, MissingRow, Names, NestedLoopQuery, QueryContext, unpacked
+from bloompy.engine.reference.query import Facts, Names, NestedLoopQuery, QueryContext, unpacked
 from bloompy.engine.rows.tick_types import Environment, PlainRow, TickBatch
 from bloompy.language.analysis.dependencies import references
 from bloompy.language.ir.equality_condition_classes import EquivalenceClasses, column, equalities
+from bloompy.language.ir.inlined_subqueries import MissingRow
 from bloompy.language.ir.nodes import Clause, Expression, Iterate, Lookup, Program, Rule, Scan
 from bloompy.language.ir.walk import has_aggregate, target_names, walk
 from bloompy.schema import Key

@@ -30,7 +30,6 @@ from bloompy.sim.schedule import Schedule
 from bloompy.sim.simulation import Simulation
 from bloompy.testing.fault_search import run_display
 from bloompy.testing.fault_search.passing_twin import diagnosis_of
-from bloompy.testing.fault_search.running import REPORT as REPORT
 from bloompy.testing.fault_search.running import Outcome, Test
 from bloompy.testing.fault_search.shrinking import Shrunk
 

@@ -26,8 +26,11 @@ Each of these folders uses only the earlier ones:
 """
 
 from bloompy.testing.model_checker.description.view import NodeView, View
-from bloompy.testing.model_checker.exploration import Exploration, ModelReplay, Progress, explore
+from bloompy.testing.model_checker.exploration import explore
+from bloompy.testing.model_checker.exploration_result import Exploration
 from bloompy.testing.model_checker.model import Model
 from bloompy.testing.model_checker.reports.counterexample import Counterexample
+from bloompy.testing.model_checker.reports.replay_result import ModelReplay
+from bloompy.testing.model_checker.search.model_search import Progress
 
 __all__ = ["Counterexample", "Exploration", "Model", "ModelReplay", "NodeView", "Progress", "View", "explore"]

@@ -7,7 +7,8 @@ from typing import Any
 
 from bloompy import row, rule, scratch
 from bloompy_fs.common.boom.operations import DeclaredOperations
-from bloompy_fs.protocol import ALONE, Protocol
+from bloompy_fs.common.client_namenode_schemas import ALONE
+from bloompy_fs.protocol import Protocol
 
 
 class Compatibility(Protocol, DeclaredOperations):

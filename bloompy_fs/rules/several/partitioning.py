@@ -17,12 +17,12 @@ answers of all partitions.
 """
 
 from bloompy import agg, invariant, row, rule, scratch, table
+from bloompy_fs.common.client_namenode_schemas import REMOTE
 from bloompy_fs.common.division import Placement, placement_by
 from bloompy_fs.common.internal_proposals import OWN_SESSIONS
 from bloompy_fs.common.operations import paths_sought
 from bloompy_fs.common.paths import above, join, lineage, name_of, parent_of
 from bloompy_fs.placement import COORDINATOR, partition_of
-from bloompy_fs.protocol import REMOTE
 from bloompy_fs.rules.namenode import NameNode
 
 

@@ -19,10 +19,10 @@ from bloompy.inspection.ui.request_routing import PageSite
 from bloompy.sim.schedule import decode_token
 from bloompy.sim.simulation import Simulation
 from bloompy.testing.fault_search.campaign import Campaign
-from bloompy.testing.fault_search.failure_report import REPORT, Report
+from bloompy.testing.fault_search.failure_report import Report
 from bloompy.testing.fault_search.pages.outcome_conversion import case_of
 from bloompy.testing.fault_search.pages.what_if import WhatIfRuns
-from bloompy.testing.fault_search.running import Outcome, Test
+from bloompy.testing.fault_search.running import REPORT, Outcome, Test
 from bloompy.testing.fault_search.shrinking import Shrunk
 from bloompy.testing.runner_session import Session, install_session
 from docs.playground.runner.drawn_run import DrawnRun

@@ -7,7 +7,7 @@ import traceback
 from typing import TypeGuard
 
 from bloompy.base.human_readable_text import counted
-from bloompy.testing.fault_search.failure_report import REPORT
+from bloompy.testing.fault_search.running import REPORT
 from docs.playground.runner.messages import Result
 
 _NOT_HERE = "The playground has only simulations, models and Python's standard library. For anything else, download the file."

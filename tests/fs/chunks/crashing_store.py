@@ -15,8 +15,9 @@ from bloompy.runtime.machine.real import RealMachine
 from bloompy.sim.machines.disk import MachineDisk
 from bloompy.sim.machines.files import SimulatedFiles
 from bloompy_fs.chunks.disk_file_writer import ChunkWriter
+from bloompy_fs.chunks.file_format import ChunkDamaged
 from bloompy_fs.chunks.open_replicas import PipelineReplicas
-from bloompy_fs.chunks.store import ChunkDamaged, ChunkStore, DataNodeIdentity
+from bloompy_fs.chunks.store import ChunkStore, DataNodeIdentity
 
 Crash = Literal["kill", "power cut"]
 CHANGING_CALLS = {"write_at", "ftruncate", "fsync", "fdatasync", "link", "replace", "unlink", "mkdir"}

@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from bloompy_fs.chunks.disk_file_writer import ChunkTaken, ChunkWriter
-from bloompy_fs.chunks.file_format import BLOCK_BYTES, data_offset
+from bloompy_fs.chunks.file_format import BLOCK_BYTES, ChunkDamaged, data_offset
 from bloompy_fs.chunks.open_replicas import PipelineReplicas
-from bloompy_fs.chunks.store import ChunkDamaged, ChunkStore
+from bloompy_fs.chunks.store import ChunkStore
 
 DATA = random.Random(45).randbytes(2 * BLOCK_BYTES + 5_000)
 

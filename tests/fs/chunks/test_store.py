@@ -12,9 +12,9 @@ import pytest
 
 from bloompy_fs.chunks.checksums import sums_of
 from bloompy_fs.chunks.disk_file_writer import ChunkTaken
-from bloompy_fs.chunks.file_format import data_offset
+from bloompy_fs.chunks.file_format import BLOCK_BYTES, ChunkDamaged, data_offset
 from bloompy_fs.chunks.legacy_format import LegacyChunkReader
-from bloompy_fs.chunks.store import BLOCK_BYTES, ChunkDamaged, ChunkStore
+from bloompy_fs.chunks.store import ChunkStore
 
 
 @pytest.fixture

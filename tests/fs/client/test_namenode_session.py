@@ -17,8 +17,8 @@ from bloompy.errors import NodeStopped
 from bloompy_fs.client import AsyncClient, namenode_session
 from bloompy_fs.client.namenode_session import NameNodeSession
 from bloompy_fs.client.partition_router import PartitionRouter
+from bloompy_fs.common.client_namenode_schemas import REMOTE
 from bloompy_fs.errors import FsError, FsTimeout
-from bloompy_fs.protocol import REMOTE
 from tests.fs.fakes import SECRET, Answer, FakeNameNode, done, silent
 from tests.steady_loop import without_stalls
 

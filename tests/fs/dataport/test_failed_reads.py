@@ -12,8 +12,9 @@ import pytest
 
 from bloompy.errors import UsageError
 from bloompy_fs.chunks.disk_file_writer import ChunkTaken
+from bloompy_fs.chunks.file_format import ChunkDamaged
 from bloompy_fs.chunks.open_replicas import PipelineReplicas
-from bloompy_fs.chunks.store import ChunkDamaged, ChunkStore, DataNodeIdentity, identity_in
+from bloompy_fs.chunks.store import ChunkStore, DataNodeIdentity, identity_in
 from bloompy_fs.servers import DataNodeServer
 from tests.fs.dataport.test_scanner import Looked
 

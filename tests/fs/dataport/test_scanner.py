@@ -13,8 +13,8 @@ import pytest
 from click.testing import CliRunner
 
 from bloompy.errors import ParameterError
-from bloompy_fs.chunks.file_format import data_offset
-from bloompy_fs.chunks.store import BLOCK_BYTES, ChunkDamaged, ChunkStore
+from bloompy_fs.chunks.file_format import BLOCK_BYTES, ChunkDamaged, data_offset
+from bloompy_fs.chunks.store import ChunkStore
 from bloompy_fs.commands import fs as commands
 from bloompy_fs.dataport.scanner import ChunkScanner
 from bloompy_fs.dataport.server import DataPortEvents, DataPortServer

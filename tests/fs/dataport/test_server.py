@@ -22,8 +22,8 @@ from bloompy.errors import AuthenticationError, WireError
 from bloompy.runtime.transports.addresses import split_address
 from bloompy.runtime.transports.connections.authentication_handshake import ClientHandshake, ServerHandshake
 from bloompy_fs.chunks.checksums import sums_of
-from bloompy_fs.chunks.file_format import data_offset
-from bloompy_fs.chunks.store import BLOCK_BYTES, ChunkStore
+from bloompy_fs.chunks.file_format import BLOCK_BYTES, data_offset
+from bloompy_fs.chunks.store import ChunkStore
 from bloompy_fs.dataport.authentication import AuthenticatedStream
 from bloompy_fs.dataport.client import ChainHop, ChainSender, ReplicaFailed, StoredReplicas, digest_of, read_chunk, read_replica
 from bloompy_fs.dataport.connection import DataConnection, WireFault, listening

@@ -11,7 +11,8 @@ from typing import Any
 
 from bloompy.errors import CallTimeout
 from bloompy.sim import SimNode, Simulation
-from bloompy_fs.protocol import REMOTE, Protocol
+from bloompy_fs.common.client_namenode_schemas import REMOTE
+from bloompy_fs.protocol import Protocol
 from tests.fs.rules.namenode_checks import Partition
 
 

@@ -24,7 +24,7 @@ from bloompy.runtime import Limits
 from bloompy.sim import Faults, Simulation
 from bloompy.testing import random_faults, replayed
 from bloompy.testing.fault_search.campaign import campaign
-from bloompy.testing.fault_search.failure_report import REPORT
+from bloompy.testing.fault_search.running import REPORT
 from tests.campaigns.seeds import Seeds
 
 # --- the protocol -----------------------------------------------------------------------------------------------

@@ -11,7 +11,8 @@ from hypothesis import strategies as st
 
 from bloompy import Bloom, lattice, rule, scratch, table
 from bloompy.base.markup.height_limit import unlimited
-from bloompy.inspection.pictures.tables import RowChange, Tables, difference, in_order, tables_of
+from bloompy.base.markup.row_layout import in_order
+from bloompy.inspection.pictures.tables import RowChange, Tables, difference, tables_of
 from tests.inspection.pictures.test_spacetime import WORDS
 
 

@@ -21,9 +21,9 @@ from bloompy.base.limits import Limits
 from bloompy.errors import AuthenticationError, CallTimeout, TransportError, UsageError, WireError
 from bloompy.runtime.transports.addresses import split_address
 from bloompy.runtime.transports.connections.authentication_handshake import ACCEPTED, ClientHandshake, FrameAuthenticator
-from bloompy.runtime.transports.connections.connection_admission import MAX_UNAUTHENTICATED, AdmissionControl
+from bloompy.runtime.transports.connections.connection_admission import AdmissionControl
 from bloompy.runtime.transports.connections.stream_framing import with_length_prefix
-from bloompy.runtime.transports.descriptor_budget import DescriptorBudget
+from bloompy.runtime.transports.descriptor_budget import MAX_UNAUTHENTICATED, DescriptorBudget
 from bloompy.runtime.transports.memory import MemoryNetwork
 from bloompy.runtime.transports.tls import TLS
 from bloompy.runtime.transports.udp import DATAGRAM_BYTES, UdpTransport

@@ -8,8 +8,8 @@ import pytest
 
 from bloompy import Bloom, interface, invariant, rule, table
 from bloompy.testing import exhaustive
-from bloompy.testing.fault_search import failure_report
 from bloompy.testing.fault_search.random_clients import Ask
+from bloompy.testing.fault_search.running import REPORT
 from bloompy.testing.model_checker import Model
 from bloompy.testing.model_checker.search import model_search
 
@@ -121,7 +121,7 @@ def test_the_decorator_reports_the_run_once():
         search()
     [steps] = caught.value.__notes__  # The plugin shows the report in a section of its own.
     assert "vote 4711" in steps
-    assert "The search found a failing run" in str(getattr(caught.value, failure_report.REPORT))
+    assert "The search found a failing run" in str(getattr(caught.value, REPORT))
 
 
 def test_an_assert_that_fails_only_in_a_second_search_fails_the_model():

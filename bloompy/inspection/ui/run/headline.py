@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from linecache import getline
 
-from bloompy.base.human_readable_text import short_place, time_text
+from bloompy.base.human_readable_text import counted, short_place, time_text
 from bloompy.base.markup.row_format import row_text
-from bloompy.base.markup.value_format import cut, number, one_line
+from bloompy.base.markup.value_format import cut, one_line
 from bloompy.errors import ClusterViolation, DeadLetter, InvariantViolation, KeyConflict, NoProgress, OutcomeMissing
 from bloompy.inspection.failures.fault_descriptions import ONLY_OWN_FAULTS
 from bloompy.inspection.ui.run.fault_descriptions import FaultDescriptions
@@ -43,7 +43,11 @@ def run_headline(case: RunOutcome, story: RunStory) -> RunHeadline:
     if len(story.nodes) > 1:
         lost = sum(arrow.fate == "lost" for arrow in story.arrows)
         shown = sum(moment.kind != "gap" for moment in story.moments)
-        headline.figures = [Figure("shown", number(shown, "moment")), Figure("messages", str(len(story.arrows))), Figure("lost", str(lost))]
+        headline.figures = [
+            Figure("shown", counted(shown, "moment")),
+            Figure("messages", str(len(story.arrows))),
+            Figure("lost", str(lost)),
+        ]
     return headline
 
 
@@ -125,8 +129,8 @@ def _summary(case: RunOutcome, story: RunStory) -> str:
         if not story.moments:
             return "Nothing has happened yet" if not case.untraced else "This simulation keeps no trace"
         if len(story.nodes) > 1:
-            return f"{number(len(story.nodes), 'node')}, {number(len(case.history.events), 'event')} in {time_text(case.end_s)}"
-        return f"{case.title}: {number(max(event.step for event in case.history.events), 'tick')}"
+            return f"{counted(len(story.nodes), 'node')}, {counted(len(case.history.events), 'event')} in {time_text(case.end_s)}"
+        return f"{case.title}: {counted(max(event.step for event in case.history.events), 'tick')}"
     node = down.node
     time = down.time
     before: list[str] = next((leadership.nodes for leadership in reversed(story.leaders) if leadership.since < time), [])

@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from bloompy.base.syntax_trees import changed
 from bloompy.errors import UnknownName, UnsupportedStatement
+from bloompy.language.compiler.borrowed_names import MISSING
 from bloompy.language.compiler.condition_origins import Origin, with_origin
 from bloompy.language.compiler.desugaring import row_idioms
 from bloompy.language.compiler.desugaring.local_names import LocalNames, assigned_names, known_items
 from bloompy.language.compiler.desugaring.shapes import is_choice
 from bloompy.language.compiler.desugaring.templates import all_of, built, placed
-from bloompy.language.compiler.symbol_table import MISSING
 from bloompy.values.records import record_class
 
 if TYPE_CHECKING:

@@ -6,10 +6,11 @@ import ast
 from collections.abc import Hashable, Iterable, Iterator
 from typing import Any
 
+from bloompy.language.compiler.borrowed_names import MISSING
 from bloompy.language.compiler.desugaring.paths import conjuncts
 from bloompy.language.compiler.desugaring.shapes import calls
 from bloompy.language.compiler.desugaring.templates import negated
-from bloompy.language.compiler.symbol_table import MISSING, MethodNames
+from bloompy.language.compiler.symbol_table import MethodNames
 
 type Order = frozenset[int]
 """The signs that `left - right` may have. For `left <= right`, these are -1 and 0."""

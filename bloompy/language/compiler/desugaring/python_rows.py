@@ -12,6 +12,7 @@ from typing import Any
 
 from bloompy.base.syntax_trees import changed
 from bloompy.language import declarations
+from bloompy.language.compiler.borrowed_names import MISSING
 from bloompy.language.compiler.desugaring.shapes import (
     aggregate_in,
     calls,
@@ -27,7 +28,7 @@ from bloompy.language.compiler.desugaring.shapes import (
 from bloompy.language.compiler.desugaring.templates import Query, built, opened, placed, query_of, tuple_of
 from bloompy.language.compiler.mistakes.wrong_types import fits
 from bloompy.language.compiler.support_functions import after, items_of, sorted_by, with_state
-from bloompy.language.compiler.symbol_table import MISSING, MethodNames
+from bloompy.language.compiler.symbol_table import MethodNames
 from bloompy.language.ir.nodes import Collection
 
 

@@ -18,9 +18,9 @@ from bloompy.base.source_span import Span
 from bloompy.base.syntax_trees import all_nodes
 from bloompy.errors import DeclarationError, DeclaredTwice
 from bloompy.language import declarations
+from bloompy.language.compiler.borrowed_names import MISSING
 from bloompy.language.compiler.rule_decorators import bootstrap, invariant, migration, rule
 from bloompy.language.compiler.source_lookup import class_syntax
-from bloompy.language.compiler.symbol_table import MISSING
 from bloompy.lattices import is_lattice
 
 type Bound = dict[str, ast.stmt]

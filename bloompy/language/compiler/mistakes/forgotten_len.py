@@ -11,11 +11,11 @@ from types import FunctionType
 from bloompy.errors import SourceNotAvailable
 from bloompy.language.analysis.dependencies import expressions
 from bloompy.language.compiler import support_functions
-from bloompy.language.compiler.borrowed_names import OwnClass
+from bloompy.language.compiler.borrowed_names import MISSING, OwnClass
 from bloompy.language.compiler.local_variable_type_inference import NameKind, kind_of_expression
 from bloompy.language.compiler.mistakes.suspicious_code import warn_at
 from bloompy.language.compiler.source_lookup import function_syntax
-from bloompy.language.compiler.symbol_table import MISSING, MethodNames
+from bloompy.language.compiler.symbol_table import MethodNames
 from bloompy.language.ir import nodes
 from bloompy.language.ir.ast_templates import hole, parsed
 

@@ -16,11 +16,12 @@ from enum import Enum
 from typing import Any
 
 from bloompy.errors import ColumnTypeError, RowForValue
+from bloompy.language.compiler.borrowed_names import MISSING
 from bloompy.language.compiler.mistakes.is_operator import check_identity
 from bloompy.language.compiler.mistakes.suspicious_code import warn_at
 from bloompy.language.compiler.mistakes.wrong_types import elements_of, fits, misfit, type_of
 from bloompy.language.compiler.query_compiler_base import QueryBindings
-from bloompy.language.compiler.symbol_table import MISSING, shown
+from bloompy.language.compiler.symbol_table import shown
 from bloompy.language.ir import nodes
 from bloompy.language.ir.aggregate_kinds import PICKING
 from bloompy.schema import Column

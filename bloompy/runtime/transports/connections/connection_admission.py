@@ -13,7 +13,6 @@ import threading
 from collections.abc import Callable
 
 from bloompy.runtime.transports.descriptor_budget import BUDGET
-from bloompy.runtime.transports.descriptor_budget import MAX_UNAUTHENTICATED as MAX_UNAUTHENTICATED
 
 
 class AdmissionControl:

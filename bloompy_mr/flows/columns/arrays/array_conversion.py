@@ -23,8 +23,17 @@ from bloompy.base.gc_pause import gc_paused
 from bloompy.errors import BloomError
 from bloompy_mr.errors import DataError
 from bloompy_mr.flows.columns.arrays import decimals, epochs
-from bloompy_mr.flows.columns.arrays.mixed_arrays import DECIMAL_TEXTS, PACKED, Piece, assembled, is_opaque, packed, unpacked, variants_of
-from bloompy_mr.flows.columns.arrays.mixed_arrays import is_mixed as is_mixed
+from bloompy_mr.flows.columns.arrays.mixed_arrays import (
+    DECIMAL_TEXTS,
+    PACKED,
+    Piece,
+    assembled,
+    is_mixed,
+    is_opaque,
+    packed,
+    unpacked,
+    variants_of,
+)
 from bloompy_mr.flows.formats import arrow_compute as pc
 
 type Array = Any

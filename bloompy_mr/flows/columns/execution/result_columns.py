@@ -18,12 +18,11 @@ from bloompy_mr.flows.columns.arrays.array_conversion import (
     from_python,
     holding,
     is_dictionary,
-    is_mixed,
     python_type_of,
     uniform,
 )
 from bloompy_mr.flows.columns.arrays.key_numbering import distinct_rows, require_plain_floats
-from bloompy_mr.flows.columns.arrays.mixed_arrays import DECIMAL_TEXTS, as_column, is_opaque, variants_of
+from bloompy_mr.flows.columns.arrays.mixed_arrays import DECIMAL_TEXTS, as_column, is_mixed, is_opaque, variants_of
 from bloompy_mr.flows.columns.arrays.python_values import PythonValues, may_fit_arrays, picked
 from bloompy_mr.flows.columns.arrays.row_order import rows_at
 from bloompy_mr.flows.columns.batches.tables import ColumnTable

@@ -24,13 +24,12 @@ from bloompy_mr.flows.columns.arrays.array_conversion import (
     from_numpy,
     from_pieces,
     from_python,
-    is_mixed,
     python_type_of,
     to_python,
     to_scalar,
 )
 from bloompy_mr.flows.columns.arrays.epochs import to_local_time
-from bloompy_mr.flows.columns.arrays.mixed_arrays import is_opaque, taken, variants_of
+from bloompy_mr.flows.columns.arrays.mixed_arrays import is_mixed, is_opaque, taken, variants_of
 from bloompy_mr.flows.columns.files.block_codec import columns_in
 from bloompy_mr.flows.formats import arrow_compute as pc
 from bloompy_mr.flows.formats.formula_escaping import FORMULA_START, TEXT_MARK

@@ -22,10 +22,10 @@ from bloompy_mr.flows.columns.arrays.array_conversion import (
     RowFallback,
     as_numpy,
     from_python,
-    is_mixed,
     python_type_of,
     to_python,
 )
+from bloompy_mr.flows.columns.arrays.mixed_arrays import is_mixed
 from bloompy_mr.flows.columns.arrays.mixed_decimals import with_same_places
 from bloompy_mr.flows.formats import arrow_compute as pc
 from bloompy_mr.flows.formats.type_conversion import without_none
