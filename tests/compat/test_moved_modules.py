@@ -115,6 +115,7 @@ def test_every_module_of_the_last_release_can_be_imported_with_what_it_exported(
     exporting = {line.partition(":")[2] for line in git("grep", "-l", "^__all__ =", LAST_RELEASE, "--", "bloompy*.py").split()}
     # An import of `__main__` would run a command, and only Windows can import its own modules.
     sources = [file for file in files.split() if file.endswith(".py") and not file.endswith("__main__.py") and "/windows/" not in file]
+    sources.remove("bloompy/base/thread_safe_parse.py")  # It worked around a bug of Python 3.11, and no page showed it.
     assert len(sources) > 2000
     missing = []
     for file in sources:
