@@ -68,7 +68,7 @@ class Status:
     first: int = 0
     members: tuple[str, ...] = ()
     peers: tuple[Peer, ...] = ()
-    # The remaining fields are left out of `==`, so that comparisons keep working in older programs that do not know these fields.
+    # The remaining fields come from the connection, and not from the replica's answer, so they are left out of `==`.
     version: str = field(default="", eq=False)
     features: tuple[str, ...] = field(default=(), eq=False)
     group: str = field(default="", eq=False)
@@ -86,8 +86,8 @@ class Status:
 def has_taken_part(address: str, statuses: Iterable[Status]) -> bool:
     """Return whether a leader remembers that this replica has applied commands.
 
-    If so, the replica is not new, even if its directory is empty. The commands ask this before a first start, because members of 0.3.0
-    and earlier are no witnesses (`rules/wings/witnesses.py`).
+    If so, the replica is not new, even if its directory is empty. The commands ask this before a first start, so that they can refuse it
+    before they create a store. Otherwise the witnesses would stop the replica later (`rules/wings/witnesses.py`).
     """
     return any(peer.address == address and peer.applied > 0 for status in statuses if address in status.members for peer in status.peers)
 

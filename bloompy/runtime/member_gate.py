@@ -149,9 +149,9 @@ def check_same_group(membership: Membership, route: Route) -> None:
         difference = f"has a group of {counted(route.partitions, 'partition')}, and not of {len(membership.layout)}"
     elif has_other_address(membership.version.summary, route.version):
         difference = "has another group address"
-    elif is_replica and route.partition == membership.partition and route.step is None:
-        difference = "runs a release of bloompy whose log has another format"
-        hint = "stop all members before you start the first one with this release"
+    elif is_replica and route.partition == membership.partition and not route.is_replica:
+        difference = "runs a program that is not replicated"
+        hint = "start all members with the same class"
     elif not (difference := _other_key(membership, route)):
         return
     raise GroupMismatch(f"{membership.member} cannot work with {route.member}, which {difference}", hint=hint)

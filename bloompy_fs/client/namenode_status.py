@@ -75,7 +75,7 @@ async def namenode_statuses(groups: Groups, secret: Secret, timeout_s: float = S
 async def current_partitions(addresses: Sequence[str], secret: Secret, timeout_s: float = SILENT_S) -> Groups:
     """Return the members of all partitions, as the first of these NameNodes to answer knows them.
 
-    Return () if none answers in time. Only partitions answer, and only since release 0.4.0.
+    Return () if none answers in time. Only partitions answer.
     """
     answers: asyncio.Queue[Groups] = asyncio.Queue()
     transport = machine_for(addresses).client_transport(ClientTransport, addresses, secret=secret, is_operator=True)

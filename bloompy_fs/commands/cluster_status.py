@@ -175,7 +175,7 @@ def _check_may_list(client: Client, path: str) -> None:
     try:
         client.check_access(path, "rx")
     except OSError as error:
-        if error.errno == errno.EACCES:  # other errors are ignored, because older NameNodes do not support this request
+        if error.errno == errno.EACCES:  # other errors are ignored, because the small NameNode does not support this request
             raise
 
 

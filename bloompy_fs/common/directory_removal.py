@@ -2,7 +2,6 @@
 
 It is the same operation as any other `rm`, so a user's subclass that refuses or watches removals sees it, and with the same arguments.
 The condition therefore travels in the place of `by`, which only the shares of a transaction need, and which is hidden from subclasses.
-A NameNode of an earlier release answers EINVAL if a client fills that place, and changes nothing.
 
 Shares don't carry the condition, because the coordinator begins a transaction only for a directory, and locks its path in the same tick.
 """
@@ -19,7 +18,7 @@ def removes_only_directory(op: str, args: tuple[Any, ...]) -> bool:
 
 
 def without_condition(op: str, args: tuple[Any, ...]) -> tuple[Any, ...]:
-    """Return the arguments of a log entry in the form that earlier releases write."""
+    """Return the arguments of a log entry in the form that it has until the group adopts `RMDIR`."""
     return (args[0], "") if removes_only_directory(op, args) else args
 
 

@@ -1,4 +1,8 @@
-"""Compatibility of log entries between versions: what earlier versions understand, and how to write entries for version 0.1.0."""
+"""The features of the NameNodes' log, and the form of its entries before their adoption.
+
+A store of any earlier release opens without the later features, and its log must replay as it was written. So these rules outlive the
+releases that lacked the features.
+"""
 
 from __future__ import annotations
 
@@ -38,11 +42,11 @@ EARLIER_TABLES = frozenset({"accessed", "chunk_bytes", "lease", "modified", "rig
 """The per-file tables of version 0.2.0. Every partition takes their rows, without naming them in its vote. Never add to this set."""
 
 _ARGUMENTS_BEFORE_PIPELINES = {"addchunk": 4, "renumber": 3}
-"""How many arguments these operations have in version 0.1.0. That version fails if it gets more."""
+"""How many arguments these operations have before the adoption of `PIPELINES`."""
 
 
 def without_pipelines(op: str, args: tuple[Any, ...]) -> tuple[Any, ...]:
-    """Drop the arguments that the feature `PIPELINES` added, so that version 0.1.0 can apply the log entry."""
+    """Drop the arguments that the feature `PIPELINES` added."""
     # For other operations the bound is None, which keeps all arguments.
     return args[: _ARGUMENTS_BEFORE_PIPELINES.get(op)]
 
@@ -50,6 +54,6 @@ def without_pipelines(op: str, args: tuple[Any, ...]) -> tuple[Any, ...]:
 def keeps_a_limit(args: tuple[Any, ...]) -> bool:
     """Return whether a `quota` request asks to leave a limit unchanged.
 
-    Version 0.1.0 does not know `UNCHANGED`, and would remove the limit.
+    Log entries have `UNCHANGED` only after the adoption of `PIPELINES`.
     """
     return UNCHANGED in args

@@ -41,7 +41,7 @@ def label_of(first_members: Groups, number: int) -> PartitionLabel:
 
 
 def label_in(features: Iterable[str]) -> PartitionLabel | None:
-    """Return the label among a NameNode's features. It has none if it belongs to no partition, or runs a release before 0.4.0."""
+    """Return the label among a NameNode's features. It has none if it belongs to no partition."""
     for feature in features:
         if match := _LABEL.fullmatch(feature):
             return PartitionLabel(int(match[1]), int(match[2]), match[3])

@@ -79,7 +79,7 @@ class OlderPartitionCheck:
         for address, label in self._labels.items():
             if self._sent.get(address) != index:
                 greeting = self._node.peer_reports.greeting_of(address)
-                # Earlier releases have no label, and take no reports.
+                # Another server may have taken the address.
                 if greeting is not None and label_in(greeting.features) == label:
                     self._sent[address] = index
                     self._node.peer_reports.send(address, self, IndexReport(self._partition, index))

@@ -1,7 +1,7 @@
 """Keeps a new NameNode out of every group but the partition for which it was started.
 
 The rules of a partition depend on its number. A member with another number, or with none, would apply the same log in another way.
-Our client checks this before it adds a NameNode, but the clients of earlier releases do not.
+Our client checks this before it adds a NameNode, but the NameNodes do not rely on that.
 """
 
 from __future__ import annotations
@@ -37,5 +37,5 @@ def _check_peer(log: Any, own: PartitionLabel, address: str, greeting: Greeting)
         raise IncompatibleVersion(message, hint=f"start it with a new store: `{JOIN_PARTITION}`")
     # A replica without a label does not make the check above, so the new NameNode must reject it. Only replicas have `PIPELINES`.
     if label is None and PIPELINES in greeting.features and not len(log.config) and not log.members:
-        message = f"the NameNode at {address} has no partitions or an earlier release, but its peer waits to join partition {own.number}"
-        raise IncompatibleVersion(message, hint="upgrade all NameNodes; for a file system without partitions, give only --join")
+        message = f"the NameNode at {address} has no partitions, but its peer waits to join partition {own.number}"
+        raise IncompatibleVersion(message, hint="for a file system without partitions, give only --join")

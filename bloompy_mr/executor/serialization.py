@@ -55,7 +55,7 @@ class PickledCall(NamedTuple):
 def packed(call: Callable[[], Any], needs: MachineNeeds | None = None) -> PickledCall:
     """Pickle the current working directory, followed by a call that runs with the current `CallerState`.
 
-    The `needs` follow as JSON. Workers before 0.4.0 ignore them.
+    The `needs` follow as JSON.
 
     Raises:
         CallFailed: its function or an argument cannot be pickled.
@@ -156,7 +156,7 @@ def outcome_of(data: bytes, trackers_directory: Path) -> bytes:
 
     The triple holds the traceback, the pickled result or exception, and the error from pickling that value.
     The traceback is "" if the call returned normally, and the error is "" if pickling succeeded.
-    A further pickle follows for each of the caller's settings that this machine lacks. Clients before 0.4.0 ignore those.
+    A further pickle follows for each of the caller's settings that this machine lacks.
     """
     classes: Sequence[type] = ()
     pickles = BytesIO(data)

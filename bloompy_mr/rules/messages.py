@@ -67,9 +67,9 @@ class Messages(Bloom):
     fetch_failure = channel("@jobtracker: str, tracker: str, jobid: int, taskid: int, n: int, reduce_taskid: int, reduce_n: int, seq: int")
     # The tracker has an attempt of this job, but lacks the job's code.
     ask_job_file = channel("@jobtracker: str, tracker: str, jobid: int")
-    # The tracker runs a reduce task of this job, and asks for the locations of all finished maps' output.
+    # A request for the locations of all finished maps' output. No tracker sends it, but the input logs of 0.2.0 may contain it.
     ask_map_outputs = channel("@jobtracker: str, tracker: str, jobid: int")
-    # The same, but only for the maps in the bitmap (see `task_bitmaps.py`). JobTrackers have this channel since version 0.4.0.
+    # The tracker runs a reduce task of this job, and asks for the locations of the output of the maps in the bitmap (`task_bitmaps.py`).
     ask_missing_outputs = channel("@jobtracker: str, tracker: str, jobid: int, bitmap: tuple[tuple[int, int], ...]")
 
     # --- From the JobTracker to a tracker

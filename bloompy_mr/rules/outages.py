@@ -1,7 +1,7 @@
 """Keeps a slow file system from using up the attempts of a task, and fails a job whose file system is gone.
 
 An attempt is *unserved* if it has failed because its file system did not answer in time. That isn't the task's fault, so the attempt ends
-as KILLED. TaskTrackers before version 0.7.0 don't report such attempts, and theirs count as ordinary failures.
+as KILLED.
 """
 
 from __future__ import annotations

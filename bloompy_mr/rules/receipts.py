@@ -78,7 +78,7 @@ class Receipts(Jobs):
 
     @rule
     def reject_outdated_submissions(self) -> None:
-        # Clients before 0.4.0 do not say when they signed a job, so only receipts protect them.
+        # Jobs from before 0.4.0 do not say when they were signed, so only receipts keep them from being submitted again.
         self.outdated_submission <= (row(s) for s in self.submit for h in self.receipt_horizon
                                      if s not in self.submission and s not in self.forged
                                      for signed_at in [terms_of(s.settings).signed_at]

@@ -21,7 +21,7 @@ class PageRequest(NamedTuple):
 
     Attributes:
         operation: always "list".
-        name: identifies the listing. It is the same for all pages, so that a replica of release 0.3.0 sorts only once.
+        name: identifies the listing. It is the same for all pages.
         prefix: only keys that begin with this prefix are listed (see `ranks_with`).
         after: a tuple with the last key of the previous page, or () for the first page.
         limit: the maximum number of keys that the client wants.

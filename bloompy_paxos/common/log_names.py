@@ -1,7 +1,7 @@
 """Tells groups on `MultiPaxos` from groups on another `Log`, and refuses what the latter cannot do.
 
-A replica on another log names that log as a feature, in its greeting and among the adopted features of its store. So clients, commands
-and earlier releases notice it without the user's class. `MultiPaxos` and all its subclasses have the name "", and no such feature.
+A replica on another log names that log as a feature, in its greeting and among the adopted features of its store. So clients and
+commands notice it without the user's class. `MultiPaxos` and all its subclasses have the name "", and no such feature.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Lets the leader of an `ExtensibleStore` put several writes into one slot, if no rule of the user reads them (`unread_writes.py`).
 
-Only the choice of a batch changes. Replicas apply such a slot like one of the plain store, and so do those of earlier releases.
+Only the choice of a batch changes. Replicas apply such a slot like one of the plain store.
 """
 
 from __future__ import annotations

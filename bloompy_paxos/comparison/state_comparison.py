@@ -1,6 +1,6 @@
 """`StateComparison` lets a replica that runs a user's class exchange digests of its state with the other members.
 
-A replica sends its reports only to members whose greeting asks for them. Our own classes and earlier releases get none.
+A replica sends its reports only to members whose greeting asks for them. Our own classes get none.
 """
 
 from __future__ import annotations

@@ -169,8 +169,7 @@ async def _describe_members(client: OperatorClient) -> list[dict[str, Any]]:
             else:
                 role = "up" if log is None else log.role + ", sealed" * log.sealed
             leads = answer is not None and answer.leader == member
-            # A replica of an earlier release takes no tickets, and has no details.
-            details = ReplicaStatus(*log.details) if log is not None and answer is not None and answer.step is not None else ReplicaStatus()
+            details = ReplicaStatus() if log is None else ReplicaStatus(*log.details)
             line = {"partition": partition + 1, "member": member, "role": role, "leads": leads, "applied": log and log.applied}
             greeting = client.query.peer.greeting_of(member)
             line["split_at"] = (greeting and greeting.split_at) or 0

@@ -20,7 +20,6 @@ from bloompy.engine.questions import ViewQuestion
 from bloompy.engine.rows.tick_types import Commit, PlainRow, Tick, TickBatch
 from bloompy.errors import (
     GroupMismatch,
-    IncompatibleVersion,
     NodeStopped,
     NoMajority,
     RequestFailed,
@@ -201,7 +200,7 @@ class ReplicaDriver(Driver):
             return
         if any(channel in self._log_channels for channel, _ in letters):
             if not HARMLESS.issuperset(dict(letters)):
-                self.refuse(peer, "incompatible", IncompatibleVersion("this replica runs an earlier release of bloompy", hint="upgrade it"))
+                self.refuse(peer, "malformed", WireError("it has messages that only a member may send, but not the stamp of a group"))
             self._give_to_log(letters, HARMLESS, peer, frame)
             return
         if self.recorder is not None:

@@ -29,7 +29,7 @@ WHILE_MUTED = HARMLESS | {f"{LOG}.relay", f"{LOG}.status"}
 _FOR_OPERATORS = frozenset(f"{LOG}.{name}" for name in ("status", "piece"))
 
 NOT_ADMITTED = "not admitted"
-"""A replica adds this item to `Route.started` while its store is muted. Clients of earlier releases would reject another column."""
+"""A replica adds this item to `Route.started` while its store is muted."""
 
 
 def creation_mark(now: float, joins: bool) -> float:

@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import NoReturn
 
 from bloompy.runtime.driver import Driver
-from bloompy.runtime.transports.greeting import Greeting
 from bloompy.runtime.transports.peer_reports import PeerReports
 from bloompy_paxos.replication.admission import OwnStore
 from bloompy_paxos.rules.sequencer import LOG
@@ -19,9 +18,6 @@ class OlderStoreCheck(VoteReporter):
         super().__init__(log_driver.machine, LOG, reports)
         self._store = store
         self._log_driver = log_driver
-
-    def _takes_reports(self, greeting: Greeting) -> bool:
-        return greeting.split_at is not None  # Members have taken them for as long as they have compared their logs.
 
     def _store_name(self) -> str:
         return self._store.name

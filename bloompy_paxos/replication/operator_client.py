@@ -116,10 +116,7 @@ class OperatorClient:
         def is_done(status: Any) -> bool:
             return status.members == status.coming and (member in status.members) == (operation == "add")
 
-        failure = (
-            "a majority of the new members must run, and a new member needs a version that can hold the group's tables; "
-            "an address can join a second time only if no member runs an earlier release of bloompy"
-        )
+        failure = "a majority of the new members must run, and a new member needs a version that can hold the group's tables"
         members: tuple[str, ...] = (await self._insist(partition, operation, member, is_done, failure)).members
         # The group adds a new store only after it has admitted it. So this address was still a member, with its former store.
         if operation == "add" and (route := (await self._first_answers([member])).get(member)) and NOT_ADMITTED in route.started:

@@ -119,7 +119,6 @@ class Messages(Bloom):
         """Return the settings on which all members must agree: `window`, and the size of a write quorum unless that is a majority.
 
         `window` determines the slot at which a membership change takes effect.
-        Earlier releases compare the result with their `window`, so they ignore a member that does not count majorities.
         """
         return (self.window, self.custom_quorum.size) if self.custom_quorum else self.window
 

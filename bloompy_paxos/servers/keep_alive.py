@@ -37,20 +37,18 @@ class ExcuseTerms(NamedTuple):
 
     Attributes:
         channel: the log's channel for the notices.
-        is_known_to_all: whether all releases have that channel. Otherwise only the members that announce it get notices.
         wait_s: the others wait this long after each notice of the thread.
         hung_after_s: the thread sends no more notices for work that has lasted this long.
     """
 
     channel: str
-    is_known_to_all: bool
     wait_s: float
     hung_after_s: float
 
 
-GROUP_TERMS = ExcuseTerms("busy", is_known_to_all=True, wait_s=15.0, hung_after_s=math.inf)
+GROUP_TERMS = ExcuseTerms("busy", wait_s=15.0, hung_after_s=math.inf)
 """The leader of a group runs a tick before its commit. So a limit would keep a longer tick from ever being committed."""
-SERVER_TERMS = ExcuseTerms("busy_notice", is_known_to_all=False, wait_s=2.0, hung_after_s=8.0)
+SERVER_TERMS = ExcuseTerms("busy_notice", wait_s=2.0, hung_after_s=8.0)
 """The store and the NameNodes apply an entry after its commit, so an election loses no work."""
 
 
@@ -88,8 +86,7 @@ class KeepAlive:
         self._others: list[str] = []
         self._leads = False
         self._copy_at = -math.inf
-        self._tcp = transport if self._simulated is None and isinstance(transport, TcpTransport) else None
-        if (tcp := self._tcp) is not None:
+        if self._simulated is None and isinstance(tcp := transport, TcpTransport):
             threading.Thread(target=lambda: asyncio.run(self._watch(tcp)), name=f"bloompy keep-alive {self._me}", daemon=True).start()
 
     def begin(self) -> None:
@@ -125,14 +122,8 @@ class KeepAlive:
         yield
         self.end(announce)  # An error needs no such call, because it stops the driver.
 
-    def _receivers(self) -> list[str]:
-        tcp = self._tcp
-        if tcp is None or self._terms.is_known_to_all:
-            return self._others
-        return [member for member in self._others if (greeting := tcp.greeting_of(member)) is not None and greeting.takes_busy]
-
     def _notices(self, sent: float, wait_s: float) -> list[PlainRow]:
-        return [(member, self._me, sent, wait_s) for member in self._receivers()]
+        return [(member, self._me, sent, wait_s) for member in self._others]
 
     def _tell(self, wait_s: float) -> None:
         # A notice must replace the one before, even if the clock has not moved.

@@ -55,14 +55,12 @@ class VoteReporter(ABC):
         return greeting if witnessed == greeting.witnessed else evolve(greeting, witnessed=witnessed)
 
     def run_round(self) -> None:
-        """Report new votes to the members that take such reports."""
+        """Report new votes to the members that are connected."""
         own = self._own_report()
         for peer in self._peers():
-            if own is not None and own.slot and self._sent.get(peer) != own:
-                greeting = self._reports.greeting_of(peer)
-                if greeting is not None and self._takes_reports(greeting):
-                    self._sent[peer] = own
-                    self._reports.send(peer, self, own)
+            if own is not None and own.slot and self._sent.get(peer) != own and self._reports.greeting_of(peer) is not None:
+                self._sent[peer] = own
+                self._reports.send(peer, self, own)
 
     def take(self, report: VoteReport) -> None:
         """Remember a member's report, unless it has reported later votes of that store."""
@@ -76,10 +74,6 @@ class VoteReporter(ABC):
         own = self._own_report() if greeting.witnessed and address in self._peers() else None
         if own is not None and dict(greeting.witnessed).get(own.store, 0) > own.slot:
             self._stop(address)
-
-    @abstractmethod
-    def _takes_reports(self, greeting: Greeting) -> bool:
-        """Return whether the member with this greeting takes reports. Those of earlier releases do not."""
 
     @abstractmethod
     def _store_name(self) -> str | None:

@@ -29,11 +29,9 @@ from bloompy.runtime.explainer.observer_protocol import ANSWER, ASK, MESSAGES
 from bloompy.runtime.transports.addresses import split_address
 from bloompy.runtime.transports.client_transport import ClientTransport
 from bloompy.runtime.transports.descriptor_budget import BUDGET
-from bloompy.runtime.transports.greeting import FIRST_VERSION, Greeting
 from bloompy.runtime.transports.tcp import TcpTransport
 from bloompy_paxos import AsyncClient
 from tests.campaigns.seeds import Seeds
-from tests.inspection.incidents.shops import Trader
 from tests.runtime.explainer.sample_node import Shop
 from tests.runtime.waiting import until
 
@@ -196,17 +194,10 @@ click.command("serve")(serving_options(lambda serving: print(resource.getrlimit(
 
 @pytest.mark.anyio
 async def test_clients_leave_a_tenth_more_connections_for_servers() -> None:
-    [member] = free_addresses(1)
-    program = Trader()
-    program.partner.insert((member,))
-    async with Node(program, "127.0.0.1:0", limits=Limits(connections=20)) as node, AsyncExitStack() as stack:
+    async with Node(Shop(), "127.0.0.1:0", limits=Limits(connections=20)) as node, AsyncExitStack() as stack:
         troubles = [await trouble_of(stack, node.address, client(None)) for _ in range(21)]
         assert [one.rpartition(": ")[2] for one in troubles] == [""] * 20 + ["20 peers are connected"]
-        early = [TcpTransport("127.0.0.1:0"), TcpTransport(member)]
-        for transport in early:
-            transport.greeting = Greeting(FIRST_VERSION)
-        assert "20 peers" in await trouble_of(stack, node.address, early[0]), "it may be a client"
-        assert await trouble_of(stack, node.address, early[1]) == ""
+        assert await trouble_of(stack, node.address, TcpTransport("127.0.0.1:0")) == ""
 
 
 @pytest.mark.anyio

@@ -6,7 +6,6 @@ import threading
 from contextlib import ExitStack, closing, contextmanager
 
 import pytest
-from attrs import evolve
 
 import bloompy_fs
 from bloompy import Bloom, agg, interface, rule, table
@@ -108,12 +107,11 @@ def test_the_leader_of_a_simulated_group_commits_a_long_tick():
         assert {log.promised[()].ballot for log in logs} == {ballot}
 
 
-def test_a_real_replica_sends_notices_during_its_tick_but_only_to_members_that_take_them(tmp_path):
+def test_a_real_replica_sends_notices_during_its_tick(tmp_path):
     members = tuple(free_addresses(3))
     programs = [ReplicatedKeyValueStore(member, members=members, **RHYTHM) for member in members]
     nodes = [replica_node(program, listen=program.me, store=tmp_path / f"{number}.db") for number, program in enumerate(programs)]
-    busy, current, earlier = nodes
-    earlier.transport.greeting = evolve(earlier.transport.greeting, takes_busy=False)
+    busy = nodes[0]
     notified = {member: threading.Event() for member in members}
     in_tick = threading.Event()
 
@@ -122,7 +120,7 @@ def test_a_real_replica_sends_notices_during_its_tick_but_only_to_members_that_t
             notified[notice.node].set()
 
     def block(batch, tick):
-        if batch.step > 20 and all(map(busy.transport.greeting_of, members[1:])) and notified[current.address].wait(60):
+        if batch.step > 20 and all(map(busy.transport.greeting_of, members[1:])) and all(notified[member].wait(60) for member in members[1:]):
             in_tick.set()
 
     for program in programs:
@@ -132,4 +130,3 @@ def test_a_real_replica_sends_notices_during_its_tick_but_only_to_members_that_t
         for node in nodes:
             stack.enter_context(node)
         assert in_tick.wait(60)
-    assert not notified[earlier.address].is_set()

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from bloompy.runtime.transports.greeting import FIRST_VERSION, Greeting
+from bloompy.runtime.transports.greeting import Greeting
 from bloompy.runtime.transports.tcp import TcpTransport
 from bloompy.runtime.transports.value_codec import ENCODER
 from bloompy_paxos.servers.restore_fencing import ANY_GROUP, GroupFence, OtherGroup, founded_at_restore
@@ -44,7 +44,6 @@ def receive(transport: TcpTransport, peer: Greeting) -> None:
     ("founded", "own", "other"),
     [
         (founded_at_restore(RESTORED), Greeting(group=RESTORED), Greeting()),
-        (founded_at_restore(RESTORED), Greeting(group=RESTORED), Greeting(version=FIRST_VERSION)),
         (founded_at_restore(RESTORED), Greeting(group=RESTORED), Greeting(group="00000000002b")),
         (1_000.0, Greeting(), Greeting(group=RESTORED)),
     ],

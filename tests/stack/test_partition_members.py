@@ -8,7 +8,7 @@ from contextlib import closing, contextmanager
 
 import pytest
 
-from bloompy.errors import IncompatibleVersion, UsageError
+from bloompy.errors import UsageError
 from bloompy.runtime.machine import running_on
 from bloompy.sim import Simulation
 from bloompy_fs import Client, FsError, LocalCluster
@@ -124,7 +124,7 @@ def test_wrong_changes_are_rejected(monkeypatch: pytest.MonkeyPatch) -> None:
     with two_partitions(allow="undeliverable") as (sim, cluster, fs):
 
         def add_without_checks(address: str) -> int | None:
-            """Ask partition 0 as the client of an earlier release would, and return the errno."""
+            """Ask partition 0 without the client's own checks, and return the errno."""
             with pytest.raises(FsError) as caught:
                 fs._run(lambda: fs._client._metadata.ask_partition(0, "members", "add", address))
             return caught.value.errno
@@ -140,14 +140,7 @@ def test_wrong_changes_are_rejected(monkeypatch: pytest.MonkeyPatch) -> None:
             cluster.add_namenode(0)
         assert add_without_checks(list(cluster.namenodes)[-1]) == errno.EAGAIN
 
-        # Neither a plain `--join` nor an earlier release has a label.
+        # A plain `--join` has no label.
         monkeypatch.setattr(full_namenode, "announce_partition", lambda *arguments: None)
         with pytest.raises(WrongMember, match="was not started for a partition"):
             cluster.add_namenode(0)
-        earlier = members(cluster, 1)[0]
-        cluster.stop_namenode(earlier)
-        cluster.start_namenode(earlier)
-        for named in (cluster.namenode, members(cluster, 0)[0]):
-            sim[earlier].pause(3.0)  # A busy NameNode must not pass for a stopped one.
-            with running_on(cluster.machine), Client(named, cluster.secret) as client, pytest.raises(IncompatibleVersion, match=f"at {sim.shown_name(earlier)} has"):
-                client.remove_namenode(members(cluster, 0)[1])

@@ -1,7 +1,7 @@
 """The message with which an overloaded server tells a client to wait.
 
-It travels as a row of `UNSENT` that names no channel, and so no call. Clients of release 0.3.0 ignore such a row, and retry as usual.
-They would take an error code in a reply for the outcome of their request.
+It travels as a row of `UNSENT` that names no channel, and so no call. An error code in a reply would not do, because a client
+would take it for the outcome of its request.
 """
 
 from __future__ import annotations

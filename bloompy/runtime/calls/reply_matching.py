@@ -15,7 +15,7 @@ from typing import Any, Protocol
 from attrs import define
 
 from bloompy.base.human_readable_text import printable
-from bloompy.errors import AmbiguousReply, CallTimeout, NoMajority, UsageError
+from bloompy.errors import AmbiguousReply, CallTimeout, IncompatibleVersion, NoMajority, UsageError
 from bloompy.language.ir.program import Collection, Program
 from bloompy.runtime.calls.call_lines import CallLines, Prober
 from bloompy.runtime.calls.call_sharing import REMEDY
@@ -105,6 +105,7 @@ class PendingCalls:
 
         Raises:
             CallTimeout: if no reply came within `timeout_s` seconds.
+            IncompatibleVersion: if the receiver's version does not work with ours.
             Exception: any error of `expect` or `send`, or the error that made the request fail.
         """
         loop = asyncio.get_running_loop()
@@ -202,7 +203,13 @@ class PendingCalls:
                 call.answer.set_result(row)
 
     def note_refusal(self, peer: str, reason: str, error: Exception) -> None:
-        """Take note of a rejected message, which may have been a reply. The calls that wait now will mention it if they time out."""
+        """Take note of a rejected connection, or of a rejected message, which may have been a reply.
+
+        The calls to an incompatible peer fail at once. The calls that wait while a message is rejected will mention it if they time out.
+        """
+        if isinstance(error, IncompatibleVersion):
+            for call in [call for call in self._unanswered if self._outbox.is_locked_out(call, peer)]:
+                call.fail(type(error)(f"{peer}: {error.message}", hint=error.hint))
         if self._unanswered and reason in ("oversized", "malformed", "unfit"):
             self._unmatched_count += 1
             self._last_refusal = self._unmatched_count, printable(f"a message from {peer} was rejected here: {error!s:.500}")

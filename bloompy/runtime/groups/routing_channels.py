@@ -33,7 +33,7 @@ class Route(NamedTuple):
         leader: the leader of that partition, or "" if the member knows none.
         members: the current members of that partition.
         keys: (name, column names, position of the partition key, indexes into that column) for each partitioned collection.
-            A replica adds (`TICKET`, (), `step`, ()). Clients of earlier releases skip that item, but would reject another column.
+            A replica adds (`TICKET`, (), `step`, ()). A client skips an unknown item, but would reject another column.
             If `asked` has another number of partitions than the group, it also adds (`ADDRESS`, (the group's address,), 0, ()).
         is_replica: whether the program is replicated.
         started: the replicas of that partition that have ever had an entry in its log.
@@ -94,7 +94,7 @@ class Ticket(msgspec.Struct, array_like=True):
         numbers: the number of each call. A caller's numbers grow.
         share_reply: whether the calls share their reply with the client's other calls that wait for it. With None, the rules decide.
         settled: (caller, number) of earlier calls whose replies have come from elsewhere, such as a worker. The group stops waiting
-            for those. Releases before 0.4.0 neither send nor read this field and the one before.
+            for those.
     """
 
     form: CallForm
@@ -129,7 +129,7 @@ class Receipt(msgspec.Struct, array_like=True):
 
 
 class BusyReceipt(Receipt):
-    """Tells a client to wait, because many calls are queued. Its `numbers` are empty, so that clients of earlier releases end no call.
+    """Tells a client to wait, because many calls are queued. Its `numbers` are empty, because it ends no call.
 
     Attributes:
         arrived: the numbers of the calls that have just arrived.

@@ -327,7 +327,7 @@ def _would_be_refused(schema: Schema, rows: list[PlainRow], *, is_fast: bool) ->
     if len(rows) <= _MANY_ROWS:
         return False
     if not is_fast:
-        # Senders up to version 0.5.0 split these rows by this stricter test, and their receivers rely on that.
+        # This test is stricter than the receiver's. It must stay, because replay tokens refer to frames by number.
         return any(map(has_repeated_hashes, (list(map(schema.key_of, rows)), *_large_numbers(rows))))
     try:
         # The fast path can encode a large integer only in a class column.

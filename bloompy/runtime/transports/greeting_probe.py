@@ -1,6 +1,6 @@
 """Asks nodes for their greetings, which state their version and features.
 
-Asking needs only a handshake, so it works with every program and every version.
+Asking needs only a handshake, so it works with every program, and with a node whose version is too old for us.
 """
 
 from __future__ import annotations

@@ -27,7 +27,7 @@ from bloompy_paxos.common.snapshot_chunks import piece_of, state_of
 from bloompy_paxos.snapshots import RowBoxing
 
 MARKER = "end"
-"""The operation of a marker, in the session `OWN`. All releases accept this entry and change nothing for it, so it needs no feature."""
+"""The operation of a marker, in the session `OWN`. The entry changes nothing, so it needs no feature."""
 CUT_LIFETIME_S = 60.0
 """How long a NameNode remembers a marker, and an image that nobody asks for."""
 PIECE_BYTES = 250_000

@@ -107,7 +107,7 @@ class Dividing(Rehearsing):
 
     @rule
     def compare_voted_divisions(self) -> None:
-        # A partition without an override votes (), also in earlier releases. That stands for the default.
+        # A partition without an override votes (), which stands for the default.
         self.objection <= (row(t, code=f"{RULE_FAILED} the partitions disagree in {METHOD} about the new path; {SAME_EVERYWHERE}")
                            for c in self.counted(code="") if c.cargo and self.share[c].op in PLACING for t in self.transaction(c.tx)
                            if any(o.cargo != c.cargo for o in self.counted(tx=c.tx)) and not any(o.code for o in self.counted(tx=c.tx)))

@@ -63,7 +63,7 @@ class Moving(Rosters, stages=[classmethod(listing_added_tables)]):
                                              sorted_belongings({(o.table, o.values) for o in self.belonging(fid=b.fid)})))
                                for x in packed for b in self.by_id(x))
         # The partition votes no if a decision could not carry the cargo. That is not a `fault`, so the share takes its locks until the
-        # abort. Replicas of earlier versions lack this check, and must have the same locks.
+        # abort. Logs that were written without this check must replay with the same locks.
         self.verdict <= (row(o, code=code, result=() if code else o.cargo) for o in self.offered_cargo
                          for code in [cargo_fault(self._ops, o.cargo)])
 

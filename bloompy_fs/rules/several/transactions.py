@@ -331,7 +331,7 @@ class Transactions(Moving):
         self.ballot <- (b for b in self.ballot if b not in self.transaction)
         self.missing <= (row(s) for s in self.share if s in self.transaction and s not in self.counted)
         # If several partitions object, prefer the error of a `give` to that of a `take`. After that, prefer the lowest partition.
-        # A subclass's message must reach the client. Earlier versions do not expect one in a decision, but they cannot adopt a class.
+        # A subclass's message must reach the client. A decision has one only after the group has adopted the class.
         self.objection <= (row(c, code=agg.argmin(code, (self.share[c].op == "take", c.partition))) for c in self.counted if c.code
                            for code in [with_words(c.code, c.cargo) if self._ops.is_extended and not self.unadopted_feature else c.code])
         self.freight <= (row(c) for c in self.counted(code="") if self.share[c].op == "give")

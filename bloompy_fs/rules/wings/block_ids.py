@@ -27,8 +27,8 @@ class BlockIds(OpenChunks):
         self.succeeded <= (row(c, chunk=c.base) for c in self.continued)
         self.succeeded <= (row(o) for r in self.to_renumber if r in self.allowed for o in self.owner(r) if o.seq >= 0)
         self.succeeded <= (row(r) for r in self.recovered if r.length > r.committed)
-        # Only the first chunk of a position is recorded. Nothing is recorded during an upgrade, because NameNodes of the older version
-        # would not record it.
+        # Only the first chunk of a position is recorded. Nothing is recorded before the adoption of `PIPELINES`, because the log of
+        # version 0.1.0 must replay as it was written.
         self.block_id <+ (row(s, id=s.chunk) for s in self.succeeded if s not in self.block_id and not self.before_pipelines)
 
     @rule

@@ -6,7 +6,7 @@ So in a sticky directory of somebody else, the user must own all entries. Such a
 A request visits its subtree in its own tick (`within`), or in a walk of several ticks (`summaries.py`). Both put what they visit into
 `_tree_need`, and one rule judges it. So the answer does not depend on the kind of visit.
 
-Until their group has adopted `WHOLE_TREES`, replicas act like the earlier release, in which no directory is guarded.
+Until their group has adopted `WHOLE_TREES`, no directory is guarded, so that the logs of earlier releases replay as they were written.
 """
 
 from bloompy import row, rule, scratch
@@ -57,7 +57,7 @@ class TreePermissions(Permissions):
             self._shallow_request <= (row(p) for p in self.prechecked_request)
         if "within" in self._ops.read:
             self.within <= (row(a, p) for a in self.attempt(op="summary") for p in self.found(a.path, is_dir=True))
-            # Replicas of 0.4.0 lack these rows. Those of 0.3.0 have them, and keep their group from adopting `VERDICTS`.
+            # The logs of 0.4.0 were applied without these rows. Those of 0.3.0, which lack `VERDICTS`, were applied with them.
             self._shallow_request <= (row(p) for p in self.prechecked_request
                                       if WHOLE_TREES in self.unadopted_feature and VERDICTS not in self.unadopted_feature)
 

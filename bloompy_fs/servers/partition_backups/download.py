@@ -102,16 +102,15 @@ def _is_running(status: Status) -> bool:
 
 
 def _check_namenodes(statuses: Sequence[Sequence[Status]]) -> None:
-    """Raise BackupFailed unless each running NameNode knows markers, and belongs to the partition under which the user has named it."""
+    """Raise BackupFailed unless each running NameNode belongs to the partition under which the user has named it."""
     for number, group in enumerate(statuses):
         for status in group:
             if not _is_running(status) or not status.version:  # Without a version, it has hung up since its answer.
                 continue
             label = label_in(status.features)
             if label is None:
-                message = f"{status.address} is not a partition, or its bloompy {status.version} cannot back up partitions while they run"
-                hint = "write ',' between replicas; upgrade all NameNodes, or stop them and give one store of each partition with --from"
-                raise BackupFailed(message, hint=hint)
+                message = f"{status.address} is not a partition"
+                raise BackupFailed(message, hint="write ',' between replicas, and ';' only between partitions")
             if (label.number, label.partitions) != (number, len(statuses)):
                 message = f"{status.address} belongs to partition {label.number} of {label.partitions}, not to {number} of {len(statuses)}"
                 raise BackupFailed(message, hint="name all partitions, in the same order as in --members of the NameNodes")

@@ -47,7 +47,7 @@ class QueuedCalls:
         """Decide on the calls that arrive at a crowded member. Copies of calls that it holds are neither taken nor refused."""
         new = [position for position, call in enumerate(zip(ticket.callers, ticket.numbers, strict=True)) if call not in self._calls]
         oldest_arrival, _, _ = self._tickets[0]
-        # A client of an earlier release sends a burst in one frame, and would be slow to repeat the rest. So we take the whole frame.
+        # Until the queue is full, we take whole frames, because the client would have to repeat the rest.
         if len(self._calls) < FULL_CALLS and self._clock() - oldest_arrival < FULL_S:
             return Selection(new, [])
         room = max(min(FEW_CALLS - self._counts[client], MAX_CALLS - len(self._calls)), 0)

@@ -17,7 +17,7 @@ class SnapshotEncoding:
     """Makes the snapshot that a state has when you create this object.
 
     The chunks of `ROWS` join to one list of changes, as in any snapshot. But each slice begins a new chunk, and skips a number before it.
-    So a receiver can decode the slices one by one, and earlier releases notice no difference.
+    So a receiver can decode the slices one by one, or the whole snapshot at once.
     """
 
     def __init__(self, state: CommittedState, chunk_bytes: int) -> None:

@@ -46,7 +46,7 @@ class LogHashes(Truncation):
     @rule
     def inheriting_hashes(self) -> None:
         # A node takes the side of the snapshot that it has restored. Otherwise replacing members could hide a split.
-        # The hashes come after the snapshot, because earlier releases and backups read the same snapshots.
+        # The hashes come after the snapshot, because backups read the same snapshots.
         self.snapshot_donor <+- ((s.source, s.slot) for x in self.complete for s in self.arriving(x.stamp) if self.keeps_log_hashes())
         # A tick with a `cut` writes the history itself. The comparison then asks the donor again.
         self.inherited_history <= (agg.max(h.data) for h in self.donated_history

@@ -10,7 +10,7 @@ A leader with another size could overlook a decided value. So a group never chan
 - An election needs at least a majority. So the members of at most one size can ever elect a leader.
 - The members can change only if a majority decides both before and after the change.
 
-For a majority, neither the messages nor the store name a size. So the members and stores of earlier releases count as majorities.
+For a majority, neither the messages nor the store name a size. So the stores of earlier releases count as majorities.
 """
 
 from typing import Any

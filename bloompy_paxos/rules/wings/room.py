@@ -5,7 +5,7 @@ not take new data, even if a majority has free space.
 
 A replica that lacks room says so with each heartbeat that it sends or gets. So the leader knows whether a follower has room. If one has,
 the leader steps down, and waits longer than the others before it becomes a candidate again. If none has, no election takes place.
-The leader stays, so that clients can still read and delete. Replicas of earlier releases say nothing, and so seem to have room.
+The leader stays, so that clients can still read and delete.
 """
 
 from bloompy import channel, interface, row, rule, scratch, table

@@ -1,4 +1,4 @@
-"""NameNodes in a group with a member of version 0.1.0, and the end of that. `tests/compat/test_rolling_upgrade.py` has the real release."""
+"""NameNodes in a group that has adopted no feature yet, as with the stores of version 0.1.0, and the end of that."""
 
 from __future__ import annotations
 
@@ -93,7 +93,7 @@ def test_a_quota_that_the_earlier_version_would_misread_waits(plain_sim, monkeyp
     client = User(world)
     code, (words,) = world.done(client.ask_once("quota", "/", 100, -2))
     assert code == "EAGAIN"
-    assert "until all NameNodes run bloompy 0.2.0" in words
+    assert "until all NameNodes are running after the upgrade" in words
     assert world.done(client.ask_once("quota", "/", 100, -1)) == ("", ())
     features.reveal(world.namenodes.values())
     assert world.done(client.ask("quota", "/", -2, 500)) == ("", ())
@@ -107,13 +107,4 @@ def test_a_namenode_stops_at_an_entry_that_it_does_not_understand(command):
     sim.run_until(lambda: len(node.leads))
     node.log.propose.insert(("of a later version", 1, command))
     with pytest.raises(IncompatibleVersion, match="the log contains the entry .* does not understand"):
-        sim.run(for_s=1)
-
-
-def test_a_namenode_stops_beside_a_member_that_would_pass_over_its_leap():
-    sim = simulation(allow="unknown nodes")
-    upgraded = sim.add(ReplicatedNameNode, "p0a", members=("p0a", "p0b", "p0c"), leap=5)
-    upgraded.adoption.greeting.upsert(("p0a", FEATURES), ("p0b", ()), ("p0c", ()))
-    upgraded.cluster.insert(("founded by a version without leaps",))
-    with pytest.raises(IncompatibleVersion, match="the NameNode at p0[bc] has an early bloompy 0.1.0"):
         sim.run(for_s=1)

@@ -9,17 +9,14 @@ from pathlib import Path
 import pytest
 from hypothesis import given
 
-from bloompy.commands.serving.launchers import free_addresses
-from bloompy.errors import IncompatibleVersion, UsageError
+from bloompy.errors import UsageError
 from bloompy.lattices import Bag
-from bloompy.runtime.stores import MemoryStore
 from bloompy.runtime.transports.value_codec import encoded
-from bloompy_paxos import Client, LocalCluster, ReplicatedKeyValueStore
+from bloompy_paxos import Client, LocalCluster
 from bloompy_paxos.backups.errors import BadExport
 from bloompy_paxos.backups.json_export import items_in, line_of
 from bloompy_paxos.commands import _for_terminal
 from bloompy_paxos.common.key_listing_pagination import PAGE_KEYS
-from bloompy_paxos.node import replica_node
 from tests.paxos.backups.disasters import CALM, done, run
 from tests.paxos.rules.test_listing import KEYS
 
@@ -115,15 +112,3 @@ def test_a_rejected_import_stores_nothing(empty: LocalCluster, last: bytes) -> N
 def test_a_prefix_of_another_type_is_an_error(empty: LocalCluster, prefix: object) -> None:
     with empty.client() as store, pytest.raises(UsageError, match="prefix="):
         list(store.keys(prefix))
-
-
-@pytest.mark.slow
-def test_a_replica_that_cannot_list_is_named_as_too_old() -> None:
-    class Earlier(ReplicatedKeyValueStore):
-        def fits(self, kind: str, command: object) -> bool:
-            return command[0] != "list" and ReplicatedKeyValueStore.fits(self, kind, command)
-
-    [address] = free_addresses(1)
-    node = replica_node(Earlier(members=(address,)), listen=address, store=MemoryStore())
-    with node, Client([address]) as store, pytest.raises(IncompatibleVersion, match=r"needs bloompy 0\.2\.0"):
-        list(store.keys())

@@ -11,10 +11,7 @@ import pytest
 from bloompy import param, rule, table
 from bloompy.commands.serving.launchers import free_addresses
 from bloompy.errors import IncompatibleVersion
-from bloompy.program import machine_of
-from bloompy.runtime.clients.peer import ProtocolPeer
 from bloompy.runtime.transports import TcpTransport
-from bloompy.runtime.transports.greeting import FIRST_VERSION, Greeting
 from bloompy_paxos import Client, LocalCluster
 from bloompy_paxos.clients.client_session import ReplicaSession
 from bloompy_paxos.errors import RequestRefused
@@ -156,24 +153,6 @@ async def test_a_member_that_went_back_before_it_heard_of_the_adoption_is_refuse
     await group.start(2, Guests)
     await until(lambda: "does not understand uninvite, which its group uses" in group.nodes[2].transport.trouble(group.members[0]))
     assert group.guests_at(2) == {"ann"}
-
-
-@pytest.mark.slow
-async def test_a_replica_of_the_first_version_is_refused_whenever_it_has_connected(group):
-    """It would not stop by itself. So it must not get a snapshot over a connection from before the adoption, or before it was a member."""
-    await group.start(0, LaterGuests)
-    later = group.nodes[0]
-    transport = TcpTransport("127.0.0.1:0")
-    transport.greeting = Greeting(FIRST_VERSION)
-    async with ProtocolPeer({"log.fetch": "@node: str, asker: str, first: int"}, transport) as earlier:
-        earlier.send("log.fetch", (later.address, earlier.address, 1))
-        await until(lambda: earlier.counters.frames_received)
-        later.program.adoption.adopted.insert(("uninvite",))
-        await until(lambda: later.program.adoption.adopted)
-        earlier.send("log.fetch", (later.address, earlier.address, 1))
-        await until(lambda: later.address not in transport.outgoing)
-        assert later.counters.refused["incompatible"]
-    assert not machine_of(later.program).listeners.awaited, "a callback would slow down every tick"
 
 
 @pytest.mark.slow

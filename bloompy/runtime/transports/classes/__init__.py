@@ -3,7 +3,7 @@
 A value comes back equal, or encoding it raises an error. It has one of two forms:
 
 - The *untagged* form is what msgspec writes. It names no class, so the reader takes the class from the column's type.
-  It is fast, and the only form that releases before 0.3.0 know. So every value that it brings back unchanged gets this form.
+  It is fast, and the only form in the stores of releases before 0.3.0. Every value that it brings back unchanged gets this form.
 - The *tagged* form names each class. All other values get it, such as the instances of a subclass.
 
 The files:

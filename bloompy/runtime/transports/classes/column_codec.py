@@ -111,7 +111,7 @@ class ClassColumnCodec:
         try:
             return self._pack_tagged(value)
         except Exception as error:
-            # Only a field that `==` ignores may have changed. Earlier releases have taken such a value, so it is not refused now.
+            # Only a field that `==` ignores may have changed. The value still arrives as an equal one, so we accept it.
             with suppress(Exception):
                 if trial is not None and trial[1] == value:
                     return trial[0]
@@ -137,7 +137,7 @@ class ClassColumnCodec:
         return tagged
 
     def _is_plain_here(self, value: int | None) -> bool:
-        """Return whether None or an integer needs no tag. A large one has an extension of its own, which earlier releases read."""
+        """Return whether None or an integer needs no tag. A large one has an extension of its own in the untagged form."""
         return type(self._untagged_reader.read(pack(value), self._type)) is type(value)
 
     def _check_column_type(self, value: Any) -> None:

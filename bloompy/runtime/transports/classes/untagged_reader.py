@@ -1,6 +1,6 @@
 """Reads the untagged values that msgspec rejects, or would cut short.
 
-Releases before 0.3.0 wrote every value in the untagged form, whether or not it fitted. So their stores and messages can have None in a
+Releases before 0.3.0 wrote every value in the untagged form, whether or not it fitted. So their stores and recordings can have None in a
 `str` field, or the fields of a subclass. Today's writers get here if the reader declares a wider type, such as `Get | Put` for `Get`.
 """
 
@@ -124,7 +124,7 @@ def added_fields(bases: list[type], classes: list[type]) -> set[str]:
 
 def _ambiguous(written: Any, classes: list[type]) -> WireError:
     message = f"{written!r:.200} does not say whether it is a {' or a '.join(map(stored_name, classes))}"
-    return WireError(message, hint="declare the same type as its writer, and upgrade the writer to bloompy 0.3.0 or later")
+    return WireError(message, hint="declare the same type as its writer")
 
 
 def _is_unwritten(record: RecordClass, name: str) -> bool:
