@@ -136,6 +136,14 @@ def test_a_command_refuses_old_servers(command, old_servers, tmp_path):
     assert REFUSAL in " ".join(result.output.split())
 
 
+@pytest.mark.slow
+def test_top_refuses_an_old_server(old_servers):
+    with at_once():
+        result = run("top", old_servers["one server"], "--json", env={"BLOOMPY_SECRET": SECRET})
+    assert result.exit_code == 1
+    assert REFUSAL in " ".join(result.output.split())
+
+
 def test_a_refused_request_never_reaches_the_upgraded_server():
     with old_node(KeyValue()) as server, Node(Protocol(), secret=SECRET) as client:
 
@@ -209,6 +217,20 @@ def test_a_server_logs_why_it_cannot_work_with_old_servers_and_refuses_old_calle
         with pytest.raises(IncompatibleVersion) as caught:
             caller.call_sync("get", (own, caller.address, 1, "key"), reply="answer", timeout_s=TIMEOUT_S)
         assert f"it refuses: {REFUSAL}" in str(caught.value)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("start", "command"),
+    [(group_member, "group status --group"), (store_replica, "paxos status --at"), (namenode, "fs namenodes --namenode")],
+)
+def test_a_status_shows_the_other_members_beside_an_old_one(start, command, tmp_path):
+    own, old, stopped = free_addresses(3)
+    with old_node(Messages(), old), ExitStack() as stack:
+        start(own, [old, stopped], tmp_path, stack)
+        output = run(*command.split(), f"{own},{old},{stopped}", env={"BLOOMPY_SECRET": SECRET}).stdout
+    assert own in output
+    assert old in output
 
 
 @pytest.mark.slow
