@@ -28,7 +28,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # tests/compat takes earlier releases from the history
+          fetch-depth: 0 # tests/compat takes the previous release from the history
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:

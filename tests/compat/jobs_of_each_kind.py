@@ -1,6 +1,6 @@
 """`python -m tests.compat.jobs_of_each_kind JOBTRACKER` runs a job of each kind in the working directory, and checks the results.
 
-An earlier release runs this script, so the jobs are the pickles that it would have left in a JobTracker's store.
+The previous release runs this script, too, both as a client of today's servers and for `make_jobs.py`.
 """
 
 from __future__ import annotations

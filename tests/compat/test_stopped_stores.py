@@ -1,22 +1,24 @@
-"""Release 0.3.0 has acknowledged a put that a view could not bear, and its replica has ended. The put must survive the upgrade."""
+"""Release 0.3.0 has acknowledged a put that a view could not bear, and its replica has ended. The put must survive the upgrade.
+
+The kept store is that of one replica of `PROGRAM`, after `put("ann", 0)`.
+"""
 
 from __future__ import annotations
 
-import subprocess
-import sys
 import time
 
 import pytest
 
 from bloompy import exec_source
 from bloompy_paxos import LocalCluster
-from tests.compat.releases import running, sources_of
+from tests.compat.kept_places import unpacked
+from tests.compat.test_kept_stores import needs_loopback
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, needs_loopback]
 
 PROGRAM = """
 from bloompy import rule, scratch
-from bloompy_paxos import ExtensibleStore, LocalCluster
+from bloompy_paxos import ExtensibleStore
 
 class Shares(ExtensibleStore):
     share = scratch("key -> share")
@@ -26,13 +28,6 @@ class Shares(ExtensibleStore):
         self.share <= ((s.key, 100 // s.value) for s in self.stored)
 """
 
-BAD_PUT = """
-with LocalCluster(1, "data", program=Shares) as cluster, cluster.client(timeout_s=60) as store:
-    store.put("ann", 0)
-    print("acknowledged")
-    with cluster.client(timeout_s=0.5) as impatient:
-        impatient.put("bob", 1)
-"""
 
 
 def serve_until_stopped(directory, caplog):
@@ -42,10 +37,8 @@ def serve_until_stopped(directory, caplog):
             time.sleep(0.05)
 
 
-def test_the_replica_names_the_row_and_a_mended_class_has_it(tmp_path, tmp_path_factory, caplog):
-    (tmp_path / "old.py").write_text(PROGRAM + BAD_PUT)
-    old = subprocess.run([sys.executable, "old.py"], check=False, **running(sources_of("50eee616", tmp_path_factory), tmp_path))
-    assert old.stdout == "acknowledged\n"
+def test_the_replica_names_the_row_and_a_mended_class_has_it(tmp_path, caplog):
+    unpacked("50eee61", "stopped-store", tmp_path)
     with pytest.raises(ZeroDivisionError, match=r"(?s)Shares.sharing.*key='ann'.*restart with the same store"):
         serve_until_stopped(tmp_path / "data", caplog)
     mended = exec_source(PROGRAM.replace("self.stored", "self.stored if s.value"))["Shares"]

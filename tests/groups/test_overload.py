@@ -92,7 +92,7 @@ def wait_for(sim, replies, count, limit_s):
 
 @pytest.mark.slow
 @pytest.mark.campaign(size=3)
-@pytest.mark.parametrize("has_window", [True, False], ids=["current clients", "clients of 0.3.0"])
+@pytest.mark.parametrize("has_window", [True, False], ids=["with a window", "without a window"])
 def test_each_call_of_many_bursts_runs_once(seeds, has_window, queue_lengths, monkeypatch):
     if not has_window:
         monkeypatch.setattr(call_window, "WINDOW_CALLS", 10**9)

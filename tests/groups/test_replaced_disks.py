@@ -226,7 +226,7 @@ def test_a_candidate_that_lags_does_not_count_the_old_disk_for_the_new_member(si
 
 
 def test_a_new_store_sends_no_promise_and_no_vote_before_its_admission(site, monkeypatch):
-    """The others would drop them, unless they run an earlier release and know no store at that address."""
+    """The others would drop them, unless they know no store at that address."""
     _, lost, _ = site.begin_and_meet()
     channels = set()
     take = ReplicaDriver._take_from_other_store

@@ -70,6 +70,6 @@ def test_a_bystander_passes_a_burst_and_each_submission_is_one_job(seeds: Seeds)
     for seed in seeds:
         random = Random(seed)
         with pytest.MonkeyPatch.context() as patch, closing(Simulation(seed, row_cost_s=3e-4, trace=False)) as sim:
-            if seed % 2:  # A client of 0.3.0 keeps resending.
+            if seed % 2:  # A client that gets no busy notices keeps resending.
                 patch.setattr(ClientSession, "_take_busy_notice", lambda session, notice: None)
             check_burst(sim, random.choice([3, 10, 30]), random)

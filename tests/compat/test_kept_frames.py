@@ -1,13 +1,7 @@
-"""Nodes and clients of 681e0285, whose frames name no columns, work with those of today in both directions.
-
-The quick tests have bytes that this release sent. The slow ones take it from git, and run it in another process.
-"""
+"""The frames of 681e0285, which name no columns, can still be read, because recordings contain them. Saved runs also number frames."""
 
 from __future__ import annotations
 
-import json
-import subprocess
-import sys
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -22,20 +16,15 @@ from bloompy.inspection.incidents.merged_trace import merge_windows
 from bloompy.inspection.incidents.provenance import IncidentProvers
 from bloompy.inspection.incidents.recording_merge import recordings_at, with_recordings
 from bloompy.runtime.transports import UdpTransport
-from bloompy.runtime.transports.column_names import detach
-from bloompy.runtime.transports.connections.authentication_handshake import TAG_BYTES, ClientHandshake, ServerHandshake
+from bloompy.runtime.transports.connections.authentication_handshake import TAG_BYTES
 from bloompy.runtime.transports.frame_codec import FrameCodec
 from bloompy.sim import Simulation
 from tests.compat import payments
-from tests.compat.releases import ROOT, running, sources_of
+from tests.compat.kept_places import extracted
 from tests.runtime.recording.recorded import first_difference
-
-HERE = Path(__file__).parent
-RELEASE = "681e0285"
 
 LETTERS = {"pay": [("b", "ann", "bob", 250)], "ping": [("b", 1)]}
 FRAME = b"\x92\x92\xa3pay\x91\x94\xa1b\xa3ann\xa3bob\xcc\xfa\x92\xa4ping\x91\x92\xa1b\x01"
-WELCOME = bytes.fromhex("92c42e94a7626c6f6f6d707901a162c4203ec7225501fb6854b8385ede692af39fca195ac3ab19d68bc78b4dbac618a337c400")
 DATAGRAM = bytes.fromhex("f98e51c50f5105175dd07dc7e89ebe5d9401ab3132372e302e302e313a31ab3132372e302e302e313a32c41f") + FRAME
 """From 127.0.0.1:1 to 127.0.0.1:2, with the secret "s"."""
 
@@ -64,15 +53,6 @@ def test_a_frame_without_names_matches_by_position():
     assert dict(CODEC.decode(FRAME, never)) == LETTERS
 
 
-def test_a_listener_of_that_release_gets_the_bytes_that_it_sent_itself():
-    caller = ClientHandshake(None, "a")
-    caller.answer(ServerHandshake(None, "b").welcome(caller.hello)[0])
-    assert caller.listener_reads_names
-    caller.answer(WELCOME)
-    assert not caller.listener_reads_names
-    assert [detach(frame)[0] for frame in CODEC.encode(LETTERS, 1000, never)] == [FRAME]
-
-
 def test_datagrams_in_both_directions():
     came, went = [], []
     transport = UdpTransport("127.0.0.1:0", secret="s", address="127.0.0.1:2")
@@ -98,27 +78,7 @@ def test_the_simulator_splits_rows_into_the_same_frames(frame_bytes, rows):
     assert [len(event.rows["pay"]) for event in sim.trace if event.kind == "send"] == rows
 
 
-# --- the release itself -----------------------------------------------------------------------------------------
-
-
-@pytest.fixture(scope="module")
-def earlier(tmp_path_factory):
-    """A directory with the sources of the release."""
-    return sources_of(RELEASE, tmp_path_factory)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("earlier_one", ["server", "client"])
-@pytest.mark.parametrize("kind", ["tcp", "udp", "paxos", "fs"])
-def test_they_talk_and_neither_refuses_anything(kind, earlier_one, earlier):
-    servers, clients = (earlier, ROOT) if earlier_one == "server" else (ROOT, earlier)
-    talking = [sys.executable, str(HERE / "talking.py")]
-    with subprocess.Popen([*talking, "serve", kind], stdin=subprocess.PIPE, **running(servers)) as server:
-        client = subprocess.run([*talking, "ask", kind, server.stdout.readline()], check=True, timeout=120, **running(clients))
-        refused_by_server, _ = server.communicate(timeout=120)
-    answers, refused_by_client = map(json.loads, client.stdout.splitlines())
-    assert answers == (["ONE", "TWO", "ONE", "TWO", "error"] if kind in ("tcp", "udp") else ["value"])
-    assert (json.loads(refused_by_server), refused_by_client) == ([], [])
+# --- recordings -------------------------------------------------------------------------------------------------
 
 
 def check_incident(directory, paid):
@@ -139,7 +99,6 @@ def test_an_incident_of_today_is_explained_across_the_channel(tmp_path):
     check_incident(tmp_path, ("ann", "bob"))
 
 
-@pytest.mark.slow
-def test_an_incident_of_that_release_shows_how_the_values_changed_places(earlier, tmp_path):
-    subprocess.run([sys.executable, str(HERE / "payments.py"), str(tmp_path)], check=True, timeout=120, **running(earlier))
-    check_incident(tmp_path, ("bob", "ann"))
+def test_an_incident_of_that_release_shows_how_the_values_changed_places(tmp_path):
+    """That release has run `payments.record`."""
+    check_incident(extracted(Path(__file__).with_name("frames") / "payment-681e028.tar.xz", tmp_path), ("bob", "ann"))
