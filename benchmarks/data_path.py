@@ -1,6 +1,6 @@
-"""What real servers pay for running on a `Machine`: the CPU time of a large file, and of a word count, in all processes. It needs Linux.
+"""The CPU time of a large file, and of a word count, in all processes, beside that in the previous release. It needs Linux.
 
-The peer is commit 91beeea6, whose servers call the standard library directly. Both clusters run at once, and take turns at going first.
+Both clusters run at once, and take turns at going first.
 Their start and their first round do not count, so both have their bytecode. Each figure is the median of all pairs of rounds.
 """
 
@@ -13,7 +13,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from benchmarks.baseline import earlier_sources
+from benchmarks.baseline import PREVIOUS_VERSION, earlier_sources
 from benchmarks.figures import Figure
 from benchmarks.measure import ROOT, WrongResult, command
 
@@ -62,8 +62,8 @@ def figures(small: bool = False) -> list[Figure]:
         for trial, (text, full_size) in TRIALS.items():
             megabytes = full_size // 8 if small else full_size
             ratios = [ratio for _ in range(starts) for ratio in cpu_ratios(earlier, trial, megabytes, pairs)]
-            what = f"CPU for {text.format(megabytes)} / the baseline"
-            measured.append(Figure(what, statistics.median(ratios), "times", LIMIT))
+            what = f"CPU for {text.format(megabytes)}"
+            measured.append(Figure(what, statistics.median(ratios), f"times {PREVIOUS_VERSION}", LIMIT))
             measured.append(Figure(f"{what}, standard deviation of {len(ratios)} pairs", statistics.pstdev(ratios), "times"))
     return measured
 

@@ -1,4 +1,4 @@
-"""The trials of `benchmarks.data_path`. They also work in the tree of an earlier commit.
+"""The trials of `benchmarks.data_path`. They also work in the tree of the previous release.
 
 The arguments are the name of a trial and its megabytes. For each line of input, the trial does its work once, and prints the CPU seconds.
 """

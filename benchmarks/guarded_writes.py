@@ -1,4 +1,4 @@
-"""The CPU time of a write that a view and an invariant read, beside that in release 0.3.0, whose nodes did not look ahead."""
+"""The CPU time of a write that a view and an invariant read, beside that in the previous release."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ import subprocess
 import sys
 from pathlib import Path
 
-from benchmarks.baseline import earlier_sources
+from benchmarks.baseline import PREVIOUS_VERSION, earlier_sources
 from benchmarks.figures import Figure
 from benchmarks.measure import ROOT, command
 
-WITHOUT_LOOK_AHEAD = "50eee616"
+LIMIT = 1.15
 
 
 def times_s(sources: Path, small: bool) -> dict[str, float]:
@@ -24,11 +24,11 @@ def times_s(sources: Path, small: bool) -> dict[str, float]:
 
 
 def figures(small: bool = False) -> list[Figure]:
-    with earlier_sources(WITHOUT_LOOK_AHEAD) as sources:
+    with earlier_sources() as sources:
         # The releases take turns, because the speed of a shared machine drifts.
         turns = [(times_s(sources, small), times_s(ROOT, small)) for _ in range(1 if small else 3)]
     ratios = {what: min(now[what] for _, now in turns) / min(earlier[what] for earlier, _ in turns) for what in turns[0][0]}
-    return [Figure(what, ratio, f"times {WITHOUT_LOOK_AHEAD}", 1.5 if "guarded" in what else 1.15) for what, ratio in ratios.items()]
+    return [Figure(what, ratio, f"times {PREVIOUS_VERSION}", LIMIT) for what, ratio in ratios.items()]
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""A user's protocol for `whole_processes`: clients repeat their deposits until a bank answers. It must also run with release 0.3.0."""
+"""A user's protocol for `whole_processes`: clients repeat their deposits until a bank answers. The previous release runs it, too."""
 # fmt: off
 
 from contextlib import suppress

@@ -1,4 +1,4 @@
-"""Runs three NameNodes and four DataNodes, and writes small files for `small_files`. It also runs with the sources of release 0.3.0.
+"""Runs three NameNodes and four DataNodes, and writes small files for `small_files`. It also runs with the previous release.
 
 Each line of input has a number of files and a number of writers. The answer is the CPU seconds of all processes for those files.
 """

@@ -1,4 +1,4 @@
-"""Prints the instructions of three kinds of ticks as JSON. `instructions.py` also runs this script with the earlier commit's modules."""
+"""Prints the instructions of three kinds of ticks as JSON. `instructions.py` also runs this script with the previous release."""
 
 import json
 

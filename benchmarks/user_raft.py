@@ -1,4 +1,4 @@
-"""A user's protocol for `whole_processes`: a Raft whose log has a row for each entry. It must also run with release 0.3.0.
+"""A user's protocol for `whole_processes`: a Raft whose log has a row for each entry. It must also run with the previous release.
 
 The rules follow figure 2 of Ongaro and Ousterhout (2014), with a handler for each message, and are deliberately not tuned for speed.
 """

@@ -1,7 +1,7 @@
-"""What users wait for: whole processes with their own programs, beside release 0.3.0.
+"""What users wait for: whole processes with their own programs, beside the previous release.
 
-Each limit is on the ratio of function calls, which does not depend on the machine's load. It is about 3 % above the ratio with Python 3.11.
-A commit that raises a limit must say why. Calls do not show the work inside C, so the ratio of CPU times is printed too,
+The limit is on the ratio of function calls, which does not depend on the machine's load.
+A commit that raises it must say why. Calls do not show the work inside C, so the ratio of CPU times is printed too,
 with the shares of the garbage collector and of the interpreter's exit.
 """
 
@@ -18,13 +18,13 @@ from pathlib import Path
 from typing import NamedTuple
 from uuid import uuid4
 
-from benchmarks.baseline import earlier_sources
+from benchmarks.baseline import PREVIOUS_VERSION, earlier_sources
 from benchmarks.figures import Figure
 from benchmarks.measure import ROOT, WrongResult, command
 from benchmarks.tagged_files import TAGS_PY, TEST_TAGS_PY
 from bloompy.base.our_packages import OUR_PACKAGES
 
-RELEASE = "50eee616"
+LIMIT = 1.03
 
 _SCRIPTS = ["count_calls.py", "explore_records.py", "retried_calls.py", "time_collector.py", "user_campaigns.py", "user_raft.py"]
 _TINY_PROGRAM = "from retried_calls import Bank\n\nBank().tick()\n"
@@ -38,7 +38,6 @@ class Work(NamedTuple):
 
     name: str
     words: str
-    limit: float
     has_caches: bool = True
 
 
@@ -52,22 +51,22 @@ class Cost(NamedTuple):
 
 
 WORKS = [
-    Work("a tiny program", "tiny", 1.25),
-    Work("a small model", "explore_records 4", 1.14),
-    Work("a Raft with a log", "user_campaigns 60 tests.bugs.consensus.snapshot_anchor", 1.18),
-    Work("a Raft with a row for each entry", "user_campaigns 60 user_raft", 0.945),
-    Work("a protocol with retries", "user_campaigns 200 retried_calls", 1.05),
-    Work("small protocols", "user_campaigns 30 " + " ".join(f"tests.bugs.{name}" for name in _SMALL_PROTOCOLS), 1.14),
-    Work("the test of Tags after an edit", _TAGS_TEST, 1.44),
-    Work("the test of Tags for the first time", _TAGS_TEST, 2.21, has_caches=False),
+    Work("a tiny program", "tiny"),
+    Work("a small model", "explore_records 4"),
+    Work("a Raft with a log", "user_campaigns 60 tests.bugs.consensus.snapshot_anchor"),
+    Work("a Raft with a row for each entry", "user_campaigns 60 user_raft"),
+    Work("a protocol with retries", "user_campaigns 200 retried_calls"),
+    Work("small protocols", "user_campaigns 30 " + " ".join(f"tests.bugs.{name}" for name in _SMALL_PROTOCOLS)),
+    Work("the test of Tags after an edit", _TAGS_TEST),
+    Work("the test of Tags for the first time", _TAGS_TEST, has_caches=False),
 ]
 
 
-def set_up(folder: Path, sources: Path, release: Path) -> Path:
-    """Fill a folder with the packages of `sources`, and with the programs. Those of `tests/bugs` come from the release, so they stay."""
+def set_up(folder: Path, sources: Path) -> Path:
+    """Fill a folder with the packages of `sources`, and with today's programs, so that both releases run the same ones."""
     for package in OUR_PACKAGES:
         shutil.copytree(sources / package, folder / package, ignore=shutil.ignore_patterns("__pycache__"))
-    shutil.copytree(release / "tests" / "bugs", folder / "tests" / "bugs")
+    shutil.copytree(ROOT / "tests" / "bugs", folder / "tests" / "bugs")
     (folder / "tests" / "__init__.py").touch()
     for script in _SCRIPTS:
         shutil.copy(ROOT / "benchmarks" / script, folder)
@@ -111,13 +110,13 @@ def cost_of(work: Work, folder: Path) -> Cost:
 def figures(small: bool = False) -> list[Figure]:
     results = []
     # The speed of a shared machine changes from second to second, so both releases run at the same time.
-    with earlier_sources(RELEASE) as release, tempfile.TemporaryDirectory() as parent, ThreadPoolExecutor() as threads:
-        folders = [set_up(Path(parent, "today"), ROOT, release), set_up(Path(parent, RELEASE), release, release)]
+    with earlier_sources() as release, tempfile.TemporaryDirectory() as parent, ThreadPoolExecutor() as threads:
+        folders = [set_up(Path(parent, "today"), ROOT), set_up(Path(parent, "previous"), release)]
         for work in WORKS[:1] if small else WORKS:
             cost, earlier = threads.map(partial(cost_of, work), folders)
             results += [
-                Figure(f"{work.name}, {cost.calls:,} calls", cost.calls / earlier.calls, f"times those of {RELEASE}", work.limit),
-                Figure(f"{work.name}, {cost.cpu_s:.1f} s of CPU", cost.cpu_s / earlier.cpu_s, f"times that of {RELEASE}"),
+                Figure(f"{work.name}, {cost.calls:,} calls", cost.calls / earlier.calls, f"times those of {PREVIOUS_VERSION}", LIMIT),
+                Figure(f"{work.name}, {cost.cpu_s:.1f} s of CPU", cost.cpu_s / earlier.cpu_s, f"times that of {PREVIOUS_VERSION}"),
                 Figure(f"{work.name}, garbage collector", 100 * cost.collector_s / cost.cpu_s, "% of the CPU"),
                 Figure(f"{work.name}, exit", 100 * cost.exit_s / cost.cpu_s, "% of the CPU"),
             ]
