@@ -8,18 +8,18 @@ from types import SimpleNamespace
 import msgspec
 import pytest
 
-from bloompy import Bloom, channel, interface, rule
+from bloompy import Bloom, Node, channel, interface, row, rule, table
 from bloompy.base.limits import Limits
+from bloompy.commands.serving.launchers import wait_for
 from bloompy.engine.provenance.why_graph_builder import graph
 from bloompy.inspection.incidents import Incident
 from bloompy.inspection.incidents.merged_trace import merge_windows
 from bloompy.inspection.incidents.provenance import IncidentProvers
 from bloompy.inspection.incidents.recording_merge import recordings_at, with_recordings
-from bloompy.runtime.transports import UdpTransport
+from bloompy.runtime.transports import MemoryNetwork, UdpTransport
 from bloompy.runtime.transports.connections.authentication_handshake import TAG_BYTES
 from bloompy.runtime.transports.frame_codec import FrameCodec
 from bloompy.sim import Simulation
-from tests.compat import payments
 from tests.compat.kept_places import extracted
 from tests.runtime.recording.recorded import first_difference
 
@@ -81,11 +81,39 @@ def test_the_simulator_splits_rows_into_the_same_frames(frame_bytes, rows):
 # --- recordings -------------------------------------------------------------------------------------------------
 
 
+# The kept recording has the rules of these two classes, so do not change them. They declare the columns of `pay` in different orders.
+class Payer(Bloom):
+    order = interface.input("payer, payee")
+    pay = channel("@to, payer, payee")
+
+    @rule
+    def send(self):
+        self.pay <~ (row(o, to="b") for o in self.order)
+
+
+class Bank(Bloom):
+    pay = channel("@to, payee, payer")
+    paid = table("payer, payee")
+
+    @rule
+    def book(self):
+        self.paid <= (row(p) for p in self.pay)
+
+
+def record_payment(directory):
+    network = MemoryNetwork()
+    payer = Node(Payer(), transport=network.join("a"), recording=directory / "a.recording")
+    bank = Node(Bank(), transport=network.join("b"), recording=directory / "b.recording")
+    with bank, payer:
+        payer.program.order.insert(("ann", "bob"))
+        wait_for(lambda: len(bank.program.paid) == 1, "the payment")
+
+
 def check_incident(directory, paid):
     """The recorded ticks run again, and `why` follows the row that the bank has to the input of the payer."""
     found = with_recordings(Incident([]), recordings_at(directory))
     found.write(directory / "payment.run")
-    incident = Incident.read(directory / "payment.run", [payments.Payer, payments.Bank])
+    incident = Incident.read(directory / "payment.run", [Payer, Bank])
     assert [first_difference(window, incident.program(window)) for window in incident.windows] == [None, None]
     past = IncidentProvers(merge_windows(incident))
     past.read()
@@ -95,10 +123,10 @@ def check_incident(directory, paid):
 
 
 def test_an_incident_of_today_is_explained_across_the_channel(tmp_path):
-    payments.record(tmp_path)
+    record_payment(tmp_path)
     check_incident(tmp_path, ("ann", "bob"))
 
 
 def test_an_incident_of_that_release_shows_how_the_values_changed_places(tmp_path):
-    """That release has run `payments.record`."""
+    """That release has run `record_payment`."""
     check_incident(extracted(Path(__file__).with_name("frames") / "payment-681e028.tar.xz", tmp_path), ("bob", "ann"))

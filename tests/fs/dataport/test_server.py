@@ -18,7 +18,7 @@ import anyio
 import pytest
 from anyio import to_thread
 
-from bloompy.errors import AuthenticationError, WireError
+from bloompy.errors import AuthenticationError
 from bloompy.runtime.transports.addresses import split_address
 from bloompy.runtime.transports.connections.authentication_handshake import ClientHandshake, ServerHandshake
 from bloompy_fs.chunks.checksums import sums_of
@@ -265,23 +265,21 @@ async def test_random_damage_after_the_greeting_is_never_a_fault_of_the_datanode
     assert [one.getMessage() for one in caplog.records if one.exc_info] == []
 
 
-async def test_peers_of_the_first_version_and_ours_tell_their_users_that_versions_differ(port: Port, caplog: pytest.LogCaptureFixture) -> None:
-    """That version greeted as nodes do, with an empty address."""
-
-    def call() -> None:
-        stream, caller = AuthenticatedStream(60.0), ClientHandshake(SECRET, "")
+async def test_both_ends_report_a_peer_with_another_protocol(port: Port, caplog: pytest.LogCaptureFixture) -> None:
+    def call() -> str:
+        stream, caller = AuthenticatedStream(60.0), ClientHandshake(SECRET, "data port 3")
         stream.open(port.holder.address)
         with stream.connection:
             stream._send_part(caller.hello)
             caller.answer(stream._receive_part())
+        return caller.listener_address
 
     def answer(listener: socket.socket) -> None:
         with listener.accept()[0] as connection:
             stream = AuthenticatedStream(60.0, connection)
-            stream._send_part(ServerHandshake(SECRET, "").welcome(stream._receive_part())[0])
+            stream._send_part(ServerHandshake(SECRET, "data port 3").welcome(stream._receive_part())[0])
 
-    with pytest.raises(WireError, match="speaks version 2 of the protocol"):
-        await to_thread.run_sync(call)
+    assert await to_thread.run_sync(call) == "data port 2"
     await until(lambda: "the client speaks another version of the data port" in caplog.text)
     with listening("127.0.0.1") as listener:
         port.holder = Holder("old", f"127.0.0.1:{listener.getsockname()[1]}", "h")
