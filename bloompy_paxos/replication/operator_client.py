@@ -14,7 +14,7 @@ from typing import Any
 
 from bloompy.base.human_readable_text import counted
 from bloompy.commands.route_query import route_query
-from bloompy.errors import CallTimeout, GroupMismatch, UsageError
+from bloompy.errors import CallTimeout, GroupMismatch, IncompatibleVersion, UsageError
 from bloompy.runtime.clients.route_query import RouteQuery
 from bloompy.runtime.groups.addresses import members_of
 from bloompy.runtime.groups.program_version import has_other_address
@@ -86,7 +86,7 @@ class OperatorClient:
 
     async def order(self, member: str, operation: str = "status", argument: Any = None) -> Any:
         """Send an order to one replica. Return its status, or None if it does not answer."""
-        with suppress(CallTimeout):
+        with suppress(CallTimeout, IncompatibleVersion):
             row = (member, self._peer.address, next(self._numbers), operation, argument)
             return await self._peer.call(f"{LOG}.order", row, reply=f"{LOG}.status", timeout_s=_ANSWER_S)
         return None
@@ -116,10 +116,7 @@ class OperatorClient:
         def is_done(status: Any) -> bool:
             return status.members == status.coming and (member in status.members) == (operation == "add")
 
-        failure = (
-            "a majority of the new members must run, and a new member needs a version that can hold the group's tables; "
-            "an address can join a second time only if no member runs an earlier release of bloompy"
-        )
+        failure = "a majority of the new members must run, and a new member needs a version that can hold the group's tables"
         members: tuple[str, ...] = (await self._insist(partition, operation, member, is_done, failure)).members
         # The group adds a new store only after it has admitted it. So this address was still a member, with its former store.
         if operation == "add" and (route := (await self._first_answers([member])).get(member)) and NOT_ADMITTED in route.started:
