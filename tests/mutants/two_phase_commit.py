@@ -83,7 +83,7 @@ def test(programs: Any, sim: Simulation) -> None:
     sim.always(observer.validity, "validity")
     for tx in sim.operations(3, lambda number: number):
         if coordinator.up:
-            coordinator.submit.insert(*((tx, part, "work") for part in PARTS))
+            coordinator.submit.insert((tx, dict.fromkeys(PARTS, "work")))
         sim.run(for_s=0.001 * sim.integer(0, 100))
     sim.run(until=0.7)
     sim.calm()

@@ -16,7 +16,8 @@ from __future__ import annotations
 from ast import literal_eval
 from collections import Counter
 from collections.abc import Callable, Mapping
-from operator import attrgetter
+from itertools import groupby
+from operator import attrgetter, itemgetter
 from typing import Any
 
 from bloompy import Bloom, Tick, interface, module, rule, std, table
@@ -40,7 +41,7 @@ class Bank(Bloom):
     """Accounts, and transactions that take from them what is there."""
 
     account = table("name: str -> money: int", durable=True, default=0)
-    transfer = interface.input("tx, participant: str -> work: tuple")
+    transfer = interface.input("tx -> work: frozendict")
     done = interface.output("tx -> commit: bool")
     commit = module(std.TwoPhaseCommit, retry_s=0.3)
 
@@ -111,8 +112,10 @@ class Stage(Stepped):
     def insert(self, node: str, name: str, rows: str) -> None:
         """Rows come into a collection; those of a channel are told without the address."""
         collection = getattr(self[node], name)
-        for row in rows.split(" & "):
-            values = tuple(map(value, row.split()))
+        parsed = [tuple(map(value, row.split())) for row in rows.split(" & ")]
+        if name in ("submit", "transfer"):  # A story lists each participant of a transaction as "tx participant work".
+            parsed = [(tx, {participant: work for _, participant, work in parts}) for tx, parts in groupby(parsed, itemgetter(0))]
+        for values in parsed:
             collection.insert((node, *values) if name in self.channels(node) else values)
 
     def seconds(self, count: str) -> None:

@@ -51,7 +51,7 @@ def test_commit(model, program=Participant, count=4):
     for name in "pq":
         model.add(program, name)
     for tx in range(count):
-        model.input("c", "submit", (tx, "p", "work"), (tx, "q", "work"))
+        model.input("c", "submit", (tx, {"p": "work", "q": "work"}))
         for name in "pq":
             model.input(name, "vote", ("c", tx, True), when=lambda node, tx=tx: bool(node.asked(tx=tx)))
     model.timer("p", "beat")

@@ -109,7 +109,7 @@ def test_commit(model, coordinator, participant):
 
     model.add(Sweeping if coordinator is participant else coordinator, "c", timeout_s=1.0)
     model.add(Sweeping, "p", keep_s=2.0, sweep_s=1.0)
-    model.input("c", "submit", (1, "p", "work"))
+    model.input("c", "submit", (1, {"p": "work"}))
     model.input("p", "vote", ("c", 1, True), when=lambda node: bool(node.asked))
     model.timeouts()
     model.eventually_always("the coordinator decides", lambda view: not view["c"].running)

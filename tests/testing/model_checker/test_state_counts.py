@@ -25,7 +25,7 @@ def commit(network: str, crash: str | None, *participants: str, loss: int = 0) -
     for name in participants:
         model.add(Participant, name)
         model.input(name, "vote", ("c", 1, True), when=lambda node: len(node.asked) > 0)
-    model.input("c", "submit", *((1, name, "work") for name in participants))
+    model.input("c", "submit", (1, dict.fromkeys(participants, "work")))
     if crash is not None:
         model.crash(crash)
     return model

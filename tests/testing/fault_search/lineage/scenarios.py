@@ -43,7 +43,7 @@ def two_phase(sim: Simulation) -> None:
     """Termination: every agent that has prepared and lives comes to a decision."""
     for name in ("c", *AGENTS):
         sim.add(TwoPhase, name)
-    sim["c"].submit.insert(*(("t", name, "work") for name in AGENTS))
+    sim["c"].submit.insert(("t", dict.fromkeys(AGENTS, "work")))
     sim.run(until=8.0)
     for node in sim.up:
         for one in (*node.prepared, *node.decided):
