@@ -14,96 +14,23 @@ For such a test, this module raises `StatesIncomparable`, which names the featur
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterator
+from collections.abc import Hashable, Iterator
 from math import isfinite
 from typing import TYPE_CHECKING, Any, cast
 
 from bloompy.engine.evaluator_protocols import LookaheadEvaluator
+from bloompy.engine.one_input_machine import OneInputMachine
 from bloompy.language.analysis.transient_collections import reads
 from bloompy.program import Bloom
 from bloompy.program.class_cache import cached_per_class
-from bloompy.sim.clock import Call, CallQueue
+from bloompy.sim.clock import Call
 from bloompy.sim.network import ArrivalCallback, SimFrame
 from bloompy.sim.node_host import SimHost
 from bloompy.testing.fault_search.lineage.counter_watch import counter_state
+from bloompy.testing.fault_search.lineage.per_node_queue import PerNodeCallQueue, PlannedCall, StatesIncomparable, node_of
 
 if TYPE_CHECKING:
     from bloompy.testing.fault_search.lineage.fault_enumeration import BranchingSimulation
-
-_PLACES_PER_GROUP = 1 << 40
-"""How many ranks `PerNodeCallQueue` reserves for each group of calls. No run makes that many calls."""
-
-
-class StatesIncomparable(BaseException):
-    """The test uses a feature that fingerprints do not cover. This is not an `Exception`, so that the test does not catch it."""
-
-
-class PlannedCall:
-    """A callback that the test or the search has scheduled, with a name that represents it in a fingerprint.
-
-    Args:
-        name: identifies the callback. It must be the same in all runs of the test.
-        callback: the function to call.
-    """
-
-    def __init__(self, name: Hashable, callback: Callable[[], object]) -> None:
-        self.name = name
-        self._callback = callback
-
-    def __call__(self) -> None:
-        self._callback()
-
-
-class FinalCall(PlannedCall):
-    """A planned call that runs only when all other work at its virtual time is done. It does not wait for other final calls."""
-
-    def __init__(self, name: Hashable, agenda: CallQueue, callback: Callable[[], object]) -> None:
-        super().__init__(name, callback)
-        self._agenda = agenda
-
-    def __call__(self) -> None:
-        """Run the callback. If other work is still due now, go to the end of the queue instead."""
-        if self._agenda.has_now(FinalCall):
-            self._agenda.at(self._agenda.now, self)
-        else:
-            super().__call__()
-
-
-class PerNodeCallQueue(CallQueue):
-    """A call queue that groups the calls of one virtual time by node: all calls of one node run before those of the next.
-
-    The nodes cannot notice this order, because they communicate only through frames, and frames take time.
-
-    The order helps to prune the search, which tries all combinations of lost frames. One node processes all its frames before the search
-    considers losses at the next node. By then, many different combinations of losses have led to the same state, and the search continues
-    only one of these runs.
-    """
-
-    def __init__(self, start_s: float) -> None:
-        super().__init__(start_s)
-        self._groups: dict[str, int] = {}  # the number of each node's group, from 1, by address
-
-    def place(self, call: Call) -> int:
-        """Return the rank of a call among the calls with the same time.
-
-        Planned calls come first, then the calls of each node, then final calls.
-
-        Within each group, calls keep the order in which they were scheduled.
-        """
-        node = node_of(call)
-        if node is None and not isinstance(call.callback, PlannedCall):
-            raise StatesIncomparable("the test waits for more than times")
-        group = 0 if node is None else self._groups.setdefault(node, len(self._groups) + 1)
-        if isinstance(call.callback, FinalCall):
-            group = _PLACES_PER_GROUP  # greater than the group of any node
-        return group * _PLACES_PER_GROUP + super().place(call)
-
-
-def node_of(call: Call) -> str | None:
-    """Return the address of the node that a call concerns: its owner, or the receiver of its frame. Return None for other calls."""
-    if isinstance(call.owner, SimHost):
-        return call.owner.address
-    return call.callback.frame.destination if isinstance(call.callback, ArrivalCallback) else None
 
 
 class StateFingerprints:
@@ -130,13 +57,19 @@ class StateFingerprints:
         _check_comparable(sim)
         # The waiting calls, by the address of their node. The key None has the calls of the test and of the search.
         waiting: dict[str | None, list[Hashable]] = {}
-        for when, call in sim.agenda.waiting():
-            description = _describe_call(call, sim)
-            if description is not None:
-                waiting.setdefault(node_of(call), []).append((when, description))
+        agenda = cast(PerNodeCallQueue, sim.agenda)
+        for when, call in agenda.waiting():
+            if _has_effect(call):
+                waiting.setdefault(node_of(call), []).append((when, _describe_call(call, sim)))
+        # A node that takes one input in each tick notices which of two senders has acted first at one virtual time.
+        order: tuple[Hashable, ...] = ()
+        if any(isinstance(node.machine, OneInputMachine) for node in sim.hosts.values()):
+            order = tuple(
+                (when, node_of(call), _describe_call(call, sim), depth) for when, call, depth in agenda.tree() if _has_effect(call)
+            )
         nodes = tuple((self._node_state(sim, node), tuple(waiting.get(node.address, ()))) for node in sim.hosts.values())
         counters = counter_state(sim.network) if self.has_counters else None
-        return self.number((sim.now, sim.history, tuple(waiting.get(None, ())), nodes, counters))
+        return self.number((sim.now, sim.history, tuple(waiting.get(None, ())), nodes, order, counters))
 
     def _node_state(self, sim: BranchingSimulation, node: SimHost) -> int:
         """Return the number of one node's state. The state of a node that is down is just its disk."""
@@ -188,16 +121,19 @@ def _disk_state(node: SimHost) -> Hashable:
     return None if tables is None else tuple((name, frozenset(rows)) for name, rows in tables.items())
 
 
-def _describe_call(call: Call, sim: BranchingSimulation) -> Hashable:
-    """Return a hashable description of a waiting call, or None if the call will have no effect."""
+def _has_effect(call: Call) -> bool:
+    """Return whether a waiting call will do anything. The driver of a node that has crashed is stopped, and so are its timers."""
     callback: Any = call.callback
+    return isinstance(callback, ArrivalCallback | PlannedCall) or not callback.__self__.stopped
+
+
+def _describe_call(call: Call, sim: BranchingSimulation) -> Hashable:
+    """Return a hashable description of a waiting call."""
+    callback = call.callback
     if isinstance(callback, ArrivalCallback):
         return _describe_frame(callback.frame), sim.is_decided(callback.frame)
-    if isinstance(callback, PlannedCall):
-        return callback.name
-    # Any other call is a method of a node's driver, or of one of its timers.
-    # If the node has crashed since, the driver is stopped and does nothing.
-    return None if callback.__self__.stopped else callback.__name__
+    # Any other call than a planned one is a method of a node's driver, or of one of its timers.
+    return callback.name if isinstance(callback, PlannedCall) else callback.__name__
 
 
 def _describe_frame(frame: SimFrame) -> Hashable:
