@@ -15,6 +15,8 @@ class Protocol(Bloom):
     `bloompy_paxos.protocol.Service`.
     """
 
+    __batch__ = "all"
+
     # A client asks the NameNode `nn` to carry out the operation `op` on `path`, with the arguments `args`.
     request = channel(MESSAGES["request"])
     # The answer to a request: an error code, or "" and the result.
@@ -31,6 +33,8 @@ class Reporting(Bloom):
     `nn` is the address of the NameNode, `address` that of the DataNode, and `node` the DataNode's permanent name. `incarnation` grows when
     the DataNode restarts, and `no` orders the messages of one incarnation.
     """
+
+    __batch__ = "all"
 
     # After a restart, all DataNodes report all chunks. A NameNode takes these rows in pieces, and its other messages first.
     __bulk__ = "report"

@@ -17,6 +17,8 @@ class Service(Bloom):
     each other replica as (address, last applied entry, seconds since it answered).
     """
 
+    __batch__ = "all"
+
     # A client asks a replica to run a command.
     request = channel(MESSAGES["request"])
     # A replica answers a request. The reply repeats the request's session and number.

@@ -182,12 +182,12 @@ class ConfluenceExecution:
                 machine.stage(item.collection, "insert", (item.row,))
             else:
                 machine.deliver(item.collection, item.row)
-        self._run_batch(machine, machine.take(self.now))
+        self._run_batch(machine, machine.take_next(self.now))
         self._run_waiting_input(machine)
 
     def _run_waiting_input(self, machine: Machine) -> None:
         while machine.has_input():
-            self._run_batch(machine, machine.take(self.now))
+            self._run_batch(machine, machine.take_next(self.now))
 
     def _run_batch(self, machine: Machine, batch: TickBatch, is_last_try: bool = False) -> None:
         """Run a tick. If it raises, retry each half of its input, until the row that causes the error is found. Real nodes do the same.

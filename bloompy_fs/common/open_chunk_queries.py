@@ -9,6 +9,8 @@ class PipelineMessages(Bloom):
     In both replies, `is_intact` says whether the replica is certain to have all bytes that its DataNode has acknowledged.
     """
 
+    __batch__ = "all"
+
     # The NameNode `nn` asks how many bytes of an open chunk readers may see. `probe` identifies the question.
     length_request = channel("@address: str, nn: str, chunk: int, probe: str")
     # The DataNode `node` answers that question.

@@ -16,6 +16,8 @@ class Messages(Bloom):
     Any message may get lost. Clients resend a request after a timeout, and trackers repeat their reports with each heartbeat.
     """
 
+    __batch__ = "all"
+
     # --- Clients and the JobTracker. `QUESTIONS` has the columns. A reply repeats the `client` and `reqid` of its request.
 
     # A client submits a job: its signed code and settings, its numbers of map and reduce tasks, and the hosts that store each map's input.

@@ -53,6 +53,8 @@ class Log(Bloom):
         restoring, restored: when `restoring` has a row, replace the state by the rows in `restored`, as of the next tick.
     """
 
+    __batch__ = "all"
+
     # The program asks the log to decide this command.
     propose = interface.input("session: str, number: int, command")
     # A decided command, which the program must apply in this tick.

@@ -144,7 +144,7 @@ class Backlog(Log):
 class Terms(Backlog):
     """The leader's side: it claims a term, and then sees each proposal and each read through the log."""
 
-    # An entry on its way into the log. If the log takes one input in each tick, then each of these rows gets a tick of its own.
+    # An entry on its way into the log. A user's log gets each of these rows in a tick of its own, unless it says "all".
     _to_propose = loopback("session: str, number: int, command")
     # A read on its way into the log.
     _to_read = loopback("ticket: tuple")

@@ -36,6 +36,8 @@ class Messages(Bloom):
         drift: how many seconds a clock may gain or lose in a second. Only leases depend on it (see `wings/reads.py`).
     """
 
+    __batch__ = "all"
+
     members: tuple[str, ...] = param(())
     pulse_s = param(0.04)
     election_s = param(0.12)

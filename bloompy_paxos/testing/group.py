@@ -89,10 +89,10 @@ class Group:
         return self.random.choice(("ann", "bob")), number, ("put", self.random.randrange(100))
 
     def propose(self, member: str, *requests: Request) -> None:
-        """Propose some requests in one tick."""
+        """Propose some requests at once. They share a tick if the log allows that."""
         for request in requests:
             self.history.proposed_s.setdefault(request, self.sim.now)
-        self.sim[member].write.insert(*requests)
+            self.sim[member].write.insert(request)
 
     def read(self, member: str) -> tuple[str, int]:
         """Begin a read, and return its id."""

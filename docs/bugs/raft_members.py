@@ -20,7 +20,7 @@ class Server(Bloom):
     term = table("-> n: int")
     leads = table("-> term: int")
 
-    timeout = interface.input("now: bool")
+    timeout = interface.input("no: int")
     ask = channel("@to, candidate, term: int, last")
     vote = channel("@candidate, voter, term: int")
     granted = scratch("candidate, term: int")
@@ -89,8 +89,8 @@ def add(model, server):
     for name in ALL:
         model.add(server, name)
     model.input("a", "remove", ("d",))
-    model.input("a", "timeout", (True,), when=lambda a: any(t.n == 2 for t in a.term))
-    model.input("b", "timeout", (True,))
+    model.input("a", "timeout", (1,), when=lambda a: any(t.n == 2 for t in a.term))
+    model.input("b", "timeout", (1,))
     model.input("b", "remove", ("a",), when=lambda b: any(row.term == 2 for row in b.leads))
     model.always("a leader has all that was committed", nothing_is_forgotten)
 

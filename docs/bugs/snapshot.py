@@ -16,7 +16,7 @@ class Purse(Bloom):
     coin = table("name")
     pay = channel("@to, name, after: bool")         # whether the sender had saved before
 
-    start = interface.input("now: bool")
+    start = interface.input("no: int")
     marker = channel("@to")
     saves = scratch("-> at: float")
     has_saved = table("-> yes: bool", default=False)
@@ -64,7 +64,7 @@ def run(sim, purse):
     ann, ben = sim.add(purse, "ann", friend="ben"), sim.add(purse, "ben", friend="ann")
     ann.coin.insert("penny")
     sim.run(for_s=sim.integer(0, 5) + 0.5)
-    ann.start.insert(True)
+    ann.start.insert(1)
     sim.run(for_s=5)
     assert len(ann.saved) + len(ben.saved) == 1
 

@@ -9,7 +9,7 @@ import pytest
 from click.testing import CliRunner
 
 import bloompy_fs
-from bloompy import BloomError, invariant, module, param, rule, scratch, table
+from bloompy import BloomError, invariant, lattice, module, param, rule, scratch, table
 from bloompy.commands.serving.launchers import free_addresses
 from bloompy.runtime.observing.health import HEALTHY, Health
 from bloompy.sim import Simulation
@@ -18,6 +18,7 @@ from bloompy_fs.servers import backups, relocation
 from bloompy_paxos import LocalCluster, LocalLog, MultiPaxos, ReplicatedKeyValueStore, ReplicatedState, RequestRefused, SimulatedGroup
 from bloompy_paxos.addresses.replica_address_file import replica_directory
 from bloompy_paxos.boom import BoomPaxos
+from bloompy_paxos.client import AsyncClient
 from bloompy_paxos.commands import paxos
 from bloompy_paxos.errors import ReplicasDiffer
 from bloompy_paxos.server import replica_server
@@ -88,6 +89,31 @@ def test_a_log_that_takes_one_input_gets_one_proposal_in_each_tick():
     with LocalCluster(1, program=on(OneByOne, Counting), sim=Simulation()) as cluster, cluster.client() as store:
         store.command(("add", 12))
         assert store.get("sum") == 1
+
+
+@pytest.mark.parametrize("is_batched", [False, True])
+def test_a_users_log_gets_one_request_in_each_tick_unless_it_says_all(is_batched):
+    class Watching(LocalLog):
+        most = lattice.lmax()
+
+        @rule
+        def watch(self):
+            self.most <= (len(self.propose) for _ in self.propose)
+
+    class Batched(Watching):
+        __batch__ = "all"
+
+    log_class = Batched if is_batched else Watching
+    sim = Simulation()
+    with LocalCluster(1, program=on(log_class, Counting), sim=sim) as cluster:
+        async def add():
+            async with AsyncClient(cluster.addresses, cluster.secret) as store:
+                await store.command(("add", 12))
+
+        leader = sim[cluster.leader()]
+        tasks = [sim.spawn(add()) for _ in range(4)]
+        sim.run_until(lambda: all(task.done() for task in tasks))
+        assert getattr(leader.log, log_class.__name__).most.value == (4 if is_batched else 1)
 
 
 def test_idle_sessions_expire():

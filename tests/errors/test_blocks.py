@@ -13,6 +13,7 @@ CLASS_HEAD = """\
 from bloompy import *
 
 class Shop(Bloom):
+    __batch__ = "all"
     request = channel("@shop, client, key -> amount")
     reply = channel("@client, key")
     timer = periodic(1)

@@ -23,7 +23,7 @@ HEADS = {
     "Names": NAMENODE,
     "FastNames": f"{NAMENODE}    ONE_WRITE_PER_TICK = False\n",
     "Jobs": "from bloompy_mr import ExtensibleJobTracker\nclass Mine(ExtensibleJobTracker):\n",
-    "Plain": "class Mine(Bloom):\n",
+    "Plain": 'class Mine(Bloom):\n    __batch__ = "all"\n',
 }
 DECLARATIONS = """\
     my_sum = table("key -> n", durable=True, default=0)

@@ -6,6 +6,18 @@
 from __future__ import annotations
 
 from bloompy import Bloom, bootstrap, channel, expired, interface, loopback, periodic, rule, scratch, table
+from bloompy.errors import UsageError
+from bloompy.sim import Simulation
+
+
+def can_fire(program):
+    """Return whether a node accepts a class. It refuses a rule that needs two inputs in one tick, unless the class allows for that."""
+    try:
+        Simulation().add(program, "a")
+    except UsageError as error:
+        assert "can never fire" in str(error)
+        return False
+    return True
 
 
 class Journal(Bloom):

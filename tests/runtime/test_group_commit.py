@@ -416,6 +416,8 @@ def test_a_node_that_is_stopped_while_changes_linger_has_them_in_its_store() -> 
 class Follower(Bloom):
     """Hears from a leader, and complains when it has not for a while."""
 
+    __batch__ = "all"
+
     beat = channel("@node: str, leader: str, no: int")
     alarm = channel("@leader: str, no: int")
     heard = table("-> time: float", default=0.0)

@@ -1,20 +1,33 @@
-"""A module that needs one input in each tick causes a warning if the outer rules give it more."""
+"""A tick fails if the outer rules give a module more rows than it can take at once."""
 # ruff: noqa: B015 - Bloom statements look like unused comparisons.
 # mypy: disable-error-code="operator"
 # fmt: off
 
 import pytest
 
-from bloompy import Bloom, Node, interface, loopback, module, rule
+from bloompy import Bloom, Node, interface, loopback, module, rule, table
+from bloompy.errors import InvariantViolation
 from bloompy.sim import Simulation
 from bloompy_paxos import replicated
 from tests.runtime.one_input_programs import BatchedJournal, Journal
 from tests.runtime.waiting import until_sync
 
 
-def diary_with(journal_class):
-    """Return a new class, because each one warns only once."""
+class PlainJournal(Bloom):
+    """Says nothing about its ticks, but two rows in one would get the same number."""
 
+    add = interface.input("what")
+    count = table("-> n", default=0, durable=True)
+    entry = table("no, what", durable=True)
+
+    @rule
+    def numbering(self):
+        for a in self.add:
+            self.entry <= [(self.count.n, a.what)]
+            self.count <+- self.count.n + 1
+
+
+def diary_with(journal_class):
     class Words(Bloom):
         together = interface.input("text")
         in_turn = interface.input("text")
@@ -35,17 +48,28 @@ def diary_with(journal_class):
 
 @pytest.mark.parametrize("place", ["node", "simulation", pytest.param("replicas", marks=pytest.mark.slow)])
 @pytest.mark.parametrize(
-    ("journal_class", "way", "warnings"), [(Journal, "together", 1), (Journal, "in_turn", 0), (BatchedJournal, "together", 0)]
+    ("journal_class", "way", "numbers"), [(Journal, "in_turn", 2), (PlainJournal, "in_turn", 2), (BatchedJournal, "together", 1)]
 )
-def test_several_rows_in_one_tick_give_one_warning(place, journal_class, way, warnings, caplog):
+def test_a_module_gets_rows_in_turn_or_says_that_they_may_share_a_tick(place, journal_class, way, numbers):
     diary = diary_with(journal_class)
     if place == "node":
         with Node(diary()) as node:
-            getattr(node.program.words, way).insert("a b", "c d")
-            until_sync(lambda: len(node.program.words.journal.entry) == 4)
+            words = node.program.words
+            getattr(words, way).insert("a b")
+            until_sync(lambda: len(words.journal.entry) == 2)
     else:
         sim = Simulation()
         node = sim.add(replicated(diary) if place == "replicas" else diary, "a")
-        getattr(node.words, way).insert("a b", "c d")
-        sim.run_until(lambda: len(node.words.journal.entry) == 4)
-    assert caplog.text.count("the module words.journal of") == warnings
+        getattr(node.words, way).insert("a b")
+        sim.run_until(lambda: len(node.words.journal.entry) == 2)
+        words = node.words
+    assert len({entry.no for entry in words.journal.entry}) == numbers
+
+
+@pytest.mark.parametrize("journal_class", [Journal, PlainJournal])
+def test_several_rows_in_one_tick_fail_it(journal_class):
+    diary = diary_with(journal_class)()
+    diary.words.together.insert("a b")
+    with pytest.raises(InvariantViolation, match=f"the module {journal_class.__name__} got several rows in one tick"):
+        diary.tick()
+    assert not diary.words.journal.entry

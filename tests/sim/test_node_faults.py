@@ -186,7 +186,7 @@ def test_a_paused_node_takes_everything_in_afterwards() -> None:
         sim.run(for_s=1.0)
     assert len(b.got) == 0
     sim.run(until=11.0)
-    assert sorted((row.step, row.text) for row in b.got) == [(2, "x"), (2, "y")]  # in one tick
+    assert sorted((row.step, row.text) for row in b.got) == [(2, "x"), (3, "y")]
 
 
 # --- names and arguments ----------------------------------------------------------------------------------------

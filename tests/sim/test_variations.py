@@ -50,6 +50,8 @@ class Offering(Mover):
 class Rota(Bloom):
     """A doctor may leave if nobody else is away. Two requests in one tick do not see each other."""
 
+    __batch__ = "all"
+
     wish = interface.input("day")
     leave = channel("@desk, doctor")
     away = table("doctor")

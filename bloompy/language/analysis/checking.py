@@ -105,7 +105,7 @@ def check(program: type[Any] | Program, allow: Iterable[str] | Mapping[str, str]
     for name in changing:
         if name not in ir.by_name or ir.by_name[name].kind != "table":
             raise UsageError(f"{ir.name} has no table {name!r}", hint="pass the name of one of the program's tables")
-    one_input = not isinstance(program, Program) and program.__takes_one_input__()
+    one_input = not isinstance(program, Program) and program.__batching__() != "all"
     analysis = order(ir, changing, source.remote, one_input)
     reasons = dict(allow) if isinstance(allow, Mapping) else dict.fromkeys(allow, "")
     about = _subjects(ir, analysis)

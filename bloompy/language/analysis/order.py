@@ -112,7 +112,7 @@ def order(
         changing: the tables that outside code may fill at any time. The analysis assumes that outside code fills all other tables before
             the first message arrives.
         remote: (label, span) of each rule that needs rows of other nodes.
-        one_input: whether each tick takes one input, as with `__batch__ = "message"`.
+        one_input: whether each tick takes one input, as it does unless the class has `__batch__ = "all"`.
     """
     finder = _PointFinder(program, CollectionBehaviors(program, changing, remote), one_input)
     return OrderAnalysis(finder.behaviors, tuple(finder.points()))

@@ -62,7 +62,7 @@ def rehearse_start(machine: Machine, rows: Mapping[str, list[PlainRow]], now: fl
     twin.restore(rows)
     if now is None:
         now = machine.clock()
-    sent = _run(twin, twin.take(now))
+    sent = _run(twin, twin.take_next(now))
     if twin.pending():
         for channel, messages in sent.items():
             declared = twin.program.by_name[channel]
@@ -70,7 +70,7 @@ def rehearse_start(machine: Machine, rows: Mapping[str, list[PlainRow]], now: fl
             for message in messages:
                 if declared.kind == "loopback" or (address is not None and message[address] == twin.me):
                     twin.deliver(channel, message)
-        _run(twin, twin.take(now))
+        _run(twin, twin.take_next(now))
     return twin
 
 

@@ -102,7 +102,7 @@ class OneNode:
         units = split_into_units(batch)
         timed = [unit for unit in units if isinstance(unit.change, Expiry) or collections[unit.collection].kind == "periodic"]
         others = [unit for unit in units if unit not in timed]
-        if hasattr(self.program, "__batch__"):
+        if self.program.__batch__ == "message":
             inputs = [unit for unit in units if unit.change is None or (isinstance(unit.change, Expiry) and unit.change.lost)]
             assert len(inputs) <= 1, f"tick {batch.step} has several inputs: {inputs}"
         is_from_outside = any(unit.change is not None or collections[unit.collection].kind == "input" for unit in others)

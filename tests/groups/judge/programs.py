@@ -25,6 +25,8 @@ ARCHIVE = """
 
 
 class Wire(Bloom):
+    __batch__ = "all"
+
     request = channel("@server, client, delay: int")
     reply = channel("@client -> times")
     notice = channel("@client, no")

@@ -166,7 +166,7 @@ def test_a_saved_run_explains_its_rows_and_ends_otherwise(page: Page, tmp_path: 
 
     # Values are text; keys go through time and nodes; a row is chosen by the keyboard, which stays where it was.
     page.keyboard.press("Home")
-    expect(page.locator("#when")).to_contain_text("1/8")
+    expect(page.locator("#when")).to_contain_text("1/9")
     page.keyboard.press("ArrowDown")
     expect(page.locator(".who h2")).to_have_text("bank")
     row = page.locator("tr[tabindex]", has_text="<img src=x")

@@ -12,7 +12,7 @@ PROGRAM = """
 from bloompy import *
 
 class P(Bloom):
-    __batch__ = {batch!r}
+    {batch}
     a = interface.input("id, v")
     b = interface.input("id, v")
     fed = scratch("id, v")
@@ -55,7 +55,7 @@ NUMBERS = count()
 
 
 def classes_of(schema, statements, batch):
-    source = PROGRAM.format(schema=schema, statements=statements, batch=batch)
+    source = PROGRAM.format(schema=schema, statements=statements, batch=f"__batch__ = {batch!r}" if batch else "")
     file = f"<guarded inserts {next(NUMBERS)}>"
     linecache.cache[file] = (len(source), None, source.splitlines(keepends=True), file)
     names = {"__name__": "guarded"}
@@ -92,6 +92,6 @@ def test_the_prediction_agrees_with_the_runs(schema, statements):
 
 
 def test_an_input_that_an_outer_class_fills_may_have_several_rows():
-    _, outer = classes_of("id -> v", GUARDED, "message")
+    _, outer = classes_of("id -> v", GUARDED, None)
     assert can_conflict(outer)
     assert predicts_conflict(outer)

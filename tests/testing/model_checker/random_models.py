@@ -8,11 +8,14 @@ from typing import Any
 from bloompy import Bloom, exec_source
 from bloompy.errors import RuleError
 from bloompy.testing.model_checker import Model
+from tests.runtime.one_input_programs import can_fire
 
 HEAD = """
 from bloompy import Bloom, agg, bootstrap, channel, interface, lattice, loopback, param, periodic, rule, scratch, table
 
 class Cluster(Bloom):
+    __batch__ = "all"
+
     peer = param("")
     put = interface.input("a, b")
     ask = interface.input("a, b")
@@ -70,13 +73,14 @@ THIRD = [rule for rule in RULES if "in self.told" in rule or "in self.asked" in 
 """Of each at least one, so that something happens."""
 
 
-def program(rules: Sequence[str]) -> type[Bloom] | None:
+def program(rules: Sequence[str], takes_one_input: bool = False) -> type[Bloom] | None:
     """The class with these rules; None where they are no program."""
+    head = HEAD.replace('__batch__ = "all"', "") if takes_one_input else HEAD
     try:
-        found: type[Bloom] = exec_source(HEAD + "".join(f"        {rule}\n" for rule in rules), {"__name__": "random_models"})["Cluster"]
+        found: type[Bloom] = exec_source(head + "".join(f"        {rule}\n" for rule in rules), {"__name__": "random_models"})["Cluster"]
     except RuleError:
         return None
-    return found
+    return found if not takes_one_input or can_fire(found) else None
 
 
 def program_with(collection: str, *rules: str) -> type[Bloom]:

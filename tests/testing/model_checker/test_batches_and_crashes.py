@@ -58,6 +58,8 @@ def test_an_input_may_come_twice_in_one_tick():
 class Pairs(Bloom):
     """Sends each number in a tick of its own, and notes which numbers arrive together."""
 
+    __batch__ = "all"
+
     put = interface.input("n")
     sent = table("n")
     item = channel("@to, n")

@@ -15,6 +15,8 @@ from bloompy.testing.model_checker.search import model_search
 
 
 class Voter(Bloom):
+    __batch__ = "all"
+
     go = interface.input("no")
     done = interface.output("no")
     votes = table("no")

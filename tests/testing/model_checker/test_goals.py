@@ -30,6 +30,8 @@ UNTIMED = ("no timers", "no clock", "no loss")
 class Machine(Bloom):
     """A finite automaton. A move says: in this mode and on this event, go to that mode, and send a word to that address."""
 
+    __batch__ = "all"
+
     moves = param(())
     remembers = param(False)
     move = table("mode, event, next, to, word")

@@ -90,6 +90,8 @@ class Heard(Bloom):
 class Steps(Bloom):
     """What was put in is doubled a tick later."""
 
+    __batch__ = "all"
+
     put = interface.input("n: int")
     one = table("n: int", durable=True)
     two = table("n: int")

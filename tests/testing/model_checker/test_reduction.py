@@ -63,12 +63,12 @@ CLUSTERS = [
 ]  # fmt: skip
 
 
-def explored(rules: Any, seen: Any = (), clock: bool = False, **options: Any) -> tuple[int, int]:
+def explored(rules: Any, seen: Any = (), clock: bool = False, takes_one_input: bool = False, **options: Any) -> tuple[int, int]:
     """The states of all orders, and of those that are needed to find the same.
 
     A property may look at a table that is `seen`, or with None at any; and a clock may go on.
     """
-    kind, found = program(rules), []
+    kind, found = program(rules, takes_one_input), []
     assert kind is not None
     for reduce in (False, True):
         one = model(kind, [(0, "put", 1, 2), (0, "put", 2, 1), (0, "ask", 1, 1)], **{"network": "bag"} | options)
@@ -93,6 +93,15 @@ def verdict(found: Exploration) -> Any:
 def test_what_is_found_without_needless_orders_is_the_same(cluster: Any) -> None:
     _, by_ticks, at_rest, *rules = cluster
     assert (explored(rules), explored(rules, atomic=True)) == (by_ticks, at_rest)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("cluster", CLUSTERS, ids=lambda cluster: cluster[0])
+def test_the_same_is_found_if_each_input_has_a_tick(cluster: Any) -> None:
+    _, _, _, *rules = cluster
+    if program(rules, takes_one_input=True):
+        by_ticks, at_rest = (explored(rules, takes_one_input=True, atomic=atomic) for atomic in (False, True))
+        assert cluster is not CLUSTERS[0] or by_ticks == at_rest == (18, 6)
 
 
 @pytest.mark.slow
@@ -188,10 +197,11 @@ def first_search(one: Model, reduce: bool, max_states: int | None = None) -> Any
 
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:two rows of told in one tick both see the old last:SyntaxWarning")
+@pytest.mark.parametrize("takes_one_input", [False, True])
 @pytest.mark.parametrize("name", HIDDEN_ORDERS)
-def test_an_order_that_matters_is_kept(name: str) -> None:
+def test_an_order_that_matters_is_kept(name: str, takes_one_input: bool) -> None:
     options, inputs, rules = HIDDEN_ORDERS[name]
-    kind = program(rules)
+    kind = program(rules, takes_one_input)
     whole, reduced = (first_search(cluster(kind, inputs, **options), reduce)[0] for reduce in (False, True))
     assert whole == reduced
 
@@ -233,7 +243,7 @@ def quiet_program(number: int) -> Any:
     random = Random(number)
     while True:
         rules = [SENDS, *random.sample([ASKS, KEEPS, NOTES], 2), *random.sample(QUIET_RULES, random.randint(1, 3))]
-        if kind := program(dict.fromkeys([*rules, *random.sample(RULES, random.randint(0, 1))])):
+        if kind := program(dict.fromkeys([*rules, *random.sample(RULES, random.randint(0, 1))]), takes_one_input=number % 4 < 2):
             return kind
 
 

@@ -116,6 +116,8 @@ def test_a_warning_or_a_surprised_predicate_does_not_hide_a_failure():
 class Crowded(Bloom):
     """Goes wrong only if two inputs and a timer come in one tick."""
 
+    __batch__ = "all"
+
     put = interface.input("n")
     beat = periodic(1.0)
     crowded = table("yes")
@@ -243,6 +245,8 @@ def test_inputs_that_rule_each_other_out_do_not_share_a_tick_of_a_second_search(
 class Newborn(Bloom):
     """Is ready from its second tick on."""
 
+    __batch__ = "all"
+
     put = interface.input("n")
     ready = table("yes")
 
@@ -337,6 +341,8 @@ def test_a_pass_names_the_limit_of_a_timer_and_a_thorough_search_goes_beyond_it(
 
 class Greeter(Bloom):
     """In one tick, it sends the row of an input before that of its start."""
+
+    __batch__ = "all"
 
     put = interface.input("word")
     started = scratch("word")

@@ -114,7 +114,10 @@ def test_a_model_without_a_horizon_is_finite_if_no_rule_reads_the_time():
 
 
 def test_a_trace_has_the_real_clocks_although_the_states_have_none():
-    counterexample = pair(Model(until_s=math.inf), ByLifetime).explore().counterexample
+    class Batched(ByLifetime):
+        __batch__ = "all"
+
+    counterexample = pair(Model(until_s=math.inf), Batched).explore().counterexample
     assert [step.text for step in counterexample.steps][-2:] == [
         "it is 1.25 s",
         "b gets timer beat and the expiry of heard(who=a); +primary(who=b); -heard(who=a); sends alive(to=a, sender=b)",

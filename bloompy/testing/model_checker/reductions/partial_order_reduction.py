@@ -129,8 +129,6 @@ def reducible_collections(automaton: NodeAutomaton, model: ModelDescription) -> 
     checked = checked_collections(model, program)
     if checked is None or model.batch > 1 or automaton.program_states.has_extra_state:
         return {}
-    if automaton.takes_one_input:  # The analysis assumes that the rows which a node sends to itself share a tick.
-        return {}
     varying = {"rand"} if len(set(model.draws)) > 1 else set()
     timers = [stimulus for stimulus in automaton.inputs if isinstance(stimulus, TimerFiring)]
     if timers and all(timer.times is not None for timer in timers):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from bloompy.testing.model_checker.description.callback_errors import CallbackError, call_back
 from bloompy.testing.model_checker.description.stimuli import ClientOperation, ExternalInput, Stimuli, TimerFiring
 from bloompy.testing.model_checker.description.view import NodeView, ReadTrackingRows, is_true_answer
-from bloompy.testing.model_checker.semantics.local_state import LocalState
+from bloompy.testing.model_checker.semantics.local_state import TOGETHER, LocalState
 from bloompy.testing.model_checker.semantics.node_parts import NodeParts
 from bloompy.testing.model_checker.semantics.stimulus_rows import StimulusRows
 
@@ -39,7 +39,7 @@ class InputConditions:
         """Return whether a timer, or an input without a limit, waits in the node's queue. Repeating it could fill the queue without end."""
         if isinstance(stimulus, TimerFiring):
             return any(name == stimulus.collection for name, _ in local.inbox)
-        return stimulus.times is None and any(event in local.inbox for event in self._rows.events_of(stimulus))
+        return stimulus.times is None and any(event in local.inbox for event in self._rows.events_of(stimulus) if event != TOGETHER)
 
     def beside(self, local: LocalState, enabled: tuple[Stimuli, ...], taken: Stimuli) -> list[int]:
         """Return those of the `enabled` inputs and timers that may come in the same tick as the stimuli in `taken`."""

@@ -17,6 +17,8 @@ from bloompy.testing.model_checker.semantics.row_timeouts import Endings, Wait
 
 type Event = tuple[str, PlainRow]
 """The name of a collection, and a row that arrives in this collection."""
+TOGETHER: Event = ("", ())
+"""Stands between two events in the queue of a node that share a tick."""
 
 
 @define(unsafe_hash=True)  # Nothing changes a transition, but a frozen class would take several times as long to create.

@@ -186,7 +186,7 @@ class RowTimeouts:
 
     def as_arrived(self, state: ProgramState, endings: Endings, aged: AgedRows, channel: str, sent: PlainRow, is_later: bool) -> PlainRow:
         """Return a message with the times that its receiver sees. With `is_later`, it was sent a moment later. Other events stay."""
-        if self._declared[channel].kind != "channel":
+        if not channel or self._declared[channel].kind != "channel":
             return sent
         row = sent
         for place in self.clock_use.received if is_later else ():

@@ -45,7 +45,7 @@ def _random_register(number: int) -> Programs:
     random = Random(f"register {number}")
     cell = random.choice(["hits", "epoch"])
     statements = [statement.replace("CELL", cell) for statement in [*random.choice(SERVING), *random.choice(CALLING)]]
-    return compiled(statements, statements, attributes='    __batch__ = "message"\n' if random.random() < 0.2 else "")
+    return compiled(statements, statements, batch="message" if random.random() < 0.2 else "all")
 
 
 def client_scenario(seed: int) -> Scenario:

@@ -10,6 +10,7 @@ from attrs import frozen
 
 from bloompy import Bloom, exec_source
 from tests.random.user_classes import VALUE_TYPES
+from tests.runtime.one_input_programs import can_fire
 
 HEAD = """
 from bloompy import Bloom, agg, bootstrap, channel, expired, interface, invariant, loopback, param, periodic, rule, scratch, table
@@ -238,7 +239,7 @@ class Programs:
 
     @property
     def takes_one_input(self) -> bool:
-        return "__batch__" in self.source
+        return '__batch__ = "all"' not in self.source
 
     @property
     def reads_clock(self) -> bool:
@@ -272,7 +273,10 @@ def random_programs_with_classes(number: int) -> Programs:
 def random_programs_with_one_input(number: int) -> Programs:
     """Return programs whose ticks take one input each."""
     random = Random(f"programs with one input {number}")
-    return compiled(*_random_statements(random), attributes='    __batch__ = "message"\n')
+    statements = _random_statements(random)
+    programs = compiled(*statements, batch=None)
+    # The default refuses a rule that joins two inputs, and "message" doesn't.
+    return programs if number % 2 and all(map(can_fire, (programs.common, programs.special))) else compiled(*statements, batch="message")
 
 
 @lru_cache(maxsize=8)
@@ -299,7 +303,8 @@ def _random_statements(random: Random) -> tuple[list[str], list[str]]:
     return common, common
 
 
-def compiled(common: list[str], special: list[str], header: str = "", attributes: str = "") -> Programs:
+def compiled(common: list[str], special: list[str], header: str = "", batch: str | None = "all") -> Programs:
+    attributes = f'    __batch__ = "{batch}"\n' if batch else ""
     named = {*ALWAYS_DECLARED, *re.findall(r"self\.(\w+)", " ".join([*common, *special]))}
     collections = tuple(name for name in COLLECTIONS if name in named)
     source = header + _class_source("Common", collections, common) + attributes

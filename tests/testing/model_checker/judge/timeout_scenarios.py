@@ -159,7 +159,7 @@ def form_of(seed: int) -> Form:
 def _programs(seed: int) -> Programs:
     random = Random(f"programs with timeouts {seed}")
     statements = [*COMMON, *form_of(seed).statements, *random.choice(REACTIONS)]
-    return compiled(statements, statements, HEADER, '    __batch__ = "message"\n' if random.random() < 0.2 else "")
+    return compiled(statements, statements, HEADER, "message" if random.random() < 0.2 else "all")
 
 
 def timeout_scenario(seed: int) -> Scenario:

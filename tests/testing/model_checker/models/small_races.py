@@ -22,6 +22,8 @@ def cluster(program, names, *inputs, **options):
 class Desk(Bloom):
     """Gives its last seat to all who ask in the same tick."""
 
+    __batch__ = "all"
+
     go = interface.input("who")
     ask = channel("@to, who")
     taken = table("who")
@@ -47,6 +49,8 @@ def desk(program=Desk, senders="ab", **options):
 
 class Tally(Bloom):
     """Counts the equal messages of one tick as one."""
+
+    __batch__ = "all"
 
     click = interface.input("now")
     hit = channel("@to")
@@ -151,6 +155,8 @@ def offers(**options):
 class Expiring(Bloom):
     """Notes which rows have expired in which company."""
 
+    __batch__ = "all"
+
     put = interface.input("n")
     soft = table("n", ttl_s=1.0)
     gone = expired(soft)
@@ -187,6 +193,8 @@ def flusher(first=2, **options):
 
 class Relayed(Bloom):
     """Needs three ticks to take a lock, and looks only at the last table."""
+
+    __batch__ = "all"
 
     ask = interface.input("who")
     asked = table("who")
