@@ -11,6 +11,7 @@ from bloompy.base.markup.overview import Excerpt, Overview
 from bloompy.base.user_code.ownership import is_users_file
 from bloompy.errors import NodeStopped, UsageError
 from bloompy.language.declarations import Collection
+from bloompy.language.declarations.python_operations import rows_in
 from bloompy.program.help_texts import promised_names, span_of
 from bloompy.program.instance_setup import ModuleHandle
 
@@ -21,7 +22,7 @@ def overview_of(title: str, attributes: Mapping[str, Any], remark: str = "", cls
     excerpts = []
     for handle in sorted(_handles_in(attributes), key=lambda handle: _rank(handle, promised)):
         try:
-            rows = list(handle)
+            rows = rows_in(handle)
         except NodeStopped as error:
             return Overview(title, remark=error.message)
         except UsageError:  # Some collections cannot be listed, such as a view that is derived on demand.

@@ -29,6 +29,7 @@ from bloompy.base.markup.value_format import display_width, one_line
 from bloompy.base.stable_repr import stable_repr
 from bloompy.errors import RowError, UsageError
 from bloompy.language.declarations import Collection
+from bloompy.language.declarations.python_operations import rows_in
 from bloompy.schema import Column, Row, Schema
 from bloompy.schema.type_checks import check_of
 
@@ -73,7 +74,7 @@ def table_text(rows: Iterable[Any], columns: Sequence[str] | None = None) -> str
         columns: the columns to show. You need this argument only if the rows are plain tuples, which have no column names.
     """
     schema = rows.schema if isinstance(rows, Collection) else None
-    row_list = list(rows)
+    row_list = rows_in(rows)
     if schema is None and row_list and isinstance(row_list[0], Row):
         schema = row_list[0].schema
     if columns is not None:
@@ -110,7 +111,7 @@ def assert_rows(rows: Iterable[Any], text: str) -> None:
         RowError: the table doesn't match the collection's schema.
     '''
     __tracebackhide__ = True
-    row_list = list(rows)
+    row_list = rows_in(rows)
     (names, lines) = _parse_table(text)
     if isinstance(rows, Collection):
         schema = rows.schema

@@ -19,6 +19,7 @@ from bloompy.base.plain_text import escaped_for_stdout
 from bloompy.commands.program_loader import load_class
 from bloompy.errors import BloomError
 from bloompy.language.declarations import Collection, Param
+from bloompy.language.declarations.python_operations import rows_in
 from bloompy.program import machine_of
 from bloompy_mr.data.key_order import place
 from bloompy_mr.errors import JobError
@@ -122,7 +123,7 @@ def concise_user_errors() -> Iterator[None]:
 def shown(flow: Flow, name: str) -> Iterator[str]:
     """Yield the lines that display an output. They show the rows with the smallest keys, or the first rows if the output holds records."""
     collection = machine_of(flow).program.by_name[name]
-    rows = getattr(flow, name)
+    rows = [*rows_in(getattr(flow, name))] if collection.lattice else getattr(flow, name)
     key_of = collection.schema.key_of
     plain = map(tuple, rows)
     first_rows = (
@@ -153,4 +154,4 @@ def _text(value: object) -> str:
 def rows_as_dicts(flow: Flow, name: str) -> list[dict[str, Any]]:
     """Return the rows of an output as dicts, for printing as JSON."""
     names = machine_of(flow).program.by_name[name].schema.names
-    return [dict(zip(names, row, strict=True)) for row in getattr(flow, name)]
+    return [dict(zip(names, row, strict=True)) for row in rows_in(getattr(flow, name))]

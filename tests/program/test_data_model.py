@@ -4,9 +4,10 @@ The oracle of a cell is the same expression on the plain value that the object s
 to write instead, but it must never give another answer. To count the cells of another release, run this file with that release's Python.
 """
 
-import copy  # noqa: F401  # The operations name it.
+import copy
 import dataclasses
-import pickle  # noqa: F401
+import math
+import pickle  # noqa: F401  # The operations name it.
 import time
 import warnings
 from collections import Counter, defaultdict, namedtuple
@@ -18,7 +19,9 @@ import pytest
 from bloompy import Bloom, KeylessRow, Node, Row, channel, interface, key, lattice, module, param, periodic, rule, scratch, table
 from bloompy.errors import UsageError
 from bloompy.sim import Simulation
+from bloompy.testing import table_text
 from bloompy.testing.model_checker import Model
+from bloompy_paxos import replicated
 
 STOCK = [("lamp", 3), ("vase", 1)]
 LOG = [(0, 5), (1, 6), (2, 7)]
@@ -62,6 +65,8 @@ class Shop(Bloom):
     no = lattice.lbool()
     yes = lattice.lbool()
     zero = lattice.lmax()
+    no_most = lattice.lmax()
+    no_least = lattice.lmin()
     most = lattice.lmax()
     least = lattice.lmin()
     nobody = lattice.lset()
@@ -97,7 +102,7 @@ class Shop(Bloom):
 
 @contextmanager
 def places():
-    """Yield the same state as a plain instance, a real node, a simulated node and a model's view have it."""
+    """Yield the same state as a plain instance, a real node, a simulated node, a group and a model's view have it."""
     instance = Shop()
     instance.fill.insert(1)
     instance.tick()
@@ -105,8 +110,10 @@ def places():
 
     sim = Simulation()
     simulated = sim.add(Shop, "a")
+    group = sim.add(replicated(Shop), "g")
     simulated.fill.insert(1)
-    sim.run(for_s=1)
+    group.fill.insert(1)
+    sim.run(for_s=2)
 
     model = Model(allow="no timers", observe=("view",))
     model.add(Shop, "a")
@@ -117,7 +124,7 @@ def places():
         node.program.fill.insert(1)
         while not node.program.stock:
             time.sleep(0.001)
-        yield {"instance": instance, "node": node.program, "simulation": simulated, "view": ended["a"]}
+        yield {"instance": instance, "node": node.program, "simulation": simulated, "group": group, "view": ended["a"]}
 
 
 # --- the rows of the table, and their plain values
@@ -161,7 +168,7 @@ COLLECTIONS = {
 }
 BETWEEN_TICKS = dict.fromkeys(["done", "tell", "timer", "dead_letter"], rows([]))
 """A view refuses to show these collections."""
-SCALARS = {"no": False, "yes": True, "zero": 0, "most": 3, "least": 1}
+SCALARS = {"no": False, "yes": True, "zero": 0, "most": 3, "least": 1, "no_most": -math.inf, "no_least": math.inf}
 CONTAINERS = {
     "nobody": frozenset(),
     "voters": frozenset({"lamp", "vase"}),
@@ -242,11 +249,12 @@ def plain_operand(name, operation):
     """Return the plain value on which the oracle runs an operation."""
     plain = OBJECTS[name]
     if name[2:] in LATTICES:
-        # Programs of all releases may loop over a lattice as over a table with one row, and may count that row or look for its key
-        # if the value is no container.
+        # A lattice whose value is no container reads like a table with one row.
         is_scalar = name[2:] in SCALARS
-        if operation == "sorted(x)" or (is_scalar and operation == "len(x)"):
+        if is_scalar and operation in ("sorted(x)", "len(x)"):
             return [(plain.value,)]
+        if is_scalar and operation == "bool(x)" and math.isinf(plain.value):
+            return False
         if is_scalar and " in x" in operation:
             return {(): (plain.value,)}
         if operation == "{x: 1}[x]" and isinstance(plain.value, MappingProxyType):
@@ -320,6 +328,16 @@ def test_no_cell_passes_by_refusing_what_must_work(verdicts):
     needed = [(f"p.{name}", operation) for name in COLLECTIONS | LATTICES for operation in ("bool(x)", "len(x)", "sorted(x)", "x == 3")]
     needed += [("p.log", "list(reversed(x))"), ("p.voters", "'lamp' in x"), ("p.votes", "x['lamp']"), ("p.stock", "'lamp' in x")]
     assert not [cell for cell in needed if set(verdicts[cell].values()) != {"right"}]
+
+
+def test_whatever_shows_a_lattice_still_gets_its_row():
+    row = (CONTAINERS["voters"],)
+    with places() as programs:
+        for place, program in programs.items():
+            voters = program.voters
+            assert voters.rows() == copy.copy(voters).rows() == set(voters(value=row[0])) == voters.ask(value=row[0]) == {row}, place
+            assert table_text(voters).splitlines()[0] == "value", place
+        assert "lamp" in programs["instance"].voters._repr_html_() + programs["instance"]._repr_html_()
 
 
 if __name__ == "__main__":

@@ -93,14 +93,14 @@ def played(predicate):
 
 
 CALLERS = [must, always, run_until, sometimes, explored, explored_program, played]
-TRUTHS = {"no": False, "yes": True, "nobody": False, "voters": True, "zero": False}
+TRUTHS = {"no": False, "yes": True, "nobody": False, "voters": True, "zero": False, "unset": False}
 
 
 @pytest.mark.parametrize("caller", CALLERS)
-@pytest.mark.parametrize("name", [*TRUTHS, "unset"])
+@pytest.mark.parametrize("name", TRUTHS)
 def test_a_predicate_that_returns_a_lattice_means_its_value_or_is_refused(caller, name):
-    # Minus infinity is true, and for `must` and `always`, a set that isn't empty means a failure.
-    if name == "unset" or (caller in (must, always) and name not in ("no", "yes")):
+    # For `must` and `always`, a set that isn't empty means a failure.
+    if caller in (must, always) and name not in ("no", "yes"):
         with pytest.raises(UsageError, match=f"returned the lattice '{name}'"):
             caller(lambda node: getattr(node, name))
     else:
@@ -130,7 +130,8 @@ def test_a_helper_of_a_rule_sees_the_value():
 
 
 def test_a_lattice_is_false_before_the_first_tick_and_still_has_its_row_afterwards():
-    assert not any(getattr(Votes(), name) for name in [*TRUTHS, "unset"])
+    assert not any(getattr(Votes(), name) for name in TRUTHS)
     voters = voted()[1].voters
-    [row] = voters
+    assert list(voters) == ["ann"]
+    [row] = voters.rows()
     assert (row.value, voters[()], voters.get(()), () in voters, row in voters, voters.rows()) == ({"ann"}, row, row, True, True, {row})

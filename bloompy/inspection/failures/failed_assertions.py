@@ -22,6 +22,7 @@ from typing import Any, Literal
 from attrs import frozen
 
 from bloompy.engine.provenance.why_graph_builder import parse_row_or_key
+from bloompy.language.declarations.python_operations import rows_in
 from bloompy.runtime.recording.trace_events import shown
 from bloompy.schema import Row, Schema
 from bloompy.sim.node import SimNode
@@ -288,7 +289,7 @@ def _only_collection(expression: ast.expr, names: Names) -> Iterator[_ReadCollec
         if isinstance(node, ast.Attribute) and isinstance(owner := _try_evaluate(node.value, names), SimNode):
             schema = owner.program.program_ir.schemas.get(node.attr)
             if schema is not None:
-                rows = tuple(tuple(row) for row in getattr(owner, node.attr))
+                rows = tuple(tuple(row) for row in rows_in(getattr(owner, node.attr)))
                 collections[owner.address, node.attr] = _ReadCollection(owner.address, node.attr, ast.unparse(node), schema, rows)
     if len(collections) == 1:
         yield from collections.values()

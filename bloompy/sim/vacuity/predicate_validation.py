@@ -13,6 +13,7 @@ from typing import Any, cast
 
 from bloompy.errors import ClusterViolation, UsageError
 from bloompy.language.declarations.python_operations import ReadLikeValue
+from bloompy.lattices import lmax, lmin
 from bloompy.sim.vacuity.check_finder import function_of, syntax_of
 
 _PLAIN_TYPES = frozenset({type(None), int, list, tuple, set, frozenset, dict})
@@ -83,13 +84,13 @@ def is_true(name: str, answer: object) -> bool:
 
 
 def _truth_of_lattice(name: str, lattice: Any) -> bool:
-    """Return the truth of a lattice's value. Raise UsageError if that is true although nothing was inserted, as minus infinity is."""
+    """Return the truth of a lattice's value. Raise UsageError if that is true although nothing was inserted, as a user's bottom may be."""
     value = lattice.value
-    if value and value is not True and value == lattice.lattice.bottom:
+    if value and value is not True and not issubclass(lattice.lattice, lmax | lmin) and value == lattice.lattice.bottom:
         lattice_name = lattice._compared().name
         message = f"{name} returned the lattice {lattice_name!r}, whose initial value {value!r:.80} is already true"
         raise UsageError(message, hint=f"compare {lattice_name}.value with something")
-    return bool(value)
+    return bool(lattice)
 
 
 def flag_of(name: str, lattice: Any) -> bool:

@@ -12,7 +12,7 @@ from typing import Any, Protocol
 from bloompy.base.human_readable_text import did_you_mean
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import UsageError
-from bloompy.language.declarations.python_operations import member_assignment_error
+from bloompy.language.declarations.python_operations import member_assignment_error, rows_in
 from bloompy.language.declarations.row_comparison import object_to_module_comparison
 from bloompy.language.ir.nodes import Collection as Declared
 from bloompy.language.ir.nodes import Program
@@ -379,7 +379,7 @@ class View(Mapping[str, NodeView]):
             node = node_view(number, state, allowed)
             addressed_rows = node._addressed_rows.get(collection)
             if addressed_rows is None:
-                addressed_rows = node._addressed_rows[collection] = [(address, row) for row in node[collection]]
+                addressed_rows = node._addressed_rows[collection] = [(address, row) for row in rows_in(node[collection])]
             pairs += addressed_rows
         return pairs
 
