@@ -7,4 +7,5 @@ and never reloads the files that import a changed one. But a `Bloom` class is co
 - `program_files.py`: finds the files that must run again.
 - `patchable_edits.py`: tells the edits for which IPython's patch is enough.
 - `replaced_classes.py`: puts the new classes into the place of the old ones.
+- `redefined_values.py`: stops the instances whose rows no longer fit an enum or a data class, also if a cell has defined it again.
 """
