@@ -21,7 +21,7 @@ class Wire(Bloom):
 
 
 class Bank(Wire):
-    """Books each deposit once. Its write has a lookup, so a simulation watches it for half writes."""
+    """Books each deposit once."""
 
     __batch__ = "message"
 

@@ -84,6 +84,11 @@ class ExtensibleJobTracker(FcfsJobTracker, Supervised, Admission, Lifecycle, Cal
         """Return the collections with at most one request in a tick. The compiler warns of no lost update in a loop over them."""
         return ("client_call", "arrival", "arrival_value")
 
+    @classmethod
+    def __handed_requests__(cls) -> tuple[str, ...]:
+        """Return the scratches whose rows count as requests, so that a missing row makes the request fail."""
+        return cls.__single_rows__()
+
 
 def _with_inherited(cls: type, attribute: str, keyword: str, declared: Mapping[str, Any]) -> dict[str, Any]:
     """Check the types in a class keyword, and return them with those that the bases have in `attribute`."""

@@ -17,6 +17,7 @@ class EvaluatorSlot:
     """Holds the evaluator of one machine, and the settings that must outlast a change of the evaluator.
 
     Attributes:
+        program: what the next evaluator will run.
         environment: returns the params, methods and global names of the instance, at its current address.
         make: creates an evaluator. While the evaluator is hidden, this function raises the reason, so reads need no test of their own.
         current: the evaluator, or None if it is hidden or not created yet. Code that runs in every tick tries this before `get`.
@@ -28,15 +29,15 @@ class EvaluatorSlot:
         self.make = make
         self.current: Evaluator | None = None
         self.looks_ahead = False
-        self._program = program
+        self.program = program
         self._counting = False  # whether `tally` has been called
         self._lost_evaluator: Evaluator | None = None  # hidden by `lose`; only `release` returns it, so that a simulation can reuse it
 
     def get(self) -> Evaluator:
         """Return the evaluator, and create it on first use."""
         if self.current is None:
-            has_soft_tables = any(collection.ttl_s is not None for collection in self._program.collections)
-            self.current = self.make(refreshing(self._program) if has_soft_tables else self._program, self.environment())
+            has_soft_tables = any(collection.ttl_s is not None for collection in self.program.collections)
+            self.current = self.make(refreshing(self.program) if has_soft_tables else self.program, self.environment())
             # If `tally` was called before `discard`, the new evaluator must count too.
             if self._counting and hasattr(self.current, "tally"):
                 tally_of(self.current)

@@ -9,7 +9,6 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any
 
-from bloompy.base.source_span import Span
 from bloompy.engine.evaluator_protocols import Evaluator
 from bloompy.engine.incremental.evaluator import IncrementalEvaluator
 from bloompy.engine.machine import Machine
@@ -38,8 +37,6 @@ class EvaluatorPool:
         # The unused evaluators, by the id of their program and by address. Each evaluator keeps its program alive, so the id stays valid.
         # The program that was returned last comes last.
         self._unused: dict[int, dict[str, list[IncrementalEvaluator]]] = {}
-        # The statements that have had a warning of a half write. So a campaign warns once, and not in each run.
-        self.reported_half_writes: set[Span] = set()
 
     def serve(self, machine: Machine) -> None:
         """Let a new machine take its evaluator from this pool. The simulation calls this."""
@@ -94,10 +91,10 @@ def _same_scopes(first: Mapping[str, Scope], second: Mapping[str, Scope]) -> boo
     """Return whether the rules of two instances see the same globals and closure variables. Most instances of a class share one mapping."""
     if first is second:
         return True
-    return first.keys() == second.keys() and all(is_same_scope(scope, second[name]) for name, scope in first.items())
+    return first.keys() == second.keys() and all(_is_same_scope(scope, second[name]) for name, scope in first.items())
 
 
-def is_same_scope(first: Scope, second: Scope) -> bool:
+def _is_same_scope(first: Scope, second: Scope) -> bool:
     """Return whether code that was compiled with the names of one scope also works for the other."""
     return first is second or (first.globals is second.globals and _same_bindings(first.closure, second.closure))
 

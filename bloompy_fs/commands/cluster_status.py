@@ -201,8 +201,8 @@ def namenode_versions(partitions: list[list[Standing]]) -> dict[str, str]:
 
 def _show_mixed_versions(versions: Mapping[str, str]) -> None:
     """Print which servers run which version, unless all run the same one."""
+    from bloompy.base.version import version_key
     from bloompy.runtime.observing.health import listed
-    from bloompy.runtime.transports.greeting import version_key
 
     different = sorted(set(versions.values()), key=version_key)
     if len(different) > 1:

@@ -9,6 +9,8 @@ CLASS = "class:"
 """A feature that stands for a class of the user's has this prefix, followed by the name of the class."""
 VERDICTS = "verdicts"
 """The feature with which a log entry can fail (`rules/wings/verdicts.py`). Only replicas of a user's class announce it."""
+REQUIRED_ROWS = "required-rows"
+"""The feature with which a log entry can raise `MissingRow`. Only replicas of a class that has such a statement announce it."""
 
 
 def class_feature(cls: type) -> str:

@@ -122,7 +122,7 @@ class LogReader:
 
     def _drop_replay(self) -> None:
         if self.replay is not None:
-            self.replay.machine.forget()
+            self.replay.end()
         self.replay = self.checksums = None
 
     def take(self, decree: Decree) -> bytes | None:

@@ -190,7 +190,8 @@ def test_a_loaded_table_is_packed_and_indexed_by_the_first_tick(small_blocks):
     program.tick()
     item = evaluator.internals().relations["item"]
     assert isinstance(item.rows, packed_pages.PackedPages)
-    assert {name for name, ordering in item.orderings.items() if not ordering().follows_key} == item.indexes.keys()
+    by_value = (2,)  # For form 13, which must know the items whose value has no cursor.
+    assert {by_value, *(name for name, ordering in item.orderings.items() if not ordering().follows_key)} == item.indexes.keys()
 
 
 def test_explain_shows_each_page():

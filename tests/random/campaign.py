@@ -14,6 +14,7 @@ from tests.random.existence import existence_case
 from tests.random.growing import random_growing
 from tests.random.named import random_named, written_out
 from tests.random.programs import random_source, random_views
+from tests.random.requests import random_requests
 from tests.random.shapes import random_shapes
 from tests.random.shrink import shrunk
 from tests.random.source import Source
@@ -26,6 +27,7 @@ FAMILIES = {
     "shapes": (random_shapes, 15, 50),
     "named": (random_named, 3, 12),
     "classes": (random_classes, 5, 16),
+    "requests": (random_requests, 10, 30),
 }
 """Each with the least and the most ticks of its programs. Those of the family "changing" are of another one, in a module that changes."""
 

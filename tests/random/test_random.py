@@ -18,21 +18,23 @@ from tests.random.compiling import compiled
 
 pytestmark = pytest.mark.slow
 
-SIZES = {"programs": 10, "views": 6, "growing": 8, "changing": 5, "shapes": 6, "named": 8, "classes": 8, "existence": 12}
+SIZES = {"programs": 10, "views": 6, "growing": 8, "changing": 5, "shapes": 6, "named": 8, "classes": 8, "existence": 12, "requests": 25}
 """How many programs of each family CI compares."""
 REGRESSIONS = {"programs": [649084815], "changing": [951033078, 37978456], "growing": [251019812], "named": [271778156, 624071967, 924698643]}
 
 
 @pytest.mark.parametrize("family", [pytest.param(family, marks=pytest.mark.campaign(size=size, regressions=REGRESSIONS.get(family, []))) for family, size in SIZES.items()])
 def test_evaluators_agree(family: str, seeds: Seeds) -> None:
-    """On rules of every kind, views under small changes, lattices, names that change, conditions on time, ranks, named values, classes, existence tests."""
+    """On rules of every kind, views under small changes, lattices, names that change, conditions on time, ranks, named values, classes, existence tests, missing rows."""
     counts = Counter[str]()
     for seed in seeds:
         block = run_block(seed, family)
         assert not block.differences, block.differences[0]
         counts += block.counts
     if seeds.are_fixed:
-        assert counts["changed"] > 0.6 * counts["ticks"] > 2 * seeds.size
+        failed_requests = counts["raised MissingRow"] if family == "requests" else 0
+        assert counts["changed"] + failed_requests > 0.6 * counts["ticks"] > 2 * seeds.size
+        assert family != "requests" or 0.05 * counts["ticks"] < failed_requests < counts["changed"]
         assert sum(count for name, count in counts.items() if name.startswith("rejected")) <= 0.15 * seeds.size
 
 

@@ -43,8 +43,8 @@ class Chat(Bloom):
     @rule
     def talk(self):
         self.tell < ~((m.who, s.text) for s in self.say for m in self.member)
-        self.longest <= (agg.max(len(self.member[s.who].name)) for s in self.say)
-        self.named <= ((self.member[s.who].name,) for s in self.say)
+        self.longest <= (agg.max(len(self.member[s.who].name)) for s in self.say if s.who in self.member)
+        self.named <= ((self.member[s.who].name,) for s in self.say if s.who in self.member)
         self.last < +-((s.who, agg.max(s.text)) for s in self.say)
 
 

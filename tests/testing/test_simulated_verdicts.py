@@ -230,7 +230,7 @@ def test_the_verdict_names_what_has_narrowed_the_search(argument):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["missing rows", "different replicas"])
+@pytest.mark.parametrize("name", ["different replicas"])
 def test_the_verdict_names_a_check_that_allow_switches_off(name):
     def test(sim):
         SimulatedGroup(sim=sim)

@@ -32,6 +32,7 @@ from bloompy.engine.explain.rule_drivers import OTHER_COUNTS, RuleDriver, base_n
 from bloompy.engine.planning.keyed_tests import Stage, scan_test
 from bloompy.engine.planning.ordered_scans import pages_in
 from bloompy.engine.planning.query_planner import Drive, Find, Flatten, Layouts, Probe, ScanAll, Step, Test, layouts_of, plan
+from bloompy.engine.planning.row_checks import CHECK
 from bloompy.engine.planning.rule_lowering import (
     ELEMENTS_SUFFIX,
     KEYS_MARK,
@@ -150,7 +151,8 @@ class _ExplanationBuilder:
     def explanation(self, part: str | None) -> Explanation:
         """Return the explanation of the collection or rule `part`, or of the whole program if `part` is None."""
         # The rules come first, because describing them fills `index_users`, which the descriptions of the relations need.
-        rules_by_component = [tuple(self.rule_plans(component)) for component in self.lowered.components]
+        components = [component for component in self.lowered.components if not component.relations[0].startswith(CHECK)]
+        rules_by_component = [tuple(self.rule_plans(component)) for component in components]
         strata = [
             StratumPlan(
                 number,
@@ -161,7 +163,7 @@ class _ExplanationBuilder:
                 self.internals.upkeep(component),
                 self.internals.bulk(component),
             )
-            for number, (component, rule_plans) in enumerate(zip(self.lowered.components, rules_by_component, strict=True), 1)
+            for number, (component, rule_plans) in enumerate(zip(components, rules_by_component, strict=True), 1)
         ]
         derived = {name for component in self.lowered.components for name in component.relations}
         inputs = [self.relation_plan(name) for name in self.lowered.relations if name not in derived and self._is_worth_listing(name)]

@@ -19,13 +19,11 @@ That would be wrong in the cases where Python skips the lookup.
 
 from __future__ import annotations
 
-import ast
-from functools import lru_cache
 from typing import Any, cast
 
 import attrs
 
-from bloompy.language.ir.ast_templates import hole, parsed
+from bloompy.language.ir.ast_templates import strict_parts
 from bloompy.language.ir.equality_condition_classes import equal
 from bloompy.language.ir.lookup_key_expressions import columns_of
 from bloompy.language.ir.nodes import (
@@ -151,27 +149,3 @@ class _LookupDesugarer:
         for index, value in zip(schema.key_indexes, columns, strict=True):
             self.body.append(equal(Field(row, schema.names[index], index, place.span), value, place.span))
         return row
-
-
-@lru_cache(maxsize=1024)
-def strict_parts(template: str) -> frozenset[int]:
-    """Return the numbers of the placeholders that are evaluated whenever the template is. For `_0 and _1`, the result is `{0}`."""
-    return frozenset(_strict_placeholders(parsed(template)))
-
-
-def _strict_placeholders(node: ast.AST) -> list[int]:
-    """Return the numbers of the placeholders below `node` that Python always evaluates when it evaluates `node`."""
-    if (number := hole(node)) is not None:
-        return [number]
-    match node:
-        case ast.BoolOp(_, [first, *_]):
-            return _strict_placeholders(first)
-        case ast.IfExp(test):
-            return _strict_placeholders(test)
-        case ast.Compare(left, _, [first, *_]):
-            return [*_strict_placeholders(left), *_strict_placeholders(first)]
-        case ast.Lambda():
-            return []
-        case ast.ListComp() | ast.SetComp() | ast.DictComp() | ast.GeneratorExp():
-            return _strict_placeholders(node.generators[0].iter)
-    return [name for child in ast.iter_child_nodes(node) for name in _strict_placeholders(child)]

@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import evolve, field, frozen
 
 from bloompy.engine.reference.query import NestedLoopQuery
+from bloompy.engine.reference.required_rows import RequiredRowsCheck
 from bloompy.engine.rows import endless_recursion_check
 from bloompy.engine.rows.next_state_errors import check_storable, try_idle_ticks
 from bloompy.engine.rows.rule_tally import RuleCounts, RuleTally
@@ -153,6 +154,7 @@ class Naive:
         self.environment = environment
         self.on_violation: Callable[[InvariantViolation], None] | None = None
         self._queries = {id(rule): NestedLoopQuery(rule, program, environment) for rule in program.rules}
+        self._row_checks = [RequiredRowsCheck(rule, program, environment) for rule in program.rules if rule.required_if is not None]
         self._strata = strata(program)
         self._exact_tables = exact_tables(program)
         self._staged: frozenset[str] = frozenset()  # the collections that have received transient rows from outside
@@ -240,8 +242,10 @@ class Naive:
         # (a) Apply the input to a copy of the tables.
         facts = self._initial_facts(batch)
 
-        # (b) Apply the `<=` rules until they derive no new rows.
+        # (b) Apply the `<=` rules until they derive no new rows. Only then is it certain that a row is missing.
         self._derive_all(self._active_rules(), facts, batch)
+        for row_check in self._row_checks:
+            row_check.check_statement(facts.rows, batch)
 
         # (c) Evaluate the invariants, and the right sides of `<+`, `<-`, `<+-` and `<~`.
         right_sides = {id(rule): self._rows(rule, facts, batch) for rule in self._active_rules() if self._is_right_side(rule)}

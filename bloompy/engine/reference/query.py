@@ -25,7 +25,7 @@ from bloompy.engine.rule_codegen.runtime_support import ordered
 from bloompy.errors import UnorderableValues
 from bloompy.language.compiler.value_guards.insertion import binds_function
 from bloompy.language.compiler.value_guards.sorted_sets import sorted_if_set
-from bloompy.language.ir.inlined_subqueries import MissingRow
+from bloompy.language.ir.inlined_subqueries import DroppedBinding
 from bloompy.language.ir.nodes import (
     Aggregate,
     Clause,
@@ -107,7 +107,7 @@ class NestedLoopQuery:
             return
         try:
             options = list(self._options(body[0], names, context))
-        except MissingRow:
+        except DroppedBinding:
             return
         for bound in options:
             yield from self.bindings(body[1:], {**names, **bound}, context)
@@ -132,7 +132,7 @@ class NestedLoopQuery:
         """Evaluate the head for one binding, and return the row in a list. The list is empty if a lookup in the head finds no row."""
         try:
             return [tuple(self.evaluate(column, names, context) for column in self.rule.query.head)]
-        except MissingRow:
+        except DroppedBinding:
             return []
 
     def _with_group_and_arguments(self, bindings: list[Names], context: QueryContext) -> Iterator[tuple[Names, PlainRow, list[Any]]]:
@@ -146,7 +146,7 @@ class NestedLoopQuery:
             try:
                 group = tuple(self.evaluate(column, names, context) for column in group_columns)
                 arguments = [tuple(self.evaluate(argument, names, context) for argument in node.arguments) for node in self.aggregates]
-            except MissingRow:
+            except DroppedBinding:
                 continue
             yield names, group, [values[0] if len(values) == 1 else values for values in arguments]
 
@@ -204,11 +204,11 @@ class NestedLoopQuery:
     # -- expressions
 
     def evaluate(self, expression: Expression, names: Names, context: QueryContext) -> Any:
-        """Return the value of an expression for a binding. Raise MissingRow if it evaluates a lookup that finds no row."""
+        """Return the value of an expression for a binding. Raise DroppedBinding if it evaluates a lookup that finds no row."""
         # This is `with self._explaining(names)`, inlined: the context manager would take as long as evaluating the expression.
         try:
             return self._value(expression, names, context)
-        except MissingRow:
+        except DroppedBinding:
             raise
         except Exception as error:
             self._explain(error, names)
@@ -283,10 +283,10 @@ class NestedLoopQuery:
 
     @contextmanager
     def _explaining(self, names: Names) -> Iterator[None]:
-        """Add the rule and the binding as notes to any exception from the `with` block, except MissingRow."""
+        """Add the rule and the binding as notes to any exception from the `with` block, except DroppedBinding."""
         try:
             yield
-        except MissingRow:
+        except DroppedBinding:
             raise
         except Exception as error:
             self._explain(error, names)
@@ -331,9 +331,9 @@ class QueryContext:
         return key in self.facts[collection]
 
     def lookup(self, collection: str, key: Key) -> PlainRow:
-        """Evaluate `self.collection[key]`. Raise MissingRow if the key has no row."""
+        """Evaluate `self.collection[key]`. Raise DroppedBinding if the key has no row."""
         if key not in self.facts[collection]:
-            raise MissingRow
+            raise DroppedBinding
         return self.facts[collection][key]
 
     def get(self, collection: str, key: Key, default: PlainRow) -> PlainRow:

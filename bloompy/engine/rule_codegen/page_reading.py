@@ -20,7 +20,7 @@ from bloompy.engine.rows.relation import Relation
 from bloompy.engine.rows.sorted_ranges import Side
 from bloompy.engine.rows.tick_types import PlainRow, Scope
 from bloompy.engine.rule_codegen.ast_builders import fill_positions, function_syntax
-from bloompy.language.ir.inlined_subqueries import MissingRow
+from bloompy.language.ir.inlined_subqueries import DroppedBinding
 from bloompy.language.ir.nodes import Const, Expression, Field
 from bloompy.language.ir.rules import ORDERED_ROW, RowOrder
 from bloompy.schema import Schema
@@ -72,7 +72,7 @@ def page_rows(
     ties: Iterable[Iterable[PlainRow]]
     try:
         ties = [relation.rows.values()] if relation.size <= ordered_index.FEW else _ties(relation, order_name, *selection(), descending)
-    except MissingRow:  # A condition needs the missing row, so it drops every binding.
+    except DroppedBinding:  # A condition needs the missing row, so it drops every binding.
         return
     except Exception:  # The rule raises this error itself, unless an earlier condition protects it.
         ties = [relation.rows.values()]

@@ -11,9 +11,8 @@ from collections.abc import Callable, Iterable, Sequence, Set
 
 from attrs import evolve, frozen
 
-from bloompy.base.user_code.ownership import is_core_file, is_our_file
 from bloompy.language.analysis.dependencies import Reference, reads_tick, references
-from bloompy.language.analysis.rule_authors import is_written_by_user
+from bloompy.language.analysis.rule_authors import is_servers_file, is_written_by_user
 from bloompy.language.analysis.transient_collections import EVENTS
 from bloompy.language.analysis.waiting_rules import is_waiting
 from bloompy.language.ir.nodes import Program, Rule
@@ -153,6 +152,7 @@ class _IdleTick:
         while added:
             chosen.update(map(id, added))
             names |= _heads(added) | {read.collection for rule in added for read in self._reads(rule)}
+            names |= {test.collection for rule in added for test in rule.required_if or ()}
             added = [rule for rule in candidates if rule.head in names and rule.operator != "<~" and id(rule) not in chosen]
         return [rule for rule in self._rules if id(rule) in chosen], names
 
@@ -213,5 +213,4 @@ def _is_pending(rule: Rule) -> bool:
 
 
 def _is_servers(rule: Rule) -> bool:
-    """Return whether the rule belongs to the replicated log, the file system or MapReduce."""
-    return is_our_file(rule.span.file) and not is_core_file(rule.span.file)
+    return is_servers_file(rule.span.file)

@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
-from bloompy.base.user_code.ownership import is_our_file
+from bloompy.base.user_code.ownership import is_core_file, is_our_file
 from bloompy.language.ir.nodes import Rule
 
 
 def is_written_by_user(rule: Rule) -> bool:
     """Return whether a user has written a rule. A generated rule may point at the user's declaration, but it has no method's scope."""
     return bool(rule.scope) and not is_our_file(rule.span.file)
+
+
+def is_servers_file(file: str) -> bool:
+    """Return whether a source file belongs to the replicated log, the file system or MapReduce."""
+    return is_our_file(file) and not is_core_file(file)
 
 
 def is_users_rule(rule: Rule) -> bool:

@@ -12,6 +12,22 @@ from bloompy.language.ir import nodes
 
 
 @frozen
+class PartialBlock:
+    """An assignment whose lookup may find no row, although a later statement would still apply.
+
+    Attributes:
+        span, message, hint: the parts of the error.
+        statements: the numbers of the statements that use the lookup. The block is correct if all of them raise `MissingRow`.
+            The tuple is empty if one of them can't, for example because it has the lookup in a condition.
+    """
+
+    span: Span
+    message: str
+    hint: str
+    statements: tuple[int, ...] = ()
+
+
+@frozen
 class CompiledMethod:
     """The rules of a method, and what its class must know about them.
 
@@ -23,6 +39,7 @@ class CompiledMethod:
         inlined: the names of those members whose code is part of the rules. If a subclass overrides one, it compiles the method again.
         block_loops: the positions of the variables of the `for` blocks. They equal the spans of these loops' `Scan` clauses.
         flag_tests: the places where a collection with a single value is a condition, each with the collection's name.
+        partial_blocks: the assignments that the class must check.
     """
 
     rules: list[nodes.Rule]
@@ -32,3 +49,4 @@ class CompiledMethod:
     inlined: tuple[str, ...]
     block_loops: tuple[Span, ...]
     flag_tests: Mapping[Span, str]
+    partial_blocks: tuple[PartialBlock, ...] = ()

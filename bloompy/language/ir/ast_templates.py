@@ -38,6 +38,30 @@ def _hole_number(name: str) -> int | None:
     return int(name[1:]) if name[:1] == "_" and name[1:].isdigit() else None
 
 
+@lru_cache(maxsize=1024)
+def strict_parts(template: str) -> frozenset[int]:
+    """Return the numbers of the placeholders that are evaluated whenever the template is. For `_0 and _1`, the result is `{0}`."""
+    return frozenset(_strict_placeholders(parsed(template)))
+
+
+def _strict_placeholders(node: ast.AST) -> list[int]:
+    """Return the numbers of the placeholders below `node` that Python always evaluates when it evaluates `node`."""
+    if (number := hole(node)) is not None:
+        return [number]
+    match node:
+        case ast.BoolOp(_, [first, *_]):
+            return _strict_placeholders(first)
+        case ast.IfExp(test):
+            return _strict_placeholders(test)
+        case ast.Compare(left, _, [first, *_]):
+            return [*_strict_placeholders(left), *_strict_placeholders(first)]
+        case ast.Lambda():
+            return []
+        case ast.ListComp() | ast.SetComp() | ast.DictComp() | ast.GeneratorExp():
+            return _strict_placeholders(node.generators[0].iter)
+    return [name for child in ast.iter_child_nodes(node) for name in _strict_placeholders(child)]
+
+
 def filled(template: str, parts: Sequence[ast.expr], on_template_node: Callable[[ast.AST], object] = lambda node: None) -> ast.expr:
     """Return a new syntax tree of the template, in which each hole `_i` is replaced by `parts[i]`.
 

@@ -28,7 +28,7 @@ ROWS = "rows"
 """The `Collection.form` of a temporary that groups the rows of a collection for an inlined subquery."""
 
 
-class MissingRow(Exception):
+class DroppedBinding(Exception):
     """A lookup `self.c[k]` found no row, so the current binding must be dropped."""
 
 
@@ -51,14 +51,14 @@ class InlinedSubquery:
         if default:
             return default[0]
         # The evaluators expect this from any expression that has a lookup, and `items` always looks up a group of rows.
-        raise MissingRow
+        raise DroppedBinding
 
 
 def unless_missing(compute: Callable[[], Any]) -> Any:
     """Return the result, or an empty tuple if a lookup found no row. That drops only the subquery's binding, and not the rule's."""
     try:
         return compute()
-    except MissingRow:
+    except DroppedBinding:
         return ()
 
 

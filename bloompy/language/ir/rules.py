@@ -133,7 +133,10 @@ class Member:
 
 @frozen
 class Lookup:
-    """`self.collection[key]`: the row with this key. If evaluation reaches the lookup and there is no such row, the binding is dropped."""
+    """`self.collection[key]`: the row with this key. If evaluation reaches the lookup and there is no such row, the binding is dropped.
+
+    If the rule has `required_if`, the tick may also fail.
+    """
 
     collection: str
     key: Expression
@@ -356,6 +359,8 @@ class Rule:
             The label and span of a rewritten rule are still those of the original.
         taken: the rules that were inlined into this one. This rule originally read their head collections, and now contains their clauses
             instead.
+        required_if: None if a missing row only drops its binding. Otherwise, a lookup that supplies a value raises `MissingRow` in a tick
+            in which all these tests hold. `analysis/required_rows.py` sets this attribute.
     """
 
     label: str
@@ -370,6 +375,7 @@ class Rule:
     span: Span = _span()
     made: tuple[str, ...] = field(default=(), eq=False, repr=False)
     taken: tuple[Rule, ...] = field(default=(), eq=False, repr=False)
+    required_if: tuple[Member, ...] | None = field(default=None, eq=False, repr=False)
 
     @property
     def place(self) -> str:

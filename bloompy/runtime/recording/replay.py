@@ -12,6 +12,7 @@ from typing import Any
 
 from attrs import frozen
 
+from bloompy.base.version import version_key
 from bloompy.base.withheld import UNKNOWN_BYTES
 from bloompy.engine.machine import Machine
 from bloompy.engine.provenance.replay import Replay
@@ -39,6 +40,7 @@ def instance_of(cls: type[Bloom], header: RecordingHeader, **options: Any) -> Bl
     Bloom.__init__(program, **{"me": header.group or header.address, **options}, **own)
     # The node has drawn these params of inner modules, which no constructor takes.
     set_params(program, {name: value for name, value in parameters.items() if name not in own})
+    machine_of(program).require_rows(version_key(header.version) >= (0, 8))
     return program
 
 

@@ -27,7 +27,6 @@ from bloompy.sim.checks.refusing_invariants import REFUSING_INVARIANTS
 from bloompy.sim.checks.replica_comparison import DIFFERENT_REPLICAS
 from bloompy.sim.cluster_invariants import SHARING_HINT, blind_spots
 from bloompy.sim.coroutines import unsimulated_io
-from bloompy.sim.half_writes import MISSING_ROWS
 from bloompy.sim.vacuity import unreached_code
 from bloompy.sim.vacuity.evidence import Ledger, gathering, is_gathering, note_check, note_doubt
 from bloompy.sim.vacuity.failure_comparison import failure_of
@@ -44,7 +43,6 @@ ALLOWED = (
     "separate classes",
     unsimulated_io.ALLOW,
     DIFFERENT_REPLICAS,
-    MISSING_ROWS,
     REFUSING_INVARIANTS,
 )
 """The names that `Simulation(allow=…)` accepts. Each turns off one kind of report."""

@@ -76,6 +76,11 @@ class DeclaredOperations(Bloom, stages=[classmethod(declared_rules)]):
         """Return the collections with at most one row in a tick. The compiler warns of no lost update in a loop over them."""
         return "turn", "checked_request", "allowed", "outcome", "move", *(PREFIX + op for op in cls._ops.operations)
 
+    @classmethod
+    def __handed_requests__(cls) -> tuple[str, ...]:
+        """Return the scratches whose rows count as requests, so that a missing row makes the request fail."""
+        return cls.__single_rows__()
+
     def is_write(self, op: str) -> bool:
         """Return whether an operation is declared with `write`."""
         return op in self._ops.writes

@@ -49,6 +49,7 @@ class InputReplay(InputTicks):
     def __init__(self, membership: Membership, adopt: bool) -> None:
         program = membership.program.program_ir
         super().__init__(membership, RowCodecs(program), tick_rows=1)
+        self.machine.require_rows(False)
         self.progress = InputProgress()
         self._adopt = adopt
         self._is_adopted = False  # the log was written for other rules or params
@@ -269,5 +270,10 @@ class InputReplay(InputTicks):
         progress = Progress(slot=old.slot, origin=old.origin, catalog=catalog, seals=old.seals, seed=self.seed, ticks=ticks)
         progress.sessions = old.sessions
         progress.version = () if old.version is None else old.version.summary
-        machine.forget()
+        self.end()
         state.replace(progress, changes)
+
+    def end(self) -> None:
+        """Leave the machine empty, and ready for new input."""
+        self.machine.forget()
+        self.machine.require_rows(True)

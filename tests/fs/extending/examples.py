@@ -64,7 +64,7 @@ class Notes(NameNode):
         for a in self.to_annotate:
             if a in self.allowed:
                 fid = self.found[a.path].fid
-                self.result <= row(a, value=self.file_note[fid, a.key].note)
+                self.result <= (row(a, value=old.note) for old in self.file_note((fid, a.key)))
                 self.file_note <+- (fid, a.key, a.note, a.user)
         self.result <= (row(r, value=frozendict(agg.collect((n.key, (n.note, n.author)))))
                         for r in self.to_notes for n in self.file_note(fid=self.found[r.path].fid))

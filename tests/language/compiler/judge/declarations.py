@@ -88,6 +88,7 @@ DERIVED = {
 }
 """Only rules fill these collections, and they read only `view`. The column `no` says which statement derived a row."""
 COLLECTIONS = GIVEN | CHANGED | DERIVED
+INPUTS = [name for name, declaration in COLLECTIONS.items() if declaration.kind == "input"]
 
 
 def random_ticks(seed: int) -> list[Contents]:

@@ -7,12 +7,11 @@ from functools import lru_cache
 from types import CodeType
 from typing import Any, NamedTuple
 
-from tests.language.compiler.judge.declarations import COLLECTIONS, PARAMS, Contents, Declaration
+from tests.language.compiler.judge.declarations import COLLECTIONS, INPUTS, PARAMS, Contents, Declaration
 from tests.language.compiler.judge.loading import load
-from tests.language.compiler.judge.rewriting import BUILTINS, rewritten
+from tests.language.compiler.judge.rewriting import BUILTINS, MISSES, Failure, rewritten
 from tests.language.compiler.judge.stand_ins import StandIn, row
 
-_INPUTS = [name for name, declaration in COLLECTIONS.items() if declaration.kind == "input"]
 _MOST_ROUNDS = 50
 
 
@@ -27,33 +26,36 @@ class ExpectedTick(NamedTuple):
         contents: the rows of each collection. For the channel, these are the rows that the tick must send.
         may_resend: rows that the tick before derived for the channel, too, if only the form of the rule says whether they are standing.
         derives_rows: whether some statement had a row.
+        misses: the kinds of places at which a required row was missing.
     """
 
     contents: Contents
     may_resend: set[tuple[Any, ...]]
     derives_rows: bool
+    misses: set[Failure]
 
 
 def python_ticks(text: str, ticks: list[Contents], lists_as_sets: Collection[str] = ()) -> Iterator[ExpectedTick]:
     """Yield the result of each tick. The named lists in `lists_as_sets` lose their equal items."""
     program = _PlainProgram(text, lists_as_sets)
-    reads_only_tables = not any(f"self.{name}" in text for name in [*_INPUTS, "step"])
+    reads_only_tables = not any(f"self.{name}" in text for name in [*INPUTS, "step"])
     stored: Contents = {name: set() for name in COLLECTIONS}
     earlier_messages: set[tuple[Any, ...]] = set()
     for step, given in enumerate(ticks, start=1):
         stored |= given
         collections = program.fixpoint(stored, step)
+        misses = set(MISSES)
         contents = {name: stored[name] | collections[name].written["<="] for name in COLLECTIONS}
         messages = collections["wire"].written["<~"]
         # A standing row is sent once. A row that does not follow without the inputs is certainly not standing.
         repeated = messages & earlier_messages
         if repeated:
-            repeated &= program.fixpoint(stored | {name: set() for name in _INPUTS}, step)["wire"].written["<~"]
+            repeated &= program.fixpoint(stored | {name: set() for name in INPUTS}, step)["wire"].written["<~"]
         contents["wire"] = messages - repeated
         earlier_messages = messages
         stored = {name: _next_rows(COLLECTIONS[name], contents[name], collections[name]) for name in COLLECTIONS}
         derives_rows = any(rows for collection in collections.values() for rows in collection.written.values())
-        yield ExpectedTick(contents, set() if reads_only_tables else repeated, derives_rows)
+        yield ExpectedTick(contents, set() if reads_only_tables else repeated, derives_rows, misses)
 
 
 def _next_rows(declaration: Declaration, rows: set[tuple[Any, ...]], collection: StandIn) -> set[tuple[Any, ...]]:
@@ -100,6 +102,7 @@ class _PlainProgram:
         for _ in range(_MOST_ROUNDS):
             collections = {name: StandIn(COLLECTIONS[name], rows) for name, rows in (stored | {"view": view}).items()}
             vars(self._instance).update(collections, step=step)
+            MISSES.clear()
             for name in sorted(self._rule_names):
                 getattr(self._instance, name)()
             if collections["view"].written["<="] <= view:

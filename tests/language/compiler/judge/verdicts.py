@@ -8,10 +8,11 @@ from enum import StrEnum
 from typing import Any, NamedTuple
 
 from bloompy import Bloom
-from bloompy.errors import BloomError
+from bloompy.errors import BloomError, MissingRow
 from tests.language.compiler.judge.compiled_run import compiled, compiled_ticks
-from tests.language.compiler.judge.declarations import Contents, random_ticks
+from tests.language.compiler.judge.declarations import INPUTS, Contents, random_ticks
 from tests.language.compiler.judge.python_run import KeyConflict, python_ticks
+from tests.language.compiler.judge.rewriting import MISSES
 
 _INTENDED_ERRORS = {KeyConflict: "KeyConflict", AssertionError: "InvariantViolation", RuntimeError: "RuntimeError"}
 """The errors that are a result of Python's tick, each with the name of the error that the compiled tick must raise."""
@@ -28,16 +29,18 @@ class Verdict(StrEnum):
 
 
 class Judgement(NamedTuple):
-    """A verdict, the error or difference behind it, and whether Python derived any row."""
+    """A verdict, the error or difference behind it, whether Python derived any row, and how many ticks rightly lacked one."""
 
     verdict: Verdict
     reason: str = ""
     derives_rows: bool = False
+    failed_requests: int = 0
 
     @property
     def is_failure(self) -> bool:
-        """Whether this is wrong for a program that bloompy must accept."""
-        return self.verdict not in (Verdict.SAME, Verdict.WARNED)
+        """Whether this is wrong for a program that bloompy must accept. The grammar doesn't guard the lookups in its assignments."""
+        is_partial_block = self.verdict is Verdict.REFUSED and "applies even if" in self.reason
+        return self.verdict not in (Verdict.SAME, Verdict.WARNED) and not is_partial_block
 
 
 class _Run(NamedTuple):
@@ -58,13 +61,27 @@ def judge(text: str, seed: int, compiler: Callable[[str], tuple[type[Bloom], lis
     except Exception as error:  # A crash of the compiler is a verdict, too.
         return Judgement(Verdict.REFUSED if isinstance(error, BloomError) else Verdict.CRASHED, _described(error))
     actual = _until_error(compiled_ticks(program(), ticks))
+    failed_requests = 0
+    while isinstance(actual.error, MissingRow) and _may_fail(expected, step := len(actual.ticks)) and any(map(ticks[step].get, INPUTS)):
+        # The requests of this tick have failed, as they may. So both runs go on without them.
+        failed_requests += 1
+        ticks[step] = ticks[step] | {name: set() for name in INPUTS}
+        expected = _until_error(python_ticks(text, ticks))
+        actual = _until_error(compiled_ticks(program(), ticks))
     judgement = _compared(text, ticks, expected, actual)
     if judgement.is_failure and (lists := _lists_said_to_be_sets(warnings)):
         # A warning excuses only what it announces: Python must agree once these very lists lose their equal items.
         announced = _until_error(python_ticks(text, ticks, lists))
         if not _compared(text, ticks, announced, actual).is_failure:
             judgement = judgement._replace(verdict=Verdict.WARNED)
-    return judgement._replace(derives_rows=any(tick.derives_rows for tick in expected.ticks))
+    return judgement._replace(derives_rows=any(tick.derives_rows for tick in expected.ticks), failed_requests=failed_requests)
+
+
+def _may_fail(expected: _Run, step: int) -> bool:
+    """Return whether a tick may raise MissingRow. Of several errors in one tick, it may raise any."""
+    if step < len(expected.ticks):
+        return bool(expected.ticks[step].misses - {"never"})
+    return step == len(expected.ticks) and bool(MISSES - {"never"})
 
 
 def _until_error(ticks: Iterator[Any]) -> _Run:
@@ -79,6 +96,8 @@ def _until_error(ticks: Iterator[Any]) -> _Run:
 
 def _compared(text: str, ticks: list[Contents], expected: _Run, actual: _Run) -> Judgement:
     for step, (given, python, contents) in enumerate(zip(ticks, expected.ticks, actual.ticks, strict=False), start=1):
+        if "must" in python.misses:
+            return Judgement(Verdict.SILENT, f"a request lacks a row in tick {step}, but does not fail")
         for name, rows in contents.items():
             lacking = python.contents[name] - rows
             extra = rows - python.contents[name] - (python.may_resend if name == "wire" else set())

@@ -1,0 +1,45 @@
+"""Before 0.8.0, a request that lacked a row was applied in part. The recordings and logs of those releases must replay in the same way."""
+
+import pytest
+from attrs import evolve
+
+from bloompy.errors import MissingRow
+from bloompy.program import machine_of
+from bloompy.runtime.groups.addresses import layout_of
+from bloompy.runtime.groups.membership import Membership
+from bloompy.runtime.groups.program_version import rules_checksum
+from bloompy.runtime.recording.replay import instance_of
+from bloompy_paxos import replicated
+from bloompy_paxos.replication.input_logs.replay import InputReplay
+from tests.groups.test_missing_rows import Bank
+from tests.runtime.recording.recorded import Stepped, first_difference
+
+
+def pay_a_stranger(machine):
+    machine.run(machine.batch({"open": [("eu", "ann")]}, 1.0))
+    machine.run(machine.batch({"pay": [("bank", "client", 1, "eu", "ann", "zed")]}, 2.0))
+    machine.run(machine.batch({}, 3.0))
+    assert machine.evaluator.read("account")["eu", "ann"] == ("eu", "ann", 70)
+
+
+def test_the_checksum_is_that_of_0_7_0():
+    assert rules_checksum(Bank) == 1389311400
+
+
+def test_a_recording_replays_as_its_release_ran_it(tmp_path):
+    bank = Bank("bank")
+    machine_of(bank).require_rows(False)
+    recorded = Stepped(bank, tmp_path)
+    pay_a_stranger(recorded.machine)
+    recorded.flush()
+    [window] = recorded.tape.windows()
+    assert first_difference(window, instance_of(Bank, evolve(window.header, version="0.7.0"))) is None
+    assert isinstance(first_difference(window, instance_of(Bank, window.header)).error, MissingRow)
+
+
+def test_a_log_of_input_runs_as_it_was_written_and_later_input_does_not():
+    replay = InputReplay(Membership(replicated(Bank)("a:1,b:1,c:1"), layout_of("a:1,b:1,c:1"), "a:1"), adopt=False)
+    pay_a_stranger(replay.machine)
+    replay.end()
+    with pytest.raises(MissingRow):
+        pay_a_stranger(replay.machine)
