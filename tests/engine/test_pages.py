@@ -30,6 +30,7 @@ def paging(packed):
         ask = interface.input("form, group, after, n")
         fail = interface.input("no")
         by_value = scratch("value, group, name")
+        mark = scratch("group -> after")  # A lookup in a view drops an item, where one in a table would fail the request.
         page = scratch("form, group, after, n -> items")
 
         @invariant
@@ -40,6 +41,7 @@ def paging(packed):
         @rule
         def pages(self):
             self.by_value <= ((i.value, i.group, i.name) for i in self.item)
+            self.mark <= self.cursor
             self.page <= (row(a, items=tuple(sorted(i.name for i in self.item(group=a.group) if i.name > a.after)[:a.n])) for a in self.ask(form=0))
             self.page <= (row(a, items=tuple(sorted(self.item(group=a.group))[0:a.n])) for a in self.ask(form=1))
             self.page <= (row(a, items=tuple(sorted(i.value for i in self.item if 7 > i.value >= a.group)[:a.n])) for a in self.ask(form=2))
@@ -59,7 +61,7 @@ def paging(packed):
             self.page <= (row(a, items=tuple(sorted(str(i.name) for i in self.item if str(i.name).startswith(str(a.group)))[:a.n]))
                           for a in self.ask(form=11))
             self.page <= (row(a, items=tuple(sorted(v for v in self.by_value if v.value > a.group)[:a.n])) for a in self.ask(form=12))
-            self.page <= (row(a, items=tuple(sorted((i.group, self.cursor[i.value].after) for i in self.item if i.group >= a.group)[:a.n]))
+            self.page <= (row(a, items=tuple(sorted((i.group, self.mark[i.value].after) for i in self.item if i.group >= a.group)[:a.n]))
                           for a in self.ask(form=13))
             self.page <= (row(a, items=()) for a in self.ask(form=14)
                           if any(c.after in sorted(i.name for i in self.item(group=c.group))[:a.n] for c in self.cursor))
@@ -190,8 +192,7 @@ def test_a_loaded_table_is_packed_and_indexed_by_the_first_tick(small_blocks):
     program.tick()
     item = evaluator.internals().relations["item"]
     assert isinstance(item.rows, packed_pages.PackedPages)
-    by_value = (2,)  # For form 13, which must know the items whose value has no cursor.
-    assert {by_value, *(name for name, ordering in item.orderings.items() if not ordering().follows_key)} == item.indexes.keys()
+    assert {name for name, ordering in item.orderings.items() if not ordering().follows_key} == item.indexes.keys()
 
 
 def test_explain_shows_each_page():

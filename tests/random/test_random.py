@@ -34,7 +34,7 @@ def test_evaluators_agree(family: str, seeds: Seeds) -> None:
     if seeds.are_fixed:
         failed_requests = counts["raised MissingRow"] if family == "requests" else 0
         assert counts["changed"] + failed_requests > 0.6 * counts["ticks"] > 2 * seeds.size
-        assert family != "requests" or 0.05 * counts["ticks"] < failed_requests < counts["changed"]
+        assert family != "requests" or 0.02 * counts["ticks"] < failed_requests < counts["changed"]
         assert sum(count for name, count in counts.items() if name.startswith("rejected")) <= 0.15 * seeds.size
 
 
