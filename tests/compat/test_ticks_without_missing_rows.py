@@ -3,15 +3,18 @@
 import pytest
 from attrs import evolve
 
+from bloompy import rule
 from bloompy.errors import MissingRow
 from bloompy.program import machine_of
 from bloompy.runtime.groups.addresses import layout_of
 from bloompy.runtime.groups.membership import Membership
 from bloompy.runtime.groups.program_version import rules_checksum
 from bloompy.runtime.recording.replay import instance_of
-from bloompy_paxos import replicated
+from bloompy_paxos import ExtensibleStore, replicated
+from bloompy_paxos.common.class_features import REQUIRED_ROWS
+from bloompy_paxos.extensions import deployed
 from bloompy_paxos.replication.input_logs.replay import InputReplay
-from tests.groups.test_missing_rows import Bank
+from tests.groups.test_missing_rows import Bank, crediting_store
 from tests.runtime.recording.recorded import Stepped, first_difference
 
 
@@ -24,6 +27,16 @@ def pay_a_stranger(machine):
 
 def test_the_checksum_is_that_of_0_7_0():
     assert rules_checksum(Bank) == 1389311400
+
+
+def test_a_class_that_cannot_lack_a_row_needs_no_feature_of_the_log():
+    class Counted(ExtensibleStore):
+        @rule
+        def count(self):
+            self.result <= ((q.request, len(self.stored)) for q in self.query if q.command[0] == "count")
+
+    features = [deployed(cls)(members=("a",)).log_features for cls in (Counted, crediting_store())]
+    assert [REQUIRED_ROWS in each for each in features] == [False, True]
 
 
 def test_a_recording_replays_as_its_release_ran_it(tmp_path):

@@ -26,6 +26,14 @@ from tests.testing.model_checker.test_symmetry import Alphabetical, borrowers
 pytestmark = pytest.mark.filterwarnings("error::bloompy.errors.DoubtfulTest")
 
 
+class lmaxpair(lattice.Lattice):
+    bottom = (0, 0)
+
+    @staticmethod
+    def merge(a, b):
+        return max(a, b)
+
+
 class Once(Bloom):
     """Sends each text to b once."""
 
@@ -33,7 +41,7 @@ class Once(Bloom):
     said = table("text")
     tell = channel("@to, text")
     got = table("text")
-    highest = lattice.lmax()
+    highest = lmaxpair()
 
     @rule
     def keep(self):
@@ -392,7 +400,7 @@ PLACES = {
     (awaits, "returned something to await"),
     (lambda view: node_of(view).got.rows, "returned the function rows"),
     (node_of, "returned a view"),
-    (lambda view: node_of(view).highest, "returned the lattice 'highest'"),  # Minus infinity is true.
+    (lambda view: node_of(view).highest, "returned the lattice 'highest'"),  # Its bottom is true.
     (forgets_to_return, "forgets_to_return returns nothing"),
     (True, "True is a value, not a function"),
 ])
