@@ -6,6 +6,7 @@ from itertools import combinations
 from typing import Any
 
 from bloompy.base.user_code.ownership import is_our_file
+from bloompy.language.analysis.rule_authors import INPUT_GUARD
 from bloompy.language.compiler.rule_decorators import RuleMethod
 from bloompy.language.ir import nodes
 from bloompy.program.batching import says_message, users_choice
@@ -82,4 +83,4 @@ def _guard(cls: type, first: nodes.Collection, second: nodes.Collection) -> node
         f'send them through a loopback, which gives each its own tick, or write __batch__ = "all" in {cls.__name__} if they may share one'
     )
     query = nodes.Select((nodes.Const(text, span),), body, span, ("problem",))
-    return nodes.Rule(f"{cls.__name__}.one_input_in_each_tick", -1, "invariant", "", "=", query, span=span)
+    return nodes.Rule(f"{cls.__name__}.{INPUT_GUARD}", -1, "invariant", "", "=", query, span=span)

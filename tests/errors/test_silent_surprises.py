@@ -25,7 +25,7 @@ class Program(Bloom):
     def work(self):
         {statements}
 """
-USERS = 'join = channel("@to, name, email"); user = table("name -> email"); by_email = scratch("email -> name")'
+USERS = '__batch__ = "all"; join = channel("@to, name, email"); user = table("name -> email"); by_email = scratch("email -> name")'
 ACCOUNTS = 'pay = interface.input("name"); account = table(Account)'
 MAIL = 'post = interface.input("dst, no -> payload"); outbox = table("dst, no -> payload"); net = module({})'
 LINKS = 'link = table("@node, to"); share = scratch("@node, to, part"); scale = param(1)'
@@ -41,7 +41,7 @@ CASES = [
     (USERS, JOIN.format("not self.user(email=j.email) and j.name == min(o.name for o in self.join)"), ""),
     (USERS, JOIN.format("not self.user(email=j.email)") + "; self.by_email <= (row(u) for u in self.user)", ""),
     (USERS, "self.user <+ (row(b) for _ in self.join for b in self.by_email if not self.user)", ""),
-    (USERS + '; __batch__ = "message"', JOIN.format("not self.user(email=j.email)"), ""),
+    (USERS.partition("; ")[2], JOIN.format("not self.user(email=j.email)"), ""),
     (ACCOUNTS, "self.account <+- (row(p, balance=self.account[p].balance + 1) for p in self.pay)", "resets limit"),
     (ACCOUNTS, "self.account <+- (row(p, balance=a.balance + 1) for p in self.pay for a in self.account(p))", "resets limit"),
     (ACCOUNTS, "for p in self.pay: self.account <+- row(p, balance=self.account[p].balance + 1)", "resets limit"),

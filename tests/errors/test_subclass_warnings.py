@@ -19,7 +19,7 @@ class Mine(NameNode, local="mine"):
 """
 HEADS = {
     "Store": 'from bloompy_paxos import ExtensibleStore\nclass Mine(ExtensibleStore, state="my_sum", local="mine"):\n',
-    "Machine": 'from bloompy_paxos import ReplicatedKeyValueStore\nclass Mine(ReplicatedKeyValueStore, state="my_sum", local="mine"):\n',
+    "Machine": 'from bloompy_paxos import ReplicatedKeyValueStore\nclass Mine(ReplicatedKeyValueStore, state="my_sum", local="mine"):\n    __batch__ = "all"\n',
     "Names": NAMENODE,
     "FastNames": f"{NAMENODE}    ONE_WRITE_PER_TICK = False\n",
     "Jobs": "from bloompy_mr import ExtensibleJobTracker\nclass Mine(ExtensibleJobTracker):\n",

@@ -200,7 +200,7 @@ class Generator:
 
     @property
     def text(self):
-        lines = ["from bloompy import *", "from bloompy.lattices import lmax", "class P(Bloom):", "    limit = param(3)"]
+        lines = ["from bloompy import *", "from bloompy.lattices import lmax", "class P(Bloom):", '    __batch__ = "all"', "    limit = param(3)"]
         lines += ["    beat = periodic(1.0)", '    known = table("a")']
         lines += [f"    {declared.name} = {declared.text(self.column_texts(declared))}" for declared in self.collections]
         for number, (kind, statement) in enumerate([("bootstrap", "self.known <= [(0,), (1,), (4,)]"), *self.statements]):

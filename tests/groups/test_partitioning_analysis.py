@@ -274,7 +274,8 @@ def test_an_invariant_never_stands_in_the_way(statement, declaration, spans):
     class Outer(Bloom):
         inner = module(split)
 
-    assert sum(rule.kind == "invariant" for rule in Outer.program_ir.rules) == 1  # As a module, it has all its rows at one node.
+    # As a module, it has all its rows at one node.
+    assert sum(rule.kind == "invariant" and rule.label.endswith("extra") for rule in Outer.program_ir.rules) == 1
 
 
 def test_a_subclass_is_analysed_again():

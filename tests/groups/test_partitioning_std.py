@@ -65,6 +65,7 @@ def random_row(name, collection, random):
         if column.address:
             return ME
         options = {"tuple": [("a", "b"), ("c", ME)], "float": [0.5, 1.5], "int": [1, 2, 3], "bool": [True, True, False]}
+        options["frozendict"] = [{"a": 1, "b": 2}, {"c": 1}]
         if column.name in ("no", "below") and column.name not in special:
             return random.randint(1, 3)
         return special.get(column.name, random.choice(next((options[text] for text in options if text in column.text), NODES)))

@@ -99,7 +99,7 @@ def is_blocked(seed, shape):
     coordinator = sim.add(as_group(Coordinator, shape), "coordinator")
     participants = [sim.add(Agreeing, name) for name in "ab"]
     sim.run(for_s=1)
-    coordinator.submit.insert(*((tx, name, "work") for tx in range(3) for name in "ab"))
+    coordinator.submit.insert(*((tx, {"a": "work", "b": "work"}) for tx in range(3)))
     sim.run_until(lambda: any(participant.prepared for participant in participants))
     getattr(coordinator, "leader", coordinator).crash()
     sim.run(for_s=8)  # The cluster invariant of `Participant` fails the run if two of them decide differently.

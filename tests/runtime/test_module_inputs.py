@@ -8,6 +8,7 @@ import pytest
 from bloompy import Bloom, Node, interface, loopback, module, rule, table
 from bloompy.errors import InvariantViolation
 from bloompy.sim import Simulation
+from bloompy.stages import partitioned
 from bloompy_paxos import replicated
 from tests.runtime.one_input_programs import BatchedJournal, Journal
 from tests.runtime.waiting import until_sync
@@ -73,3 +74,31 @@ def test_several_rows_in_one_tick_fail_it(journal_class):
     with pytest.raises(InvariantViolation, match=f"the module {journal_class.__name__} got several rows in one tick"):
         diary.tick()
     assert not diary.words.journal.entry
+
+
+def test_each_partition_checks_its_own_ticks():
+    class Tally(Bloom):
+        add = interface.input("name, n")
+        total = table("name -> n", default=0)
+
+        @rule
+        def adding(self):
+            self.total <+- ((a.name, self.total[a.name].n + 1) for a in self.add)
+
+    class Tallies(Bloom):
+        add = interface.input("name, times")
+        tally = module(Tally)
+
+        @rule
+        def passing_on(self):
+            self.tally.add <= ((a.name, n) for a in self.add for n in range(a.times))
+
+    sim = Simulation()
+    group = sim.add(partitioned(Tallies), "tallies")
+    for name in "abcd":
+        group.add.insert((name, 1))
+    sim.run(for_s=1)
+    assert group.tally.total == {(name, 1) for name in "abcd"}
+    group.add.insert(("a", 2))
+    with pytest.raises(InvariantViolation, match="the module Tally got several rows"):
+        sim.run(for_s=1)

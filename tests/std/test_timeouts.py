@@ -13,7 +13,8 @@ RANDOM = random_faults(runs=4, for_s=8)
 ALLOW = ["no timers", "batch", "atomic", "whole steps", "row order", "no group commit", "one draw"]
 ANY_MOMENT = exhaustive(network="set", loss=1, atomic=True, allow=ALLOW)
 # A set repeats an old heartbeat for ever. So a node can only be sure to notice silence in a model in which time passes.
-ON_TIME = exhaustive(network="fifo", atomic=True, until_s=3, step_s=1, delay_s=0, allow=ALLOW)
+# No protocol relies on the order of a "fifo" link, which only keeps this model small.
+ON_TIME = exhaustive(network="fifo", atomic=True, until_s=3, step_s=1, delay_s=0, allow=[*ALLOW, "channel order"])
 
 
 class Alarm(std.Timers):

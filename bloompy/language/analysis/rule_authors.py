@@ -5,6 +5,9 @@ from __future__ import annotations
 from bloompy.base.user_code.ownership import is_core_file, is_our_file
 from bloompy.language.ir.nodes import Rule
 
+INPUT_GUARD = "one_input_in_each_tick"
+"""The name of the invariants that `bloompy/program/losing_inputs.py` adds to a module."""
+
 
 def is_written_by_user(rule: Rule) -> bool:
     """Return whether a user has written a rule. A generated rule may point at the user's declaration, but it has no method's scope."""
@@ -19,3 +22,8 @@ def is_servers_file(file: str) -> bool:
 def is_users_rule(rule: Rule) -> bool:
     """Return whether a user has written a rule, and it applies in every tick."""
     return rule.kind != "bootstrap" and is_written_by_user(rule)
+
+
+def is_input_guard(rule: Rule) -> bool:
+    """Return whether a rule is an invariant that we have added to a module, to limit its input in each tick."""
+    return rule.label.endswith(f".{INPUT_GUARD}")

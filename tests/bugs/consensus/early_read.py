@@ -21,6 +21,8 @@ def items(log, size):
 
 
 class Buggy(Bloom):
+    __batch__ = "all"
+
     election_s = param(0.6)
     put = interface.input("item: int")  # a client writes an item
     get = interface.input("no: int")  # a client reads all items

@@ -15,6 +15,8 @@ from tests.bugs.workload import spread
 
 
 class Buggy(Bloom):
+    __batch__ = "all"
+
     election_s = param(0.6)
     write = interface.input("value: int")  # a client writes this number
     read = interface.input("no: int")  # a client reads; later reads have greater numbers

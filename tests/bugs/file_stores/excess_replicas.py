@@ -14,6 +14,8 @@ from tests.bugs.workload import spread
 class Buggy(Bloom):
     """The node "namenode" is the NameNode. The nodes "a" and "b" are DataNodes."""
 
+    __batch__ = "all"
+
     write = interface.input("block: int")  # a client writes a replica to this DataNode
     lower = interface.input("block: int")  # a user tells the NameNode that one replica of the block is enough
     report = channel("@to, sender, generation: int, blocks: tuple")  # all replicas of a DataNode, and the newest NameNode that it knows

@@ -13,6 +13,8 @@ from tests.bugs.workload import spread
 
 
 class Replica(Bloom):
+    __batch__ = "all"
+
     grace_s = param(3.0)
     put = interface.input("item: int")  # a client writes a new item
     remove = interface.input("item: int")  # a client deletes an item

@@ -13,6 +13,8 @@ SERVERS = ("s1", "s2", "s3")
 
 
 class Wire(Bloom):
+    __batch__ = "all"
+
     lifetime_s = param(1.0)
     acquire = channel("@to, client, attempt: float")  # a client asks for the lock; an attempt is named by the time when it began
     granted = channel("@to, server, attempt: float")  # this server has granted it

@@ -17,6 +17,8 @@ def last_changes(events):
 
 
 class Wire(Bloom):
+    __batch__ = "all"
+
     watch = channel("@to, since: int")  # the informer asks what has changed after this revision
     # The server answers with pairs (name, exists): the changes, or all objects if `is_list`.
     reply = channel("@to, since: int, revision: int, is_list: bool, changes: tuple")

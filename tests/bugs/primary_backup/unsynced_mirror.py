@@ -11,6 +11,8 @@ from tests.bugs.workload import spread
 
 
 class Wire(Bloom):
+    __batch__ = "all"
+
     alive = channel("@to, sender, version: int, complete: bool")  # a heartbeat; a leader adds whether its mirror has all messages
     announce = channel("@to, version: int, leader, mirror")  # the newest configuration
     # The configuration that this node knows. The mirror is "synced", "gone" or "syncing".

@@ -32,6 +32,8 @@ from bloompy import Bloom, channel, loopback, periodic, row, rule, scratch, tabl
 
 
 class Wire(Bloom):
+    __batch__ = "all"
+
     request = channel("@server, {request_columns}")
     reply = channel("@client, {reply_columns}, padding")
 

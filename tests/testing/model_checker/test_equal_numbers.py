@@ -258,6 +258,8 @@ def test_a_view_keeps_no_number_of_another_state(program, modes):
 
 
 class Counter(Bloom):
+    __batch__ = "all"
+
     give = interface.input("value")
     saw = table("text")
 

@@ -105,7 +105,7 @@ def stale_read(**options):
 
 CASES = {
     "invariant": (lambda: telling(Small, "x", "long"), ["  kept(value='long'), tick 3 of b (step 2)", "sent by a in tick 2 at step 1, arrived at step 2"]),
-    "cluster invariant": (lambda: failover.pair(Model(until_s=2), failover.ByLifetime), ["  primary(who='a'), ", "  primary(who='b'), tick 6 of b (1.25 s)"]),
+    "cluster invariant": (lambda: failover.pair(Model(until_s=2), failover.ByLifetime), ["  primary(who='a'), ", "  primary(who='b'), tick 7 of b (1.25 s)"]),
     "real timers": (lambda: failover.pair(Model(), failover.ByClock), ["  primary(who='b'), tick 7 of b (1.25 s)", "beat(no=5, time=1.25): the timer fired"]),
     "always": (lambda: two_phase(3, Hasty), ["  state(what='aborted'), tick 3 of rm2", "  state(what='committed'), tick 5 of rm1", "  rm3: state(what=working)"]),
     "symmetry": (symmetric, ["  state(what='aborted'), ", "  state(what='committed'), "]),

@@ -17,6 +17,7 @@ from bloompy.language.analysis.partitioning.key_search import KeySearch
 from bloompy.language.analysis.partitioning.plan import OwnerGuard, PartitionPlan, key_text
 from bloompy.language.analysis.partitioning.refusals import check_shared_state, contradiction, keyless_collections, reader_of_step
 from bloompy.language.analysis.partitioning.solver import Domains, by_collection, independent_parts, solutions, solve
+from bloompy.language.analysis.rule_authors import is_input_guard
 from bloompy.language.ir.migration_rules import is_once
 from bloompy.language.ir.nodes import Const, Program
 from bloompy.values.partition_hash import PartitionKey
@@ -209,6 +210,8 @@ def _plan(search: KeySearch, domains: Domains, broadcast: frozenset[str]) -> Par
     constraints = {constraint.position: constraint for constraint in search.constraints}
     spanning: set[int] = set()
     for invariant in search.invariants:
+        if is_input_guard(invariant[0].reading.rule):  # It is about the ticks of one node, so each partition checks its own.
+            continue
         needed = [*search.feeders_of(invariant), *invariant]
         if (solution := solve(domains, needed)) is None:
             spanning |= {constraint.position for constraint in invariant}

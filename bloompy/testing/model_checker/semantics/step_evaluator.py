@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from functools import partial
 from itertools import compress
 
 from attrs import evolve
@@ -318,17 +317,22 @@ class StepEvaluator:
         if self._node.timers is not None:
             self._node.timers.load_lifetimes(machine, time)
         splits_first = self._splits(before, stimuli, batch)
-        if self._node.takes_one_input:
-            arrived = self._rows.queue_with(before, stimuli, batch)
-        else:
-            arrived = [(self._messages[no].channel, self._messages[no].row) for no in stimuli if no >= 0]
         aged = None
         if self._node.row_timeouts:
             self._node.timeouts.expire(machine, ended, batch.now)
             aged = self._node.timeouts.aged_rows(before.program_state, ended)
-            seen = partial(self._node.timeouts.as_arrived, before.program_state, ended, aged, is_later=is_later)
-            arrived = [(name, seen(name, row)) for name, row in arrived]
-            batch = evolve(batch, events={name: tuple(seen(name, row) for row in rows) for name, rows in batch.events.items()})
+
+        def seen(event: Event) -> Event:
+            if aged is None:
+                return event
+            return event[0], self._node.timeouts.as_arrived(before.program_state, ended, aged, *event, is_later=is_later)
+
+        if self._node.takes_one_input:
+            arrived = self._rows.queue_with(before, stimuli, batch, seen)
+        else:
+            arrived = [seen((self._messages[no].channel, self._messages[no].row)) for no in stimuli if no >= 0]
+        if aged is not None:
+            batch = evolve(batch, events={name: tuple(seen((name, row))[1] for row in rows) for name, rows in batch.events.items()})
         return self._step_ticks.run(
             machine, batch, choices, arrived, splits_first=splits_first, is_atomic=is_atomic, later_draws=later_draws, aged=aged
         )

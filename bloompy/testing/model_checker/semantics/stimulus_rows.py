@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable
+from collections.abc import Callable, Hashable
 
 from bloompy.base.memo_dict import Memo
 from bloompy.engine.rows.tick_types import PlainRow, TickBatch
@@ -16,6 +16,10 @@ from bloompy.testing.model_checker.semantics.message_routing import AddressBook
 from bloompy.testing.model_checker.semantics.node_parts import NodeParts
 from bloompy.testing.model_checker.semantics.node_timers import NodeTime
 from bloompy.testing.model_checker.semantics.one_input_ticks import events_of
+
+
+def _as_sent(event: Event) -> Event:
+    return event
 
 
 class StimulusRows:
@@ -61,17 +65,20 @@ class StimulusRows:
             batch = self._batches_by_stimuli[stimuli] = self._node.instance.take(0.0)
         return batch
 
-    def queue_with(self, local: LocalState, stimuli: Stimuli, timers: TickBatch) -> list[Event]:
-        """Return the queue of a node that takes one input in each tick, after some stimuli and the rows of its timers have joined it."""
-        queue = list(local.inbox)
+    def queue_with(self, local: LocalState, stimuli: Stimuli, timers: TickBatch, seen: Callable[[Event], Event] = _as_sent) -> list[Event]:
+        """Return the queue of a node that takes one input in each tick, after some stimuli and the rows of its timers have joined it.
+
+        `seen` returns a message with the times that the node sees in it.
+        """
+        queue = list(map(seen, local.inbox))
         for no in stimuli:
             if no >= 0:
-                event = self._messages[no].channel, self._messages[no].row
+                event = seen((self._messages[no].channel, self._messages[no].row))
                 # A "set" network offers each message forever, so its copies could fill the queue without end.
                 if not (self._network.keeps_delivered and event in queue and _has_same_form(event, queue)):
                     queue.append(event)
             elif isinstance(external := self._node.inputs[-1 - no], ExternalInput):
-                queue += self.events_of(external)
+                queue += map(seen, self.events_of(external))
         return queue + [(name, row) for name, (row,) in timers.events.items()]
 
     def events_of(self, external: ExternalInput) -> list[Event]:

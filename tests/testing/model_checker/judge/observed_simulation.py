@@ -183,7 +183,8 @@ class ObservedSimulation(Simulation):
         """Hook into the machine of a node that has just started."""
         machine = node._host.machine
         machine._random = SimpleNamespace(random=self._draw)
-        machine.take = partial(self._take, node.address, machine.take)
+        method = "take_next" if self.scenario.programs.takes_one_input else "take"
+        setattr(machine, method, partial(self._take, node.address, getattr(machine, method)))
         machine.run = partial(self._run_tick, node.address, machine.run)
 
     def _take(self, address: str, take, *arguments):

@@ -135,6 +135,8 @@ def journal(**options):
 class Offers(Bloom):
     """Keeps an offer for one second, and accepts once a second all that it still has."""
 
+    __batch__ = "all"
+
     offer = interface.input("item")
     beat = periodic(1.0)
     open = table("item", ttl_s=1.0)
@@ -170,6 +172,8 @@ class Expiring(Bloom):
 
 class Flusher(Bloom):
     """Sends all its rows in one tick, in the order in which it got them."""
+
+    __batch__ = "all"
 
     put = interface.input("n")
     flush = interface.input("now")
