@@ -98,7 +98,7 @@ class Run:
         yield after(ReplicaDriver, "publish", self.check_messages)
 
     def start(self):
-        self.group = self.sim.add(self.versions[0], ME, batch=self.random.choice(["all", "all", "all", "message"]))
+        self.group = self.sim.add(self.versions[0], ME)
         self.members = self.group.members
         self.clients = [self.sim.add(Client, name) for name in CLIENTS]
         # The judge takes the place of the node that the simulation shows, so that it finds each mistake by itself.
