@@ -15,6 +15,7 @@ from bloompy.commands.commands import main
 from bloompy.errors import NotPartitionable, UsageError
 from bloompy.language.analysis.partitioning.choices import MAX_CHOICES, choices_text, partition_choices
 from bloompy.language.analysis.partitioning.solver import LocalityConstraint
+from bloompy.language.analysis.rule_authors import is_input_guard
 from bloompy.runtime.groups.membership import Membership
 from bloompy.runtime.groups.partitioning import plan_of, spanning_invariants
 from bloompy.stages import asked, partitioned, staged, traced
@@ -275,7 +276,7 @@ def test_an_invariant_never_stands_in_the_way(statement, declaration, spans):
         inner = module(split)
 
     # As a module, it has all its rows at one node.
-    assert sum(rule.kind == "invariant" and rule.label.endswith("extra") for rule in Outer.program_ir.rules) == 1
+    assert sum(rule.kind == "invariant" and not is_input_guard(rule) for rule in Outer.program_ir.rules) == 1
 
 
 def test_a_subclass_is_analysed_again():

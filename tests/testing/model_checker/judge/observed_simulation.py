@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable
+from copy import copy
 from functools import partial
 from types import SimpleNamespace
 
@@ -183,6 +184,10 @@ class ObservedSimulation(Simulation):
         """Hook into the machine of a node that has just started."""
         machine = node._host.machine
         machine._random = SimpleNamespace(random=self._draw)
+        if self.scenario.programs.takes_one_input:
+            # A model has a step for each message, also where no rule could notice a shared tick. `tests/random/test_bursts.py` checks that.
+            machine.rules = copy(machine.rules)
+            machine.rules.sharing_groups = {}
         method = "take_next" if self.scenario.programs.takes_one_input else "take"
         setattr(machine, method, partial(self._take, node.address, getattr(machine, method)))
         machine.run = partial(self._run_tick, node.address, machine.run)

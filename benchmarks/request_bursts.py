@@ -1,0 +1,87 @@
+"""Compares the CPU time of a burst of requests with that of the previous release: `python -m benchmarks.request_bursts`.
+
+Each measurement is this script in a process of its own, with the arguments CASE and BATCH. It uses only the names of that release.
+"""
+
+import os
+import subprocess
+import sys
+import time
+from pathlib import Path
+from typing import Any
+
+from bloompy import exec_source
+from bloompy.sim import Simulation
+from bloompy_paxos import replicated
+
+PROGRAMS = """
+from bloompy import Bloom, channel, row, rule, table
+
+class Wire(Bloom):
+    request = channel("@server, client, no, payer, payee")
+    reply = channel("@client, no, payer, payee")
+
+class Echo(Wire):
+    {batch}
+
+    @rule
+    def serve(self):
+        self.reply <~ (row(r) for r in self.request)
+
+class Bank(Wire):
+    {batch}
+    balance = table("name -> cents", default=1000, durable=True)
+
+    @rule
+    def serve(self):
+        for r in self.request:
+            if self.balance[r.payer].cents > 0:
+                self.balance <+- [(r.payer, self.balance[r.payer].cents - 1), (r.payee, self.balance[r.payee].cents + 1)]
+                self.reply <~ row(r)
+"""
+REQUESTS = {"echo": 50_000, "bank": 4_000, "replicated bank": 2_000}
+FRAME_ROWS = 200
+ROUNDS = 5
+
+
+def burst_s(case: str, batch: str) -> float:
+    """Return the CPU time in which a simulated server answers all requests. No two of one frame share an account."""
+    programs = exec_source(PROGRAMS.format(batch=f"__batch__ = {batch!r}" if batch else ""))
+    server = programs["Echo"] if case == "echo" else programs["Bank"]
+    sim = Simulation(trace=False)
+    sim.add(replicated(server) if case == "replicated bank" else server, "server")
+    client = sim.add(programs["Wire"], "client")
+    replies: list[Any] = []
+    client.reply.on_insert(replies.append)
+    sim.run(for_s=2)
+    began_s = time.process_time()
+    for first in range(0, REQUESTS[case], FRAME_ROWS):
+        client.send("request", *(("server", "client", first + no, no, no + FRAME_ROWS) for no in range(FRAME_ROWS)))
+        sim.run(for_s=0.02)
+    took_s = time.process_time() - began_s
+    assert len(replies) == REQUESTS[case]
+    return took_s
+
+
+def _measure(sources: Path, case: str, batch: str) -> float:
+    command = [sys.executable, "-P", "-Wignore", __file__, case, batch]
+    return float(subprocess.check_output(command, env=os.environ | {"PYTHONPATH": str(sources)}))
+
+
+def compare() -> None:
+    """Print the time of a class without `__batch__`, divided by that of each setting in the previous release."""
+    from benchmarks.baseline import earlier_sources  # Imported late, because that release doesn't have it.
+
+    with earlier_sources() as earlier:
+        sides = [(Path(__file__).parents[1], ""), (earlier, "message"), (earlier, "all")]
+        for case in REQUESTS:
+            rounds = [[_measure(sources, case, batch) for sources, batch in sides] for _ in range(ROUNDS)]
+            today_s, message_s, all_s = map(min, zip(*rounds, strict=True))
+            print(f'{case}: {today_s / message_s:.2f} of "message", {today_s / all_s:.2f} of "all"')
+
+
+if __name__ == "__main__":
+    if sys.argv[1:]:
+        print(burst_s(*sys.argv[1:]))
+    else:
+        compare()
