@@ -11,7 +11,7 @@ from tests.paxos.rules import scenarios
 
 from .mutant import Subject
 
-FUNCTIONS = "quorums batches snapshot_chunks"
+FUNCTIONS = "quorums common.batches common.snapshot_chunks"
 WING_NAMES = (
     "slow_links", "transfer", "room", "installation", "truncation", "log_hashes", "catchup", "membership", "reads", "quorum_size",
     "witnesses", "excuses", "stalls",
