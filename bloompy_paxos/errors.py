@@ -82,18 +82,24 @@ class ReplicasDiffer(BloomError):
 
     A simulation fails. Real replicas report it in their logs and health checks, and one that differs from a majority stops.
 
-    Give all members the same class and params. Rules that fill the state must not read `self.now`, `self.me`, `self.rand` or a local table.
+    Give all members the same class and params. Rules that fill the state must depend only on the log and the replicated tables.
     A restart does not repair the rows. So then remove each real replica that differs, and add a new one with an empty store.
 
     Example:
         from bloompy_paxos import ReplicatedState, SimulatedGroup
 
+        counter = []
+
+        def next_number():  # keeps state outside the tables, which is a mistake
+            counter.append(1)
+            return len(counter)
+
         class Visits(ReplicatedState, state=("visit",)):
-            visit = table("name -> time: float", durable=True)
+            visit = table("name -> number: int", durable=True)
 
             @rule
             def note(self):
-                self.visit <+- ((c.command, self.now) for c in self.command)  # c.time would be right
+                self.visit <+- ((c.command, next_number()) for c in self.command)
 
         group = SimulatedGroup(Visits)
         group.ask("ann", "write", "home")

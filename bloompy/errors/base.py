@@ -1,6 +1,6 @@
 """The two base classes: `BloomError` for all errors, and `RuleError` for mistakes in a program's class definition."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, ClassVar
 
 if TYPE_CHECKING:  # Commands start without it.
@@ -85,6 +85,12 @@ def all_at_once(errors: Sequence[RuleError]) -> RuleError:
                 first.others += (error,)
                 first.add_note(further_mistake_text(error))
     return first
+
+
+def raise_all(errors: Iterable[RuleError]) -> None:
+    """Raise the findings of a check for misleading rules all at once, if there are any."""
+    if listed := [*errors]:
+        raise all_at_once(listed)
 
 
 def further_mistake_text(error: RuleError) -> str:

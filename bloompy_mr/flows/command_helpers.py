@@ -139,10 +139,10 @@ def shown(flow: Flow, name: str) -> Iterator[str]:
 
 
 def summary(flow: Flow) -> str:
-    """Return the closing message of a run: its jobs and duration, the files that it wrote, and the duplicates that it merged."""
+    """Return the closing message of a run: its jobs and duration, the files that it wrote, and any advice."""
     written = "".join(f"; {target.name} in {target.path}" for target in flow._targets)
     assert flow._ran is not None
-    return "\n".join(map(one_line, [f"{flow.explain().summary}{written}", *flow._ran.losses, *flow._ran.advice]))
+    return "\n".join(map(one_line, [f"{flow.explain().summary}{written}", *flow._ran.advice]))
 
 
 def _text(value: object) -> str:

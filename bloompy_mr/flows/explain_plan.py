@@ -34,7 +34,6 @@ from bloompy_mr.flows.column_planning import PlanOrReason, computed_in_python, f
 from bloompy_mr.flows.columnar_steps.steps import ColumnarStep
 from bloompy_mr.flows.evaluation import FlowEvaluation
 from bloompy_mr.flows.formats.reader import Bad, Reader, RowBatch
-from bloompy_mr.flows.records.merged_duplicates_report import COUNT
 from bloompy_mr.flows.records.order_preserving_shuffle import RecordEmission
 from bloompy_mr.flows.report import LITTLE_INPUT, Ran, Run, root
 from bloompy_mr.flows.rule_normalization import INVARIANT, NEXT, RANKED, READ, CollectionRules, NormalForm, groups_of
@@ -192,7 +191,7 @@ def explain_after_run(name: str, program: NormalForm, run: Run) -> FlowExplanati
     for step in run.steps:
         repeats.setdefault((step.by_job, step.fills), []).append(step)
     skipped = [f"{name}: {counted(bad.count, 'bad record')} skipped, such as {bad.first[0]}" for name, bad in run.bad.items() if bad.count]
-    return FlowExplanation(name, tuple(map(describer.ran, repeats.values())), (*skipped, *run.losses, *run.advice), run.seconds)
+    return FlowExplanation(name, tuple(map(describer.ran, repeats.values())), (*skipped, *run.advice), run.seconds)
 
 
 class _JobReached(Exception):
@@ -254,7 +253,7 @@ class _DryRunEvaluation(FlowEvaluation):
             evolve(self._context, small=0),
         )
         for part in program.parts:
-            if any(head.inputs and COUNT not in head.name for head in part) and (why := large._obstacle(part)):
+            if any(head.inputs for head in part) and (why := large._obstacle(part)):
                 yield ", ".join(dict.fromkeys(rule.place for head in part for rule in head.rules if rule.span.line)), why
 
     def later(self, describer: _StepDescriber, step: JobBuilder) -> list[FlowStep]:
@@ -299,7 +298,7 @@ class _StepDescriber:
         """
         # For each displayed name: its descriptions, as an ordered set, and its first note.
         lines: dict[str, tuple[dict[str, None], str]] = {}
-        for head, note in [(head, note) for head, note in noted_heads if COUNT not in head.name and RANKED not in head.name]:
+        for head, note in [(head, note) for head, note in noted_heads if RANKED not in head.name]:
             head = self._heads.get(head.name, head)
             descriptions, _ = lines.setdefault(_display_name(head.name), ({}, note))
             if description := _describe_rules(head):
@@ -321,9 +320,7 @@ class _StepDescriber:
         # The numbers of tasks go on the first line, if there is one.
         reads[:1] = [evolve(line, note=tasks) for line in reads[:1]]
         how = f"{BY_COLUMNS}, " if last.by_columns else last.why_by_rows and f"{_BY_ROWS}{last.why_by_rows}; "
-        fills = [
-            self._filled(name, f"{how}{human(last.rows[name])}{_slowest_note(name, repeats)}") for name in last.fills if COUNT not in name
-        ]
+        fills = [self._filled(name, f"{how}{human(last.rows[name])}{_slowest_note(name, repeats)}") for name in last.fills]
         return FlowStep("job", (*reads, *fills), seconds, len(repeats), last.in_python)
 
     def _filled(self, name: str, note: str) -> StepCollection:
@@ -358,11 +355,7 @@ class _StepDescriber:
             reads.append(
                 StepCollection(_display_name(name), human(held[name].size), "filtered; if still large, joined partition by partition")
             )
-        visible = {
-            i: emission
-            for i, emission in enumerate(work.emissions)
-            if emission.collection != SKIPPED and COUNT not in emission.collection.name
-        }
+        visible = {i: emission for i, emission in enumerate(work.emissions) if emission.collection != SKIPPED}
         if by_threads or work.large_loads:
             return FlowStep(
                 "here" if by_threads else "job",

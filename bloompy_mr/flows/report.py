@@ -1,4 +1,4 @@
-"""The report that `Flow.run` returns: the steps of the run, the skipped records, the merged duplicates, and the slow steps."""
+"""The report that `Flow.run` returns: the steps of the run, the skipped records, and the slow steps."""
 
 from __future__ import annotations
 
@@ -92,31 +92,20 @@ class Run:
         steps: the steps, in order.
         bad: the skipped records of each data set: `.count` is their number, `.first` has some examples.
         seconds: how long the run took.
-        merged: the collections that dropped duplicate records, each with (all records, distinct records). In a class
-            with `records=True`, these collections would keep all records.
     """
 
     steps: list[Ran] = field(factory=list)
     bad: dict[str, Bad] = field(factory=dict)
     seconds: float = 0.0
     progress: Callable[[str, float], object] | None = field(default=None, repr=False)
-    merged: dict[str, tuple[int, int]] = field(factory=dict)
 
     @fitted_to_stdout
     def __str__(self) -> str:
         skipped = [f"{name}: {counted(bad.count, 'bad record')} skipped" for name, bad in self.bad.items() if bad.count]
-        return "\n".join([*map(str, self.steps), *skipped, *self.losses, *self.advice, f"{self.seconds:.1f} s"])
+        return "\n".join([*map(str, self.steps), *skipped, *self.advice, f"{self.seconds:.1f} s"])
 
     _repr_pretty_ = print_as_text
     _repr_html_ = html_if_long
-
-    @property
-    def losses(self) -> list[str]:
-        """One sentence for each collection in `merged`, which says how many of its records are distinct."""
-        return [
-            f"{name}: {records:,} records, of which {distinct:,} {'is' if distinct == 1 else 'are'} different"
-            for name, (records, distinct) in self.merged.items()
-        ]
 
     @property
     def advice(self) -> list[str]:

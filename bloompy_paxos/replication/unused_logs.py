@@ -1,25 +1,27 @@
-"""Warns if a replicated class declares a log, because `replicated` always commits its ticks to its own MultiPaxos."""
+"""Refuses a replicated class that declares a log, because `replicated` always commits its ticks to its own MultiPaxos."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 
+from bloompy.errors import MisleadingRule
+from bloompy.errors.base import raise_all
 from bloompy.language.declarations import ModuleDeclaration
 from bloompy.program import Bloom
 from bloompy_paxos.rules.log import Log
 
 _REASON = "will not replicate this class, because replicated(…) always runs on MultiPaxos"
-_REMEDY = "Remove it. To run on a log of your own, subclass ReplicatedState, or BoomReplicas for a small NameNode."
+_REMEDY = "remove it; to run on a log of your own, subclass ReplicatedState, or BoomReplicas for a small NameNode"
 
 
-def warn_of_unused_logs(program: type[Bloom], authors: Iterable[type]) -> None:
-    """Warn of each log in the bodies of `authors` to which the program never proposes. Any other log serves the program's own rules."""
+def check_logs_are_used(program: type[Bloom], authors: Iterable[type]) -> None:
+    """Refuse a log in the bodies of `authors` to which the program never proposes. Any other log serves the program's own rules."""
     for author in authors:
         for name, member in vars(author).items():
             if _is_log(name, member) and not any(rule.head == f"{name}.propose" for rule in program.program_ir.rules):
-                from bloompy.program.taken_names import warn_at_member  # Imported late, because it loads the compiler.
+                from bloompy.program.taken_names import place_of  # Imported late, because it loads the compiler.
 
-                warn_at_member(member, f"{author.__name__}.{name} {_REASON}. {_REMEDY}")
+                raise_all([MisleadingRule(f"{author.__name__}.{name} {_REASON}", place_of(member), hint=_REMEDY)])
 
 
 def _is_log(name: str, member: object) -> bool:

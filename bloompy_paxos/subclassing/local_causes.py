@@ -1,4 +1,4 @@
-"""Warns if something that only one replica has can reach the replicated state, or the outcome of a write.
+"""Finds the rules by which something that only one replica has can reach the replicated state, or the outcome of a write.
 
 Such a *local cause* is a timer, a message, a read, a local table, or one of `self.me`, `self.now`, `self.step` and `self.rand`.
 We follow it through the user's rules. We do not follow it through ours, because they lead a proposal through the log.
@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Set
 
 from bloompy import Bloom
-from bloompy.base.source_span import Span
 from bloompy.base.user_code.ownership import is_our_file
+from bloompy.errors import MisleadingRule
 from bloompy.language.analysis.dependencies import expressions, references
 from bloompy.language.analysis.rule_authors import is_written_by_user
 from bloompy.language.ir.nodes import Rule, TickValue
@@ -48,8 +48,8 @@ class LocalCauses:
         while spread := {rule.head: cause for rule in self._rules if (cause := self._passed_on(rule))}:
             self._causes |= spread
 
-    def warnings(self) -> Iterator[tuple[Span, str]]:
-        """Yield the place and the text of each warning."""
+    def errors(self) -> Iterator[MisleadingRule]:
+        """Yield an error for each rule that can make replicas differ."""
         for rule in self._rules:
             if rule.head in self._changes:
                 cause = self._cause_in(rule) or self._read_served_by(rule)
@@ -60,7 +60,8 @@ class LocalCauses:
             else:
                 continue
             if cause:
-                yield rule.span, f"{effect}, but depends on {cause}, which differs between replicas; {self._remedy(rule, cause)}"
+                message = f"{effect}, but depends on {cause}, which differs between replicas"
+                yield MisleadingRule(message, rule.span, hint=self._remedy(rule, cause))
 
     def _writing_inputs(self, state: Set[str]) -> set[str]:
         """Return the inputs by which our inner modules change replicated tables, such as `kvs.put`."""

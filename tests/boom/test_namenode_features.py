@@ -12,6 +12,7 @@ from bloompy_fs.boom import BoomNameNode, BoomPartitions, BoomReplicas
 from bloompy_fs.extending import ANYONE, DIRECTORY, EVERYWHERE, FILE, NEW_FILE, READ, WRITE, WRITE_PARENT, per_file, read, write
 from bloompy_paxos.errors import ReplicasDiffer
 from tests.boom.namenode_shapes import DATA, OnBoomPaxos, OnMultiPaxos, Split, files_on, refused, wait_for_equal_replicas
+from tests.misleading import misleading_rules_accepted
 from tests.pooled_simulations import simulation
 
 
@@ -130,7 +131,7 @@ def test_tracing_and_invariants_watch_the_namenode_and_its_log():
 @pytest.mark.slow
 @pytest.mark.parametrize(("path", "differing"), [("/scratch", "stamp"), ("/soft", "file|answered")])
 def test_a_simulation_fails_if_replicas_differ(path, differing):
-    with pytest.warns(SyntaxWarning, match="the table recent"):
+    with misleading_rules_accepted():
         class Careless(OnBoomPaxos):
             clock = scratch("time")
             stamp = table("time", durable=True)

@@ -25,6 +25,7 @@ from bloompy_paxos.servers.adapted_health_check import adapted_health
 from bloompy_paxos.servers.metrics import log_metrics
 from tests.boom.other_log_files import Files, Shares
 from tests.boom.other_logs import Awkward, Counting, OnAwkward, OnBoomPaxos
+from tests.misleading import misleading_rules_accepted
 
 pytestmark = pytest.mark.slow
 
@@ -131,7 +132,7 @@ def test_rules_read_the_outputs_of_their_log_or_get_an_error():
 
 
 def test_a_simulation_compares_the_replicas():
-    with pytest.warns(SyntaxWarning):
+    with misleading_rules_accepted():
         class Visits(ReplicatedState, state=("visit",)):
             log = module(BoomPaxos)
             visit = table("name -> node", durable=True)

@@ -5,6 +5,7 @@ import warnings
 import pytest
 
 from bloompy import bootstrap, row, rule, scratch, table
+from bloompy.errors import MisleadingRule
 from bloompy_fs import AsyncClient
 from bloompy_fs.boom import BoomNameNode, BoomReplicas
 from bloompy_fs.extending import ANYONE, FILE, per_file, read, write
@@ -40,8 +41,8 @@ class ByLoadAndHost(ByLoad):
         return ranked[::-1] if writer_host == "east" else ranked
 
 
-def test_a_write_that_ignores_allowed_gets_a_warning():
-    with pytest.warns(SyntaxWarning, match="changes tag even if the request in to_tag is refused"):
+def test_a_write_that_ignores_allowed_is_refused():
+    with pytest.raises(MisleadingRule, match="changes tag even if the request in to_tag is refused"):
         class Tags(BoomNameNode):
             tag = per_file("fid: int, word: str")
             to_tag = write(FILE, needs=ANYONE, word=str)
@@ -52,7 +53,7 @@ def test_a_write_that_ignores_allowed_gets_a_warning():
 
 
 @pytest.mark.slow
-def test_a_table_in_memory_gets_one_warning_once_its_class_has_replicas():
+def test_a_table_in_memory_is_refused_once_its_class_has_replicas():
     with warnings.catch_warnings(action="error"):
         class Locks(BoomNameNode):
             locked = table("path: str")
@@ -66,34 +67,30 @@ def test_a_table_in_memory_gets_one_warning_once_its_class_has_replicas():
                 for r in self.blocked:
                     self.refuse(r, "EPERM")
 
-    with pytest.warns(SyntaxWarning, match="depends on the table locked .* declare locked with durable=True") as caught:
+    with pytest.raises(MisleadingRule, match="(?s)depends on the table locked .* declare locked with durable=True") as caught:
         class Replicated(BoomReplicas, Locks):
             pass
 
-    with warnings.catch_warnings(action="error"):
-        class More(Replicated):
-            pass
-
-    assert [warning.filename for warning in caught] == [__file__]
-    with pytest.warns(SyntaxWarning, match="depends on the table locked"), files_on(simulation(), Locks, namenodes=3):
+    assert caught.value.filename == __file__
+    with pytest.raises(MisleadingRule, match="depends on the table locked"), files_on(simulation(), Locks, namenodes=3):
         pass
 
 
 @pytest.mark.slow
-def test_a_placement_that_reads_heartbeats_gets_a_warning():
-    with pytest.warns(SyntaxWarning, match="depends on the table datanode .* `writer_host`"):
+def test_a_placement_that_reads_heartbeats_is_refused():
+    with pytest.raises(MisleadingRule, match="(?s)depends on the table datanode .* `writer_host`"):
         class ByHeartbeats(OnBoomPaxos):
             def choose_sites(self, chunk, sites, excluded):
                 return tuple(sorted((d.node, d.data) for d in self.datanode if d.host != "west"))
 
-    with pytest.warns(SyntaxWarning, match="depends on the table last_heartbeat"):
+    with pytest.raises(MisleadingRule, match="depends on the table last_heartbeat"):
         class ByFreeSpace(OnBoomPaxos):
             def rank(self, chunk, node):
                 return -sum(h.free for h in self.last_heartbeat(node))
 
 
 @pytest.mark.slow
-def test_constants_and_tables_for_reads_get_no_warning():
+def test_constants_and_tables_for_reads_are_accepted():
     with warnings.catch_warnings(action="error"):
         class Careful(OnBoomPaxos):
             reserved = table("path")

@@ -5,6 +5,8 @@ import sys
 import warnings
 from pathlib import Path
 
+from tests.misleading import misleading_rules_accepted
+
 ROOT = Path(__file__).parents[2]
 SOURCES = {"BoomPaxos": ROOT / "bloompy_paxos/rules/boom.py", "Raft": ROOT / "docs/examples/raft.py"}
 
@@ -68,7 +70,7 @@ def variant(folder: Path, name: str, base: str, *texts: str) -> type:
     path.write_text(source, encoding="utf-8")
     spec = importlib.util.spec_from_file_location(path.stem, path)
     module = sys.modules[path.stem] = importlib.util.module_from_spec(spec)
-    with warnings.catch_warnings():
+    with warnings.catch_warnings(), misleading_rules_accepted():
         if texts:
             warnings.simplefilter("ignore")
         spec.loader.exec_module(module)

@@ -14,6 +14,7 @@ from bloompy_fs import NameNode
 from bloompy_fs.extending import SOMETHING, WRITE, per_file, write
 from bloompy_mr.rules.relations import Relations
 from bloompy_paxos import ReplicatedState
+from tests.misleading import misleading_rules_accepted
 
 
 class Notes(LeaseServer):
@@ -45,17 +46,19 @@ class Colors(NameNode):
         self.color <+- ((self.found[t.path].fid, t.name) for t in self.to_paint if t in self.allowed)
 
 
-class Visits(ReplicatedState, state=("visit",)):
-    visit = table("page -> time", durable=True)
-    forget = channel("@to, page")
+with misleading_rules_accepted():  # `bloompy check` must report these mistakes, too.
 
-    @rule
-    def note_visits(self):
-        self.visit <+- ((c.command, self.now) for c in self.command)
+    class Visits(ReplicatedState, state=("visit",)):
+        visit = table("page -> time", durable=True)
+        forget = channel("@to, page")
 
-    @rule
-    def bypass_the_log(self):
-        self.visit <- (f.page for f in self.forget)
+        @rule
+        def note_visits(self):
+            self.visit <+- ((c.command, self.now) for c in self.command)
+
+        @rule
+        def bypass_the_log(self):
+            self.visit <- (f.page for f in self.forget)
 
 
 def check(name: str, *options: str) -> Result:

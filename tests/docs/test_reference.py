@@ -6,7 +6,6 @@ import ast
 import json
 import re
 from collections.abc import Iterator
-from contextlib import nullcontext
 from functools import cache
 from importlib import import_module
 from typing import Any
@@ -14,6 +13,7 @@ from typing import Any
 import pytest
 
 from bloompy import BloomError
+from bloompy.errors import RuleError
 from docs.making.commands import commands
 from docs.making.core import core_names, summary
 from docs.making.docstrings import rest
@@ -175,24 +175,22 @@ def test_an_error_says_what_it_means_and_what_to_do(error: type[BloomError]) -> 
 @pytest.mark.slow
 @pytest.mark.parametrize("error", [error for error in CODES.values() if example_of(error)], ids=lambda error: error.code)
 def test_the_example_of_an_error_raises_it(error: type[BloomError]) -> None:
-    is_announced = error.code == "BLM619"  # The definition of the class already warns of this mistake.
-    with pytest.warns(SyntaxWarning, match="this changes replicated state") if is_announced else nullcontext():
-        assert type(raised_by(example_of(error))) is error
+    assert type(raised_by(example_of(error))) is error
 
 
-# --- warnings ---------------------------------------------------------------------------------------------------
+# --- misleading rules -------------------------------------------------------------------------------------------
 
-_SECTION = REFERENCE["errors.md"].partition("## Warnings")[2].partition("\n## ")[0]
+_SECTION = REFERENCE["errors.md"].partition("## Misleading rules")[2].partition("\n### ")[0]
 _COLLECTIONS = "\n".join(line for line in _SECTION.splitlines() if " = table(" in line)
-WARNINGS = [tuple(map(str.strip, line.split("|")[1:-1])) for line in _SECTION.splitlines() if line.startswith("| `")]
+REFUSALS = [tuple(map(str.strip, line.split("|")[1:-1])) for line in _SECTION.splitlines() if line.startswith("| `")]
 _ASSIGNMENTS = re.findall(r"`(\w+ = [^`]*)`", _SECTION)
 _ROWS = "for h in self.holder for x in self.lease for y in self.lease for j in self.job for d in self.done"
 
 
-def warned(text: str) -> str:
-    """The warning that a class gives; "" if there is none."""
+def refusal(text: str) -> str:
+    """The error that a class gives; "" if there is none."""
     found, _ = made(text)
-    assert found is None or isinstance(found, SyntaxWarning), found
+    assert found is None or isinstance(found, RuleError), found
     return str(found or "")
 
 
@@ -207,18 +205,18 @@ def class_with(written: str) -> str:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("rule", "said", "instead"), WARNINGS, ids=[rule for rule, _, _ in WARNINGS])
-def test_a_warning_is_given_until_its_remedy_is_written(rule: str, said: str, instead: str) -> None:
-    assert said in warned(class_with(rule))
-    assert warned(class_with(instead)) == ""
+@pytest.mark.parametrize(("rule", "said", "instead"), REFUSALS, ids=[rule for rule, _, _ in REFUSALS])
+def test_a_rule_is_refused_until_its_remedy_is_written(rule: str, said: str, instead: str) -> None:
+    assert said in refusal(class_with(rule))
+    assert refusal(class_with(instead)) == ""
 
 
 @pytest.mark.slow
-def test_every_warning_is_in_the_reference() -> None:
-    cases = [case for case in CASES.values() if case[1].startswith("SyntaxWarning")]
+def test_every_misleading_condition_is_in_the_reference() -> None:
+    cases = [case for case in CASES.values() if case[1].startswith("MisleadingRule") and "temporary" not in case[1]]
     assert len(cases) > 20
-    given = [(rule, warned(source_of(rule, collections))) for rule, _, collections in cases]
-    assert [rule for rule, warning in given if not any(said in warning for _, said, _ in WARNINGS)] == []
+    given = [(rule, refusal(source_of(rule, collections))) for rule, _, collections in cases]
+    assert [rule for rule, error in given if not any(said in error for _, said, _ in REFUSALS)] == []
 
 
 def test_all_options_of_the_plugin_are_on_its_page() -> None:

@@ -18,7 +18,7 @@ from tests.language.compiler.judge.declarations import random_ticks
 from tests.language.compiler.judge.drawing import random_program
 from tests.language.compiler.judge.verdicts import Verdict, judge
 
-pytestmark = pytest.mark.filterwarnings("ignore:no rule of Program calls become")
+pytestmark = pytest.mark.usefixtures("misleading_rules")  # Not every case calls the helper `become`.
 
 PROGRAM = """
 import enum, math

@@ -14,7 +14,7 @@ from bloompy.engine.evaluator_protocols import tally_of
 from bloompy.engine.planning.equal_subqueries import with_shared_subqueries
 from bloompy.engine.planning.query_planner import layouts_of
 from bloompy.engine.planning.rule_lowering import lower
-from bloompy.errors import InvariantViolation
+from bloompy.errors import InvariantViolation, MisleadingRule
 from bloompy.language.compiler import support_functions
 from bloompy.program import machine_of
 from tests.engine.text_programs import after
@@ -170,7 +170,7 @@ def test_a_function_with_the_name_of_one_of_ours_keeps_its_guard() -> None:
         def list_members(self):
             self.listed <= ((numbered(g.members),) for g in self.group)
 
-    with pytest.warns(RuntimeWarning, match="depends on the order of the set"):
+    with pytest.raises(MisleadingRule, match="depends on the order of the set"):
         after(Namesake(), "group.insert((frozenset('ab'),))")
 
 

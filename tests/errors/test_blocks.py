@@ -76,10 +76,10 @@ def test_a_subclass_does_not_repeat_a_warning():
     assert len(complaints(COUNTER, "class Branch(Shop):\n    pass\n")) == 1
 
 
-def test_a_subclass_that_turns_a_flag_off_gets_the_warning():
+def test_a_subclass_that_turns_a_flag_off_is_refused():
     subclass = "class Branch(Shop):\n    @rule\n    def off(self):\n        self.view <= (None,)\n"
-    [(_, warning)] = complaints(["if self.view:", "    self.out <= (1, 2)"], subclass)
-    assert "whatever its value" in str(warning)
+    [(_, error)] = complaints(["if self.view:", "    self.out <= (1, 2)"], subclass)
+    check_said(error, "MisleadingRule: whatever its value")
 
 
 @pytest.mark.slow

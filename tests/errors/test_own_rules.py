@@ -12,7 +12,7 @@ from bloompy import Bloom
 from bloompy.engine.rule_codegen.disk_cache import _pickled, rules_cache_entry
 from bloompy.language.compiler.rule_decorators import RuleMethod
 from bloompy.program.assembly import all_collections, unstaged_program
-from bloompy.program.rule_methods import compile_rule_methods, warn_of_surprises
+from bloompy.program.rule_methods import check_whole_program, compile_rule_methods, warn_of_surprises
 from tests.errors.test_codes import PACKAGES, ROOT
 
 pytestmark = pytest.mark.slow
@@ -34,6 +34,7 @@ def test_a_module_with_rules_gives_no_warning(name: str) -> None:
         for one in classes:
             assert issubclass(one, Bloom)
             compile_rule_methods(one, all_collections(one), Bloom)
+            check_whole_program(one, unstaged_program(one, all_collections(one)))
             warn_of_surprises(one, unstaged_program(one, all_collections(one)))
 
 

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from bloompy import exec_source
-from bloompy.errors import RowForValue
+from bloompy.errors import MisleadingRule, RowForValue
 
 KNOWN = """\
 import enum
@@ -107,19 +107,19 @@ DOUBTFUL = [
 
 
 @pytest.mark.parametrize(("rule", "meant"), DOUBTFUL)
-def test_where_it_hardly_is_right_a_warning_says_what_to_write(rule, meant):
+def test_where_it_hardly_is_right_the_error_says_what_to_write(rule, meant):
     rule = rule.replace("for p in self.peer for q", "for q") if "for p in self.flag" in rule else rule
-    (found,) = created(rule)
-    assert found.category is SyntaxWarning
-    assert (found.filename, found.lineno) == ("rules.py", 4)
-    assert " is a row" in str(found.message)
-    assert f"; write {meant}" in str(found.message)
+    with pytest.raises(MisleadingRule, match=" is a row") as caught:
+        created(rule)
+    assert (caught.value.filename, caught.value.lineno, caught.value.others) == ("rules.py", 4, ())
+    assert caught.value.hint.startswith(f"write {meant}")
 
 
 RIGHT = [
     *conditions("p == q", "p != q", "p < q", "p == (1,)", "p in ((1,), (2,))", "p in PAIRS", "p == g.t", "m == (1, 'a')", "m == g.x", "m in (g.x, 1)"),
     *conditions("p == tuple(q)", "p[0] == 5", "f(p) == 5", "len(p) == 1", "f'{p}' == 'a'", "'%s' % p == 'a'", "'%s %s' % m == 'a'"),
     *conditions("p + (1,) == (2, 1)", "p + m == (1, 1, 'a')", "m + g.x == g.t", "1 in m", "any(s for s in self.peer)", "not any(s for s in self.many)"),
+    *conditions("p in {s for s in self.peer}", "p in {(s.address,) for s in self.peer}"),
     *conditions("p in self.port", "m.a == 5", "p.address == 5", "any(s == p for s in self.peer)", "p == (g.x,)"),
     *conditions("p == g.t + g.x", "p == g.x + g.x + g.t", "p == g.t * 1", "m == g.x + g.x", "(g.x + g.x + '%s') % p == 'a'"),
     "self.one <= (agg.count_distinct(p) for p in self.peer)",

@@ -1,4 +1,4 @@
-"""Valid rules that would lose data or never come to rest get one warning. Their correct neighbours get none."""
+"""Rules that would lose data or never come to rest are reported once. Their correct neighbours are not."""
 
 import warnings
 from contextlib import closing
@@ -8,6 +8,7 @@ import pytest
 from bloompy import exec_source
 from bloompy.engine.rows import endless_recursion_check
 from bloompy.sim import Simulation
+from tests.misleading import misleading_rules_accepted
 
 PROGRAM = """
 from bloompy import *
@@ -68,10 +69,12 @@ def program_of(declarations, statements):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("declarations", "statements", "expected"), CASES, ids=range(len(CASES)))
-def test_the_warning_at_the_definition(declarations, statements, expected):
-    with warnings.catch_warnings(record=True, action="always") as caught:
+def test_the_report_at_the_definition(declarations, statements, expected):
+    with warnings.catch_warnings(record=True, action="always") as caught, misleading_rules_accepted() as errors:
         program_of(declarations, statements)
     messages = [str(warning.message) for warning in caught if warning.category is SyntaxWarning]
+    assert all("both see the old" in message for message in messages)
+    messages += [error.message for error in errors]
     assert len(messages) == bool(expected), messages
     assert all(expected in message for message in messages)
 

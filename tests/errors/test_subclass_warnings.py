@@ -1,4 +1,4 @@
-"""A subclass of a server warns of local causes and lost updates when it is defined. `servers.txt` has the cases."""
+"""Defining a subclass of a server refuses local causes, and warns of lost updates. `servers.txt` has the cases."""
 
 import warnings
 from pathlib import Path
@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from bloompy import exec_source
+from tests.misleading import misleading_rules_accepted
 
 CASES = dict(case.strip().split("\n", 1) for case in Path(__file__).with_name("servers.txt").read_text(encoding="utf-8").split("\n== ")[1:])
 NAMENODE = """\
@@ -41,21 +42,23 @@ DECLARATIONS = """\
 """
 
 
-def warnings_of(server, body, rest=""):
-    """Define the class with these lines in its method. Return the text of each warning, with the index of its line."""
+def reports_of(server, body, rest=""):
+    """Define the class with these lines in its method. Return the text of each error and warning, with the index of its line."""
     head = f"from bloompy import *\n{HEADS[server]}{DECLARATIONS}"
-    with warnings.catch_warnings(record=True, action="always") as caught:
+    with warnings.catch_warnings(record=True, action="always") as caught, misleading_rules_accepted() as errors:
         exec_source(head + "".join(f"        {line}\n" for line in body) + rest)
-    first_line = head.count("\n") + 1
-    return sorted((each.lineno - first_line, str(each.message)) for each in caught if each.category in (SyntaxWarning, RuntimeWarning))
+    reports = [(each.lineno, str(each.message)) for each in caught if each.category in (SyntaxWarning, RuntimeWarning)]
+    assert all("both see the old" in text for _, text in reports)
+    reports += {(error.lineno, f"{error.message}; {error.hint}") for error in errors}
+    return sorted((line - head.count("\n") - 1, text) for line, text in reports)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("title", CASES)
-def test_a_subclass_gets_exactly_the_marked_warnings(title):
+def test_a_subclass_gets_exactly_the_marked_reports(title):
     lines = [line.partition("  => ") for line in CASES[title].splitlines()]
     expected = {index: text for index, (_, _, text) in enumerate(lines) if text}
-    actual = warnings_of(title.partition(":")[0], [code for code, _, _ in lines])
+    actual = reports_of(title.partition(":")[0], [code for code, _, _ in lines])
     assert [index for index, _ in actual] == [*expected], actual
     for index, text in actual:
         assert expected[index] in text
@@ -63,23 +66,23 @@ def test_a_subclass_gets_exactly_the_marked_warnings(title):
 
 @pytest.mark.slow
 def test_subclasses_and_shapes_do_not_repeat_a_warning():
-    body = ["self.my_sum <+- ((t.user, self.my_sum[t.user].n + self.now) for t in self.to_mark if t in self.allowed)"]
+    body = ["self.my_sum <+- ((t.user, self.my_sum[t.user].n + 1) for t in self.to_mark if t in self.allowed)"]
     rest = "class More(Mine):\n    pass\nnamenode_class(More, replicated=True, partitioned=True)\n"
-    assert len(warnings_of("FastNames", body, rest)) == 2
+    assert len(reports_of("FastNames", body, rest)) == 1
 
 
 def test_a_subclass_that_feeds_an_inherited_counter_gets_the_warning():
     body = ["self.my_sum <+- ((0, self.my_sum[0].n + 1) for v in self.view)"]
     rest = "class Served(Mine):\n    @rule\n    def serve(self):\n        self.view <= ((g.key, 1) for g in self.gossip)\n"
-    assert warnings_of("Plain", body) == []
-    [(line, text)] = warnings_of("Plain", body, rest)
+    assert reports_of("Plain", body) == []
+    [(line, text)] = reports_of("Plain", body, rest)
     assert line == 0
     assert "both see the old my_sum" in text
 
 
 @pytest.mark.slow
-def test_the_clock_behind_a_function_gives_a_warning_at_the_first_instance():
+def test_the_clock_behind_a_function_is_refused_at_the_first_instance():
     rest = "import time\ndef stamp():\n    return time.time()\nMine()\n"
-    [(line, text)] = warnings_of("Names", ["self.my_sum <+- ((t.path, stamp()) for t in self.to_mark if t in self.allowed)"], rest)
+    [(line, text)] = reports_of("Names", ["self.my_sum <+- ((t.path, stamp()) for t in self.to_mark if t in self.allowed)"], rest)
     assert line == 0
     assert "time.time" in text

@@ -15,6 +15,7 @@ from bloompy.errors import BloomError, KeyConflict
 from tests.campaigns.seeds import Seeds
 from tests.flows.harness import imported
 from tests.flows.inprocess import InProcess
+from tests.misleading import misleading_rules_accepted
 from tests.random.growing import random_growing
 from tests.random.programs import OUTSIDE, random_source, random_views
 from tests.random.source import Declared, Source
@@ -42,7 +43,7 @@ def flow(source: Source, data_sets: list[Declared], directory: Path, random: Ran
             text += f'    seen_{one.name} = interface.output("{schema}")\n    @rule\n    def see_{one.name}(self):\n'
             text += f"        self.seen_{one.name} <= self.{one.name}\n"
     (directory / "random_flow.py").write_text(f"from bloompy_mr import Flow, files\n{above}class P(Flow, records={records}):{text}")
-    with warnings.catch_warnings():
+    with warnings.catch_warnings(), misleading_rules_accepted():
         warnings.simplefilter("ignore")
         return imported(directory / "random_flow.py").P
 

@@ -13,6 +13,7 @@ import pytest
 from bloompy_mr.flows.job_runner import FlowJobRunner
 from tests.flows.harness import imported
 from tests.flows.inprocess import InProcess
+from tests.misleading import misleading_rules_accepted
 
 pa = pytest.importorskip("pyarrow")
 pq = pytest.importorskip("pyarrow.parquet")
@@ -172,7 +173,7 @@ def test_queries_give_the_rows_of_a_tick(seeds, tmp_path, monkeypatch):
         (directory := tmp_path / str(seed)).mkdir()
         text = Query(random).flow({name: write_table(random, directory, name) for name in SCHEMAS})
         (directory / "random_query.py").write_text(text, "utf-8")
-        with warnings.catch_warnings():
+        with warnings.catch_warnings(), misleading_rules_accepted():
             warnings.simplefilter("ignore", SyntaxWarning)
             query = imported(directory / "random_query.py").Query
         expected = query(evaluator="naive") if seed % 8 == 0 else query()

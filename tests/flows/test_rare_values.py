@@ -28,6 +28,7 @@ pyarrow = pytest.importorskip("pyarrow")
 parquet = pytest.importorskip("pyarrow.parquet")
 
 from tests.flows.columns.test_same_as_rows import in_process  # noqa: E402
+from tests.misleading import misleading_rules_accepted  # noqa: E402
 
 KINDS = {"i": "int", "j": "int", "x": "float", "y": "float", "s": "str", "ok": "bool", "m": "Decimal", "t": "datetime", "d": "date"}
 USUAL: dict[str, list[Any]] = {
@@ -274,7 +275,7 @@ def compare_ways(seed: int, joins: bool, directory: Path, monkeypatch: pytest.Mo
     rows = case.rows()
     case.write(path, rows)
     case.write(others_path, case.other_rows(rows))
-    with warnings.catch_warnings():
+    with warnings.catch_warnings(), misleading_rules_accepted():
         warnings.simplefilter("ignore")
         flow = imported(program).P
     suffix = case.random.choice(["csv", "csv", "csv", "jsonl", "csv" if joins else "parquet"])

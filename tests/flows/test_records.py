@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import warnings
 from collections import Counter
 from pathlib import Path
 from random import Random
@@ -11,11 +10,13 @@ from typing import Any
 import pytest
 
 from bloompy import agg, interface, module, rule, scratch
+from bloompy.errors import MisleadingRule
 from bloompy_mr import Flow, files
 from bloompy_mr.errors import FlowRefused
 from tests.campaigns.seeds import Seeds
 from tests.flows.harness import imported
 from tests.flows.inprocess import InProcess
+from tests.misleading import misleading_rules_accepted
 
 # -- random flows, whose rules are also evaluated as Python
 
@@ -199,27 +200,19 @@ def losing(base: type[Flow] = Flow, **options: Any) -> type[Flow]:
 LOG = [("/a", 1), ("/a", 1), ("/a", 0), ("/b", 2), ("/a", 0), ("/a", 1)]
 
 
-def test_whoever_loses_records_is_told_at_the_class_and_after_a_run(tmp_path: Path) -> None:
-    with pytest.warns(SyntaxWarning) as told:
-        flow = losing()
-    assert [str(one.message) for one in told] == [
-        f'{name} has equal records of log once; class Loses(Flow, records=True) keeps each; "url, n: int ->" says that a set is meant'
-        for name in ("first", "kept")
+def test_a_flow_that_would_lose_records_is_refused() -> None:
+    with pytest.raises(MisleadingRule) as caught:
+        losing()
+    hint = 'to keep every record, write class Loses(Flow, records=True); to keep equal records once, declare its columns as "url, n: int ->"'
+    assert [(error.message, error.hint) for error in (caught.value, *caught.value.others)] == [
+        (f"{name} holds equal records of log only once", hint) for name in ("first", "kept")
     ]
-    for small in (1 << 20, 0):
-        made = flow(log=LOG)
-        report = made.run(small=small, on=InProcess(tmp_path / f"{small}"))
-        assert report.merged == {"first": (6, 3), "kept": (4, 2)}
-        assert "kept: 4 records, of which 2 are different\n" in str(report)
-        assert "'" not in str(report)
-        assert "count of all" not in str(made.explain())
-    assert flow(log=LOG[2:4]).run().merged == {}
 
 
 @pytest.mark.filterwarnings("error")
 def test_nobody_is_told_who_keeps_records() -> None:
     flow = losing(records=True)(log=LOG)
-    assert flow.run().merged == {}
+    flow.run()
     assert flow.urls["/a"].n == len(flow.kept) - 1 == 3
     assert len(flow.meant) == 3
 
@@ -277,8 +270,7 @@ def test_steps_that_are_kept_mean_what_their_class_says(tmp_path: Path) -> None:
     """The same rules and files, once as sets and once with records: neither takes the steps of the other."""
     (tmp_path / "log.csv").write_text("url,n\n" + "/a,1\n/a,1\n/b,2\n" * 50)
     for records, expected in (False, 2), (True, 150):
-        with warnings.catch_warnings():
-            warnings.simplefilter("ignore")
+        with misleading_rules_accepted():
             flow = losing(records=records)(log=tmp_path / "log.csv")
         flow.run(small=0, work=tmp_path / "work", on=InProcess(tmp_path / f"{records}"))  # which would refuse a step that is there
         assert len(flow.kept) == expected

@@ -19,7 +19,7 @@ import pytest
 from attrs import evolve
 
 from bloompy import Bloom, agg, bootstrap, channel, interface, invariant, lattice, module, param, periodic, rule, scratch, table
-from bloompy.errors import InvariantViolation, ParameterError, UsageError
+from bloompy.errors import InvariantViolation, MisleadingRule, ParameterError, UsageError
 from bloompy.program import machine_of
 from bloompy_mr import Flow, files
 from bloompy_mr.errors import FlowRefused, JobError, TooLarge
@@ -224,7 +224,7 @@ class Everything(Flow):
         self.sets <= ((x.a, {x.b}) for x in self.data)
         self.counting.put <= large
         self.counts <= ((g.a, g.n) for g in self.counting.got)
-        self.pairs <= ((x.a, scaled(self.raised(x.b))) for x in large)
+        self.pairs <= ((a, scaled(self.raised(b))) for a, b in large)
         self.pairs <= ((x.a, x.b) for x in self.best)
         self.highest <= (self.top.value for _ in [0])
 
@@ -381,7 +381,7 @@ def read(n):
 
 class Crashing(Flow):
     data = files("none", "n: int")
-    found = interface.output("n")
+    found = interface.output("n ->")
 
     @rule
     def take(self):
@@ -413,7 +413,7 @@ def test_what_follows_from_more_than_files_is_refused(declared: Callable[[], Any
             one = declared()
 
 
-def test_rules_are_refused_that_ask_for_the_time_and_warned_of_if_they_count_what_sets_merged() -> None:
+def test_rules_are_refused_that_ask_for_the_time_or_count_what_sets_merged() -> None:
     with pytest.raises(FlowRefused, match="no self.now"):
 
         class Asks(Flow):
@@ -424,7 +424,7 @@ def test_rules_are_refused_that_ask_for_the_time_and_warned_of_if_they_count_wha
             def ask(self):
                 self.out <= ((x.text, self.now) for x in self.data)
 
-    with pytest.warns(SyntaxWarning, match="^hits has equal records of log once; class Counts.Flow, records=True. keeps each; {… for …} says that a set is meant$"):
+    with pytest.raises(MisleadingRule, match='(?s)hits holds equal records of log only once.*fill a scratch with the columns "url, _1 ->"'):
 
         class Counts(Flow):
             log = files("none", "url, n")

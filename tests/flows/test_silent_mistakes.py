@@ -10,6 +10,7 @@ from bloompy_mr import LocalCluster
 from bloompy_mr.errors import InputError
 from bloompy_mr.flows.job_runner import FlowJobRunner
 from tests.flows.harness import imported, saved
+from tests.misleading import misleading_rules_accepted
 
 FLOW = """
 from datetime import date, datetime
@@ -31,11 +32,11 @@ class Counted(Flow, records=True):
 
 
 def defined(directory, test, key="text", options=""):
-    """Return a flow with this condition, and the warnings of its class."""
-    with warnings.catch_warnings(record=True) as said:
-        warnings.simplefilter("always")
+    """Return a flow with this condition, and the errors and warnings of its class."""
+    with warnings.catch_warnings(record=True, action="always") as said, misleading_rules_accepted() as errors:
         flow = imported(saved(directory / "counted.py", FLOW.format(test=test, key=key, options=options))).Counted
-    return flow, " ".join(str(warning.message) for warning in said)
+    assert not [warning for warning in said if "compares" in str(warning.message)]
+    return flow, " ".join([*(f"{error.message}; {error.hint}" for error in errors), *(str(warning.message) for warning in said)])
 
 
 def data(directory, text):

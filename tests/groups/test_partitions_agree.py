@@ -23,6 +23,7 @@ from bloompy.stages import partitioned
 from bloompy.values import partition_hash
 from bloompy.values.partition_hash import PartitionKey
 from tests.groups.keyed_programs import ClassGenerator, Generator, WideGenerator
+from tests.misleading import misleading_rules_accepted
 from tests.random.campaign import case
 from tests.random.compare import _class_or_error
 
@@ -115,7 +116,7 @@ def split_classes(program, random):
 
 def random_case(seed, with_classes=False):
     """Return the text of a program, its class or None, and its input. One in four is from the generators that test the evaluator."""
-    with warnings.catch_warnings():
+    with warnings.catch_warnings(), misleading_rules_accepted():
         warnings.simplefilter("ignore", SyntaxWarning)
         if seed % 4 == 3:
             source, stream = case(seed, "classes" if with_classes else ("programs", "views", "growing")[seed % 3])

@@ -15,6 +15,7 @@ from attrs import frozen
 from bloompy import exec_source
 from bloompy.errors import SimulationError
 from bloompy.sim import Faults, Simulation
+from tests.misleading import misleading_rules_accepted
 
 Test = Callable[[Any, Simulation], object]
 """Given the programs (a namespace with the classes of the subject's modules) and a simulation: makes nodes, runs it, raises if a property
@@ -126,7 +127,7 @@ def _namespace_after(sources: tuple[tuple[str, str], ...]) -> dict[str, Any]:
     if not sources:
         return {"__name__": "mutant"}
     file, text = sources[-1]
-    with warnings.catch_warnings():
+    with warnings.catch_warnings(), misleading_rules_accepted():
         warnings.filterwarnings("ignore", ".*Give yours another name")  # A copy of our class counts as a class of the user.
         return exec_source(text, dict(_namespace_after(sources[:-1])), file)
 

@@ -1,12 +1,11 @@
 """A running group takes a user's class one replica at a time, and all replicas switch to its rules at the same log entry."""
 
 import random
-import warnings
 
 import pytest
 
 from bloompy import agg, row, rule, scratch, table
-from bloompy.errors import DeclarationError
+from bloompy.errors import DeclarationError, MisleadingRule
 from bloompy.runtime.explainer.program_pickling import ProgramRecipe, pack_program, unpack_program
 from bloompy.runtime.recording.program_origin import generated_again, own_origin
 from bloompy.sim import Faults, Simulation
@@ -188,8 +187,8 @@ def test_a_shape_replicates_the_added_tables_and_tools_can_generate_it_again():
 
 
 @pytest.mark.slow
-def test_only_a_table_that_the_log_changes_gets_a_warning():
-    with pytest.warns(SyntaxWarning, match="fill the table audit from the log") as caught:
+def test_only_a_table_that_the_log_changes_is_refused():
+    with pytest.raises(MisleadingRule, match="fill the table audit from the log") as caught:
 
         class ByHand(Audited, ReplicatedNameNode):
             ever_heard = table("address", durable=True)
@@ -198,10 +197,9 @@ def test_only_a_table_that_the_log_changes_gets_a_warning():
             def note_datanodes(self):
                 self.ever_heard <+ (b.address for b in self.beat)
 
-    assert [warning.filename for warning in caught] == [__file__]
-    with warnings.catch_warnings(action="error"):
-        type("Heir", (ByHand,), {})
-        type("Local", (Audited, ReplicatedNameNode), {}, local="audit")
+    assert (caught.value.filename, caught.value.others) == (__file__, ())
+    for keyword in ("local", "state"):
+        type("Named", (Audited, ReplicatedNameNode), {}, **{keyword: "audit"})
 
 
 @pytest.mark.parametrize(("local", "message"), [("totl", "did you mean"), ("total", "is replicated state"), (5, "not a list of names")])

@@ -15,6 +15,7 @@ from bloompy.errors import DeclarationError
 from bloompy.language.ir.printer import rule_text
 from bloompy.std.kvs import KeyValueStore
 from bloompy_paxos.snapshots import Snapshots
+from tests.misleading import misleading_rules_accepted
 
 
 class FakeLog(Bloom):
@@ -38,32 +39,34 @@ class FakeLog(Bloom):
         self.restored <= ((g.table, (g.row,)) for g in self.give)
 
 
-class Accounts(Snapshots, state=("kvs", "account", "total", "most", "parts")):
-    """State of every shape: a store, tables, one row, lattices, lattice columns; and a durable table that is none."""
+with misleading_rules_accepted():  # The tests fill the state directly, without a log.
 
-    log = module(FakeLog)
-    kvs = module(KeyValueStore)
-    account = table("name: str -> amount: int", durable=True)
-    total = table("-> n: int", durable=True)
-    most = lattice.lmax(durable=True)
-    parts = table("key: str -> best: lmax, all: lset", durable=True)
-    note = table("text: str", durable=True)
+    class Accounts(Snapshots, state=("kvs", "account", "total", "most", "parts")):
+        """State of every shape: a store, tables, one row, lattices, lattice columns; and a durable table that is none."""
 
-    put = interface.input("key, value")
-    add = interface.input("n: int")
-    take = interface.input("no: int")
-    began = interface.input("no: int")
-    give = interface.input("table: str, row: tuple")
+        log = module(FakeLog)
+        kvs = module(KeyValueStore)
+        account = table("name: str -> amount: int", durable=True)
+        total = table("-> n: int", durable=True)
+        most = lattice.lmax(durable=True)
+        parts = table("key: str -> best: lmax, all: lset", durable=True)
+        note = table("text: str", durable=True)
 
-    @rule
-    def glue(self):
-        self.kvs.put <= (((p.key, p.value), p.key, p.value) for p in self.put)
-        self.total <+- ((a.n,) for a in self.add)
-        self.most <= (a.n for a in self.add)
-        self.parts <= ((str(a.n % 2), a.n, a.n) for a in self.add)
-        self.log.take <= self.take
-        self.log.began <= self.began
-        self.log.give <= self.give
+        put = interface.input("key, value")
+        add = interface.input("n: int")
+        take = interface.input("no: int")
+        began = interface.input("no: int")
+        give = interface.input("table: str, row: tuple")
+
+        @rule
+        def glue(self):
+            self.kvs.put <= (((p.key, p.value), p.key, p.value) for p in self.put)
+            self.total <+- ((a.n,) for a in self.add)
+            self.most <= (a.n for a in self.add)
+            self.parts <= ((str(a.n % 2), a.n, a.n) for a in self.add)
+            self.log.take <= self.take
+            self.log.began <= self.began
+            self.log.give <= self.give
 
 
 def delayed(program: type[Bloom]) -> set[str]:
@@ -115,10 +118,12 @@ def test_what_is_named_becomes_delayed_and_gets_rules_where_the_class_is_declare
     assert "class Accounts" in found[0].span.text
 
 
-class Savings(Accounts, state="rate"):
-    """Names one more."""
+with misleading_rules_accepted():
 
-    rate = table("-> percent: float", durable=True)
+    class Savings(Accounts, state="rate"):
+        """Names one more."""
+
+        rate = table("-> percent: float", durable=True)
 
 
 class Left(Snapshots, state=("a",)):

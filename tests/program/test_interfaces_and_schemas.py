@@ -22,7 +22,7 @@ from bloompy import (
     stdio,
     table,
 )
-from bloompy.errors import ArityError, DeclarationError
+from bloompy.errors import ArityError, DeclarationError, MisleadingRule
 from bloompy.language.analysis.checking import check
 from bloompy.language.analysis.interfaces import abstract_modules
 from bloompy.sim import Simulation
@@ -150,15 +150,14 @@ def test_mistakes_with_schemas_are_explained():
         table(module(Protocol).aks.schema)
 
 
-def test_an_abstract_module_gets_a_warning_at_the_first_instance():
+def test_a_class_with_an_abstract_module_gets_no_instance():
     class Outer(Bloom):
         asker = module(Asker)
 
-    with pytest.warns(SyntaxWarning, match=r"asker\.service is abstract.*subclass of Protocol") as caught:
-        Outer()
-    with warnings.catch_warnings(action="error"):
-        Outer()
-    assert [warning.filename for warning in caught] == [__file__]
+    for _ in range(2):
+        with pytest.raises(MisleadingRule, match=r"(?s)asker\.service is abstract.*subclass of Protocol") as caught:
+            Outer()
+        assert caught.value.filename == __file__
     assert "abstract" in [finding.kind for finding in check(Outer).findings]
 
 
@@ -178,7 +177,7 @@ def test_a_subclass_may_choose_the_implementation():
 
 
 @pytest.mark.slow
-def test_the_placeholder_in_a_log_adapter_gets_no_warning():
+def test_the_placeholder_in_a_log_adapter_is_not_abstract():
     from tests.boom.other_logs import OnBoomPaxos  # Compiling it takes a while.
 
     assert not [*abstract_modules(OnBoomPaxos.program_ir)]

@@ -67,7 +67,7 @@ def test_a_name_of_every_instance_is_reserved(name):
         assert caught.value.hint == "choose another name"
 
 
-@pytest.mark.filterwarnings("ignore:.* is abstract")
+@pytest.mark.usefixtures("misleading_rules")  # The module has no rules.
 def test_a_collection_of_a_module_may_be_named_like_its_inner_workings():
     p = exec_source(
         "from bloompy import *\nclass Q(Bloom):\n    _name = interface.input('a')\nclass P(Bloom):\n    q = module(Q)\n"

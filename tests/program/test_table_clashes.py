@@ -1,8 +1,7 @@
-"""Two unrelated base classes that each declare and write an equal table get a warning, unless some class says that they share it."""
+"""Two unrelated base classes that each declare and write an equal table are refused, unless some class says that they share it."""
 
 import subprocess
 import sys
-import warnings
 from itertools import product
 from textwrap import dedent
 
@@ -10,6 +9,7 @@ import cloudpickle
 import pytest
 
 from bloompy import exec_source
+from bloompy.errors import MisleadingRule
 from bloompy.program.table_clashes import table_clashes
 from tests.program.our_programs import our_programs
 
@@ -34,10 +34,12 @@ def mixin(header, declaration=SEEN, use=WRITES["insert"]):
     return f"class {header}:\n {declaration}\n {use.replace('NAME', 'use_' + header.partition('(')[0].lower())}\n"
 
 
-def warnings_of(source):
-    with warnings.catch_warnings(record=True, action="always") as caught:
+def refusals_of(source):
+    try:
         exec_source(f"from bloompy import *\n{source}")
-    return [str(warning.message).partition(". ")[0] for warning in caught]
+    except MisleadingRule as first:
+        return [error.message for error in (first, *first.others)]
+    return []
 
 
 def clash(first, second, subclass, table="seen"):
@@ -52,7 +54,7 @@ BOTH = "class Both(A, B): pass\n"
 def test_both_classes_must_write():
     for (first, first_use), (second, second_use) in product((WRITES | READS).items(), repeat=2):
         source = mixin("A(Bloom)", use=first_use) + mixin("B(Bloom)", use=second_use) + BOTH
-        assert warnings_of(source) == [clash("A", "B", "Both")] * (first in WRITES and second in WRITES), (first, second)
+        assert refusals_of(source) == [clash("A", "B", "Both")] * (first in WRITES and second in WRITES), (first, second)
 
 
 KINDS = {
@@ -68,7 +70,7 @@ KINDS = {
 def test_only_collections_that_keep_their_rows_clash(kind):
     statement, is_table = KINDS[kind]
     parts = f"seen = {kind}", f"@rule\n def NAME(self): self.seen {statement}"
-    assert warnings_of(mixin("A(Bloom)", *parts) + mixin("B(Bloom)", *parts) + BOTH) == [clash("A", "B", "Both")] * is_table
+    assert refusals_of(mixin("A(Bloom)", *parts) + mixin("B(Bloom)", *parts) + BOTH) == [clash("A", "B", "Both")] * is_table
 
 
 BASE = mixin("Base(Bloom)", use="pass")
@@ -87,7 +89,6 @@ HIERARCHIES = {
     "a subclass of one writes": (BASE + mixin("A(Base)", "pass") + B + BOTH, [clash("Base", "B", "Both")]),
     "super keeps the writer": (A + B + "class Both(A, B):\n @rule\n def use_a(self): super().use_a()", [clash("A", "B", "Both")]),
     "a plain mixin between": (A + B + "class Plain: pass\nclass Both(A, Plain, B): pass", [clash("A", "B", "Both")]),
-    "subclasses don't repeat it": (A + B + BOTH + "class Next(Both): pass\nclass Last(Next, Bloom): pass", [clash("A", "B", "Both")]),
     "three classes": (A + B + mixin("C(Bloom)") + "class All(A, B, C): pass", [clash("A", "B", "All")]),
     "a third joins two that share": (
         A + B + mixin("Both(A, B)", use="pass") + mixin("C(Bloom)") + "class All(Both, C): pass",
@@ -99,7 +100,7 @@ HIERARCHIES = {
 @pytest.mark.parametrize("case", HIERARCHIES)
 def test_a_declaration_above_or_below_both_classes_says_that_they_share_the_table(case):
     source, expected = HIERARCHIES[case]
-    assert warnings_of(source) == expected
+    assert refusals_of(source) == expected
 
 
 @pytest.mark.slow
@@ -127,14 +128,14 @@ def test_each_run_refuses_a_table_of_ours_although_our_rules_come_from_the_disk(
 
 
 @pytest.mark.slow
-def test_a_worker_that_receives_the_class_by_value_gets_no_warning():
+def test_a_worker_that_receives_the_class_by_value_accepts_it():
     source = "from bloompy import *\n" + A + B + mixin("Both(A, B)", use="pass")
     pickled = cloudpickle.dumps(exec_source(source, {"__name__": "__main__"})["Both"])
     load = "import pickle, sys; pickle.load(sys.stdin.buffer)().tick()"
-    subprocess.run([sys.executable, "-W", "error::SyntaxWarning", "-c", load], input=pickled, check=True)
+    subprocess.run([sys.executable, "-c", load], input=pickled, check=True)
 
 
 @pytest.mark.slow
 def test_our_own_classes_have_no_clash():
-    # A class of ours skips all checks once its rules are cached, so we don't wait for the warning.
+    # A class of ours skips all checks once its rules are cached, so we don't wait for the error.
     assert [clash for program in our_programs() for clash in table_clashes(program)] == []

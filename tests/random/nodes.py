@@ -14,6 +14,7 @@ from attrs import frozen
 
 from bloompy import Bloom, exec_source
 from bloompy.sim import Simulation
+from tests.misleading import misleading_rules_accepted
 
 type Row = tuple[Any, ...]
 
@@ -35,12 +36,14 @@ class Change:
     pause_s: float = 0.0
 
 
+@misleading_rules_accepted()
 def at_nodes(text: str) -> type[Bloom]:
     """The class that each node runs. Raises what is wrong with it."""
     program: type[Bloom] = exec_source(re.sub(r"here\(.*?\)", "self.me", text), {})["P"]
     return program
 
 
+@misleading_rules_accepted()
 def in_one_place(text: str) -> type[Bloom]:
     """The class over all rows."""
     program: type[Bloom] = exec_source(re.sub(r"here\((.*?)\)", r"\1", re.sub(r"@(?=\w+[ ,\"])(?!rule|lattice)", "", text)), {})["P"]

@@ -91,7 +91,8 @@ class Queries:
         scope, clauses = self._body(readable, scans, among)
         columns = self._columns(head.types, scope)
         if len(columns) > 1 and operator == "<=" and self._often(0.08):
-            self._through_temporary(head, self._brackets(self._row(columns), clauses), readable)
+            # Only parentheses make a temporary. We draw brackets all the same, so that each seed keeps its program.
+            self._through_temporary(head, f"({self._brackets(self._row(columns), clauses)[1:-1]})", readable)
             return
         whole = [name for name, one in scope.rows if one.types == head.types and one.kind != "channel"]
         if whole and self._often(0.3):

@@ -72,6 +72,7 @@ def check(seed, counts, families=("programs", "views", "growing", "shapes")):
 
 
 @pytest.mark.filterwarnings("ignore::SyntaxWarning")  # A stage checks the doubtful rules of a random program again.
+@pytest.mark.usefixtures("misleading_rules")
 @pytest.mark.campaign(size=6, regressions=[108, 230303380])
 def test_random_programs_give_the_answers_of_their_full_views(seeds):
     counts = Counter()
@@ -82,6 +83,7 @@ def test_random_programs_give_the_answers_of_their_full_views(seeds):
 
 
 @pytest.mark.filterwarnings("ignore::SyntaxWarning")
+@pytest.mark.usefixtures("misleading_rules")
 @pytest.mark.campaign(size=3)
 def test_questions_may_hold_instances_of_classes(seeds):
     counts = Counter()

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import ast
-import warnings
 from collections import Counter
 from collections.abc import Iterator
 from itertools import islice
@@ -58,18 +57,14 @@ def test_a_row_is_never_taken_for_its_value_in_silence(seeds):
     for seed in seeds:
         source, stream = case(seed)
         for text, place in islice(confused(source), 6):
-            with warnings.catch_warnings(record=True) as caught:
-                warnings.simplefilter("always")
-                try:
-                    exec_source(text)
-                except BloomError as error:
-                    counts[type(error).__name__] += 1
-                    continue
-            counts["warning" if caught else "silence"] += 1
-            if not caught:
-                # A temporary is named after its text, and may hold the rows that `len` counts.
-                outcome = compare(source.text, stream[:4], ("codegen", "codegen"), second=text, temporaries=False)
-                assert outcome.difference is None, f"seed {seed}: {place}\n{text}\n{outcome.difference}"
+            try:
+                exec_source(text)
+            except BloomError as error:
+                counts[type(error).__name__] += 1
+                continue
+            # A temporary is named after its text, and may hold the rows that `len` counts.
+            outcome = compare(source.text, stream[:4], ("codegen", "codegen"), second=text, temporaries=False)
+            assert outcome.difference is None, f"seed {seed}: {place}\n{text}\n{outcome.difference}"
     if seeds.are_fixed:
         assert counts["RowForValue"] > 5
-        assert counts["warning"] > 5
+        assert counts["MisleadingRule"] > 5

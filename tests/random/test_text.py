@@ -11,6 +11,7 @@ from tests.random.campaign import case
 
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore::SyntaxWarning")  # A random program has rules that a person would hardly mean.
+@pytest.mark.usefixtures("misleading_rules")
 @pytest.mark.campaign(size=15)
 def test_random_programs_printed_and_read_again_are_the_same(seeds):
     printed = 0
@@ -27,6 +28,7 @@ def test_random_programs_printed_and_read_again_are_the_same(seeds):
 
 
 @pytest.mark.filterwarnings("ignore::SyntaxWarning")
+@pytest.mark.usefixtures("misleading_rules")
 def test_a_program_whose_module_has_a_temporary_is_the_same():
     source, _ = case(297_407_676)
     assert "tmp = " in source.text.partition("class P")[0]

@@ -7,6 +7,7 @@ from types import SimpleNamespace
 from typing import Any
 
 from bloompy import exec_source
+from tests.misleading import misleading_rules_accepted
 
 TABLES = {"a": "k, n", "b": "k, n, m", "c": "n"}
 PROGRAM = """
@@ -78,7 +79,8 @@ def check(seed: int) -> None:
     query = f"[(x.k, x.n, {value}) for x in self.a if {compared} <= limit]"
     rules = [f"numbers = {numbers}", f"limit = {limit}", f"self.out <= {query}", f"self.sums <= ((x.k, x.k * 2 - agg.sum({summed})) for x in self.a)"]
     text = f"{PROGRAM}    @rule\n    def rules(self):\n        {'; '.join(rules)}\n"
-    programs: list[Any] = [exec_source(text)["P"](evaluator=name) for name in ("naive", "codegen")]
+    with misleading_rules_accepted():
+        programs: list[Any] = [exec_source(text)["P"](evaluator=name) for name in ("naive", "codegen")]
     for _ in range(3):
         changes = [(name, tuple(random.randrange(3) for _ in columns.split(", ")), random.random() < 0.6) for name, columns in TABLES.items() for _ in range(4)]
         for program in programs:

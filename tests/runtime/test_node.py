@@ -200,8 +200,7 @@ async def test_a_violated_invariant(mode: Any, kept: set[Any], caplog: pytest.Lo
 def test_what_no_node_can_run_is_named_when_it_is_made() -> None:
     with pytest.raises(UsageError, match="on_invariant='ignore'"):
         Node(Watched(), on_invariant="ignore")  # type: ignore[arg-type]
-    with pytest.warns(SyntaxWarning, match="column 'what' of 'message' has type list"):
-        wrong = type("Wrong", (Bloom,), {"message": channel("@to: str, what: list")})()
+    wrong = type("Wrong", (Bloom,), {"message": channel("@to: str, what: list")})()
     with pytest.raises(UsageError, match="column 'what' of 'message' has type list"):
         Node(wrong)
     with pytest.raises(UsageError, match="period of 'beat'"):

@@ -77,6 +77,7 @@ def test_asyncio_in_a_run_goes_through_no_other_door() -> None:
 class Cheat(Bloom):
     """Asks the machine for the time, which the lint of a rule file would tell; here it is caught."""
 
+    __deterministic__ = "clock"
     times = table("time: float")
 
     @rule
@@ -88,7 +89,6 @@ def clock() -> float:
     return time.time()
 
 
-@pytest.mark.filterwarnings("ignore:Cheat.rules calls clock")
 def test_a_door_that_is_used_would_be_found() -> None:
     with pytest.MonkeyPatch.context() as doors:
         close_all(doors)

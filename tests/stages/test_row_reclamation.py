@@ -188,6 +188,7 @@ def compared(seed: int) -> str:
 
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore::SyntaxWarning")
+@pytest.mark.usefixtures("misleading_rules")
 @pytest.mark.campaign(size=30)
 def test_random_programs_mean_the_same(seeds):
     outcomes = Counter(map(compared, seeds))

@@ -6,6 +6,7 @@ import pickle
 import sys
 from abc import ABC
 from collections.abc import Mapping
+from contextlib import nullcontext
 from dataclasses import InitVar, dataclass, field, make_dataclass
 from datetime import date
 from decimal import Decimal
@@ -19,7 +20,17 @@ from hypothesis import strategies as st
 from msgspec.msgpack import Ext
 
 from bloompy import Bloom, Node, Row, channel, frozendict, interface, lattice, rule, scratch, table
-from bloompy.errors import DoubtfulTest, GroupMismatch, RowError, StoreError, WireError
+from bloompy.errors import (
+    DoubtfulTest,
+    GroupMismatch,
+    MisleadingRule,
+    NotPartitionable,
+    RowError,
+    RuleError,
+    StoreError,
+    UsageError,
+    WireError,
+)
 from bloompy.runtime.transports.row_codec import RowCodec
 from bloompy.schema import Column, schema_of
 from bloompy.stages import partitioned
@@ -406,15 +417,25 @@ def test_no_part_of_a_stored_key_is_nan(annotation, key, as_group):
         (make_dataclass("Loose", ["x"]), "Loose cannot be hashed: make it frozen"),
         (make_dataclass("Listed", [("x", list[int])], frozen=True), "can be changed in place"),
         (make_dataclass("Seeded", [("x", InitVar[int])], frozen=True), "Seeded has an InitVar"),
-        (make_dataclass("Unique", ["x"], frozen=True, eq=False), "a Unique equals only itself"),
-        (make_dataclass("Vague", ["x"], frozen=True, namespace={"__eq__": lambda self, other: True}), "Vague has its own __eq__"),
         (complex, "complex is not known"),
     ],
 )
-def test_a_doubtful_type_gets_a_warning_when_the_class_is_defined(annotation, message):
-    with pytest.warns(SyntaxWarning, match=f"column 'key' of 'kept'.*{message}") as caught:
+def test_a_node_refuses_a_type_that_it_cannot_encode(annotation, message, tmp_path):
+    with pytest.raises(UsageError, match=f"column 'key' of 'kept'.*{message}"), Node(keeper(annotation)(), store=tmp_path / "store"):
+        pass
+
+
+@pytest.mark.parametrize(
+    ("annotation", "message"),
+    [
+        (make_dataclass("Unique", ["x"], frozen=True, eq=False), "a Unique equals only itself"),
+        (make_dataclass("Vague", ["x"], frozen=True, namespace={"__eq__": lambda self, other: True}), "Vague has its own __eq__"),
+    ],
+)
+def test_a_type_that_would_not_come_back_equal_is_refused_when_the_class_is_defined(annotation, message):
+    with pytest.raises(MisleadingRule, match=f"column 'key' of 'kept'.*{message}") as caught:
         keeper(annotation)
-    assert caught[0].filename == __file__
+    assert caught.value.filename == __file__
 
 
 # --- classes that change
@@ -526,7 +547,7 @@ def test_a_replica_takes_a_changed_class_if_the_keys_stay_apart(change):
 
 
 @pytest.mark.parametrize("is_compared", [True, False])
-def test_partitioned_warns_if_equal_keys_get_different_partitions(is_compared, recwarn):
+def test_partitioned_refuses_equal_keys_that_get_different_partitions(is_compared):
     base = make_dataclass("Account", [("name", str)], frozen=True)
     noted = make_dataclass("Noted", [("note", int, field(compare=is_compared))], bases=(base,), frozen=True, eq=False)
 
@@ -538,14 +559,15 @@ def test_partitioned_warns_if_equal_keys_get_different_partitions(is_compared, r
         def remember(self):
             self.known <= (p.account for p in self.pay)
 
-    partitioned(Bank)
+    with pytest.raises(NotPartitionable, match="Noted has eq=False") if is_compared else nullcontext():
+        partitioned(Bank)
     owners = {partition_of(noted("x", note), 7) for note in range(20)}
-    assert any("Noted has eq=False" in str(warning.message) for warning in recwarn) == (len(owners) > 1) == is_compared
+    assert (len(owners) > 1) == is_compared
 
 
 @pytest.mark.parametrize("as_group", [partitioned, replicated])
 @pytest.mark.parametrize("is_in_key", [True, False])
-def test_a_group_warns_of_a_key_with_its_own_equality(as_group, is_in_key, recwarn):
+def test_a_group_refuses_a_key_with_its_own_equality(as_group, is_in_key):
     vague = make_dataclass("Vague", [("name", str)], frozen=True, namespace={"__eq__": lambda self, other: True})
     key = vague if is_in_key else make_dataclass("Exact", [("name", str)], frozen=True)  # noqa: F841 - the schemas name it
 
@@ -557,5 +579,5 @@ def test_a_group_warns_of_a_key_with_its_own_equality(as_group, is_in_key, recwa
         def remember(self):
             self.known <= ((p.account, p.payer) for p in self.pay)
 
-    as_group(Bank)
-    assert any("Vague has its own __eq__" in str(warning.message) for warning in recwarn) == is_in_key
+    with pytest.raises(RuleError, match="Vague has its own __eq__") if is_in_key else nullcontext():
+        as_group(Bank)

@@ -48,7 +48,7 @@ class ImpureFunctions(NamedTuple):
     Attributes:
         pattern: matches the full names of the functions.
         impurity: what they do.
-        rejected_by: "rules" if a rule cannot name them, and "replicas" if a replicated rule cannot call them. Other uses give warnings.
+        rejected_by: "rules" if a rule cannot name them, and "replicas" if a replicated rule cannot call them.
         pure_from: with this many arguments, they are pure, as `random.Random(seed)` is.
     """
 

@@ -79,7 +79,7 @@ def lint(program: Program, behaviors: CollectionBehaviors | None = None, cls: ty
 
 
 def counted_once(program: Program) -> list[Finding]:
-    """Return only the "counted-once" findings. They warn that equal records of a log collapse into one row."""
+    """Return only the "counted-once" findings. They say that equal records of a log collapse into one row."""
     return list(_Linter(program, CollectionBehaviors(program)).counts())
 
 
@@ -311,13 +311,13 @@ class _Linter:
     def _lost_duplicates_finding(self, loss: LostDuplicates, rule: Rule) -> Finding:
         """Return the "counted-once" warning for a collection that loses duplicates. `rule` is the rule whose result shows the loss."""
         collection = self.program.by_name[loss.collection]
-        set_syntax = "{… for …}" if collection.kind == "temporary" else f'"{collection.schema} ->"'
-        hints = [f"{set_syntax} says that a set is meant"]
         if collection.kind == "table" or any(other.records for other in self.program.collections):
-            hints.append(f"to have each, read {loss.log} itself")
+            to_keep = f"read {loss.log} itself"
         else:
-            hints.insert(0, f"class {self.program.name.rpartition('.')[2]}(Flow, records=True) keeps each")
-        message = f"{shown(collection.name)} has equal records of {loss.log} once"
+            to_keep = f"write class {self.program.name.rpartition('.')[2]}(Flow, records=True)"
+        declaration = "fill a scratch with the columns" if collection.kind == "temporary" else "declare its columns as"
+        hints = [f"to keep every record, {to_keep}", f'to keep equal records once, {declaration} "{collection.schema} ->"']
+        message = f"{shown(collection.name)} holds equal records of {loss.log} only once"
         return Finding("warning", "counted-once", collection.name, message, "; ".join(hints), collection.span, rule.label)
 
 

@@ -1,12 +1,12 @@
 """The compiler's front end: it turns the source of rule methods into the intermediate representation (IR) of `bloompy.language.ir`.
 
-It runs when a Bloom class is defined. It raises an error for code that is not a valid rule, and warns of likely mistakes.
+It runs when a Bloom class is defined. It raises an error for code that is not a valid rule, or would not do what it appears to say.
 Nothing here runs a rule, or knows how the engine evaluates one.
 
 Begin with these modules:
 
 - `compile` compiles one method. `compile_method` is the entry point.
-- `desugaring/` rewrites blocks, names and helper methods to flat statements, and `statement_compiler` compiles those.
+- `desugaring/` rewrites blocks, names and helper methods to plain statements, and `statement_compiler` compiles those.
 - `comprehension_compiler` compiles the right side of a statement, usually a comprehension.
 - `expression_compiler` compiles the expressions inside a query.
 - `symbol_table` and `query_compiler_base` track the names of a method and the variables of a query.

@@ -9,7 +9,7 @@ import ast
 from collections.abc import Iterator
 
 from bloompy.errors import RowForValue
-from bloompy.language.compiler.mistakes.suspicious_code import warn_at
+from bloompy.language.compiler.mistakes.suspicious_code import refuse_at
 from bloompy.language.compiler.symbol_table import MethodNames
 from bloompy.language.ir import nodes
 
@@ -40,7 +40,7 @@ def check(names: MethodNames, source: nodes.Collection, node: ast.expr) -> None:
 
     The check applies only if the collection has a single value column, and that column is a bool.
 
-    For `table("name -> ok: bool")`, the condition `self.c(name=n)` is true even if `ok` is False. Such a condition gets a warning.
+    For `table("name -> ok: bool")`, the condition `self.c(name=n)` is true even if `ok` is False. Such a condition is refused.
 
     Raises:
         RowForValue: the bool is the only column of the collection.
@@ -63,7 +63,7 @@ def check(names: MethodNames, source: nodes.Collection, node: ast.expr) -> None:
         )
     if isinstance(node, ast.Call) and selected.issuperset(schema.key_names):
         collection = ast.unparse(node.func)
-        warn_at(
+        refuse_at(
             names, node, message, f"write {collection}[key].{column} for its value, or `key in {collection}` to test whether the row exists"
         )
 

@@ -16,7 +16,7 @@ from bloompy.errors import ArityError, UnsupportedStatement
 from bloompy.language.compiler import query_heads
 from bloompy.language.compiler.helper_methods import returned_arguments
 from bloompy.language.compiler.mistakes.rows_as_scalars import check_value
-from bloompy.language.compiler.mistakes.suspicious_code import warn_at
+from bloompy.language.compiler.mistakes.suspicious_code import refuse_at
 from bloompy.language.compiler.query_compiler_base import QueryBindings
 from bloompy.language.compiler.symbol_table import shown
 from bloompy.language.ir import nodes
@@ -40,7 +40,6 @@ def key(query: QueryBindings, source: nodes.Collection, node: ast.expr, in_selec
         ColumnTypeError: a value does not have the type of its key column.
     """
     columns = [source.schema.columns[i] for i in source.schema.key_indexes]
-    node = query_heads.expand_if_row(query, node, len(columns))
     if isinstance(node, ast.Tuple) and not any(isinstance(item, ast.Starred) for item in node.elts):
         if len(node.elts) != len(columns):
             raise _arity_error(query, source, node, len(node.elts))
@@ -85,8 +84,7 @@ def _chooses_row(query: QueryBindings, value: nodes.Expression, width: int) -> b
 def check_is_no_position(query: QueryBindings, source: nodes.Collection, node: ast.Subscript) -> None:
     """Report a lookup that treats a collection as a sequence. The rows of a collection have no order.
 
-    `self.c[:2]` is an error. `temporary[0]` gets a warning if the temporary has one column, because it looks up the key 0 rather than the
-    first row.
+    That is `self.c[:2]`, and `temporary[0]` if the temporary has one column, which would look up the key 0 rather than the first row.
 
     Raises:
         UnsupportedStatement: the subscript is a slice.
@@ -97,26 +95,23 @@ def check_is_no_position(query: QueryBindings, source: nodes.Collection, node: a
     if any(isinstance(index, ast.Slice) for index in indexes):
         hint = f"slice a sorted list, as in {sorted_text}[:2], or choose the rows with a condition"
         raise UnsupportedStatement(f"the rows of {collection_text} have no order, so you cannot slice them", query.span(node), hint=hint)
-    if is_position(node.slice) and source.kind == "temporary" and source.schema.width == 1:
+    if _is_position(node.slice) and source.kind == "temporary" and source.schema.width == 1:
         key = ast.unparse(node.slice)
         message = f"{collection_text} is unordered, so this looks up a row that equals {key}"
         hint = f"write {sorted_text}[{key}] to index by position, or `{key} in {collection_text}` to test for the row"
-        warn_at(query.names, node, message, hint)
+        refuse_at(query.names, node, message, hint)
 
 
-def is_position(node: ast.expr) -> bool:
+def _is_position(node: ast.expr) -> bool:
     """Return whether the node is an integer literal, such as 0 or -1."""
     number = node.operand if isinstance(node, ast.UnaryOp) else node
     return isinstance(number, ast.Constant) and type(number.value) is int
 
 
 def _check_width(query: QueryBindings, source: nodes.Collection, value: nodes.Expression, node: ast.expr) -> None:
-    """Warn if a single value is given for a key of several columns.
+    """Refuse a single value that is given for a key of several columns.
 
     A value that is declared as a tuple is accepted. With any other value, the lookup probably finds no row.
-
-    Raises:
-        ArityError: the collection has a default. A warning is not enough then, because every lookup would silently give the default row.
     """
     match value:
         case nodes.Field(row, _, index):
@@ -131,9 +126,7 @@ def _check_width(query: QueryBindings, source: nodes.Collection, value: nodes.Ex
     value_text = query.names.text(node)
     message = f"the key of {shown(source.name)} has {counted(len(names), 'column')}, but {value_text} is one value"
     hint = f"write ({', '.join(names)}), or (*{value_text},) if it holds a tuple of them"
-    if source.default is not None:
-        raise ArityError(message, query.span(node), hint=hint)
-    warn_at(query.names, node, message, hint)
+    refuse_at(query.names, node, message, hint)
 
 
 def default(query: QueryBindings, source: nodes.Collection, node: ast.expr) -> nodes.Expression:
@@ -146,7 +139,6 @@ def default(query: QueryBindings, source: nodes.Collection, node: ast.expr) -> n
         ColumnTypeError: a value does not have the type of its column.
     """
     columns = source.schema.columns
-    node = query_heads.expand_if_row(query, node, len(columns))
     if isinstance(node, ast.Tuple):
         if len(node.elts) != len(columns) and not any(isinstance(item, ast.Starred) for item in node.elts):
             raise ArityError(
@@ -192,14 +184,14 @@ def _key_from_row(
     span = query.span(node)
     if schema.key_is_tuple and not in_selection:
         if schema.key_names[0] in row_schema.index:
-            _warn_not_matched_by_name(query, source, row, node, f"is compared as a whole with {schema.key_names[0]}")
+            _refuse_not_matched_by_name(query, source, row, node, f"is compared as a whole with {schema.key_names[0]}")
         return row
     positions = schema.key_positions_in(row_schema, by_names=in_selection)
     if not schema.key_indexes:
         collection_text = f"self.{shown(source.name)}"
         message = f"{collection_text} has one row and no key, so {ast.unparse(node)} makes no difference"
-        hint = f"write {collection_text}.{schema.names[0]} for its value, or bool({collection_text}) to test whether the row exists"
-        warn_at(query.names, node, message, hint)
+        hint = f"write {collection_text}.{schema.names[0]} for its value, or `() in {collection_text}` to test whether the row exists"
+        refuse_at(query.names, node, message, hint)
     if positions is None:
         missing_names = ", ".join(name for name in schema.key_names if name not in row_schema.index)
         message = f"the key of {shown(source.name)} needs {missing_names}, but {_described(row, node)}, has no such column"
@@ -211,7 +203,7 @@ def _key_from_row(
         raise ArityError(message, span, hint=hint)
     names = tuple(row_schema.names[i] for i in positions)
     if names != schema.key_names and sorted(names) == sorted(schema.key_names):
-        _warn_not_matched_by_name(
+        _refuse_not_matched_by_name(
             query, source, row, node, f"has the key columns of {shown(source.name)} in a different order, but is compared by position"
         )
     fields = tuple(nodes.Field(row, name, i, span) for name, i in zip(names, positions, strict=True))
@@ -240,13 +232,14 @@ def _key_from_constructor(query: QueryBindings, source: nodes.Collection, node: 
     return key_of(values, query.span(node))
 
 
-def _warn_not_matched_by_name(
+def _refuse_not_matched_by_name(
     query: QueryBindings, source: nodes.Collection, row: nodes.RowVariable | nodes.Lookup | nodes.Get, node: ast.expr, how: str
 ) -> None:
-    """Warn that a row is not matched to the key by name, although it has columns with the key's names. `how` says what happens instead."""
+    """Refuse a row that is not matched to the key by name, although it has the key's columns. `how` says what happens instead."""
     names = [f"{query.names.text(node)}.{name}" for name in source.schema.key_names]
     key_by_names = names[0] if len(names) == 1 else f"({', '.join(names)})"
-    warn_at(query.names, node, f"{_described(row, node)}, {how}", f"write {key_by_names} to match the columns by name")
+    hint = f"write {key_by_names} to match the columns by name, or tuple({query.names.text(node)}) to use the row as it is"
+    refuse_at(query.names, node, f"{_described(row, node)}, {how}", hint)
 
 
 def _described(row: nodes.RowVariable | nodes.Lookup | nodes.Get, node: ast.expr) -> str:

@@ -39,11 +39,11 @@ from bloompy.language.compiler.condition_origins import condition_span, origin_o
 from bloompy.language.compiler.expression_compiler import ExpressionCompiler, negation
 from bloompy.language.compiler.mistakes import unhashable_values
 from bloompy.language.compiler.mistakes.rows_as_scalars import check_column, check_exists, check_truth, check_value
-from bloompy.language.compiler.mistakes.suspicious_code import warn_at
+from bloompy.language.compiler.mistakes.suspicious_code import refuse_at
 from bloompy.language.compiler.query_compiler_base import Head
 from bloompy.language.compiler.symbol_table import MethodNames, NoLoop, UnpackedItem, shown
 from bloompy.language.ir import nodes
-from bloompy.language.ir.walk import has_aggregate, head_names
+from bloompy.language.ir.walk import has_aggregate
 from bloompy.schema import Column
 
 # Builtins whose result looks like several rows. A call of one of them is not accepted as a literal row.
@@ -317,25 +317,16 @@ def queries(names: MethodNames, node: ast.expr, target: nodes.Collection | None,
     Raises:
         RuleError: the right side is not a query, or does not fit the target.
     """
-    # If the whole right side is a named value, we compile its definition.
-    node = QueryCompiler(names, {}, {}).expand_name(node)
     if names.readable(node) is not None or names.scanned_collection(node) is not None:
         yield _checked_against_target(*_whole_rows(names, node), target, operator)
     elif isinstance(node, ast.GeneratorExp | ast.ListComp | ast.SetComp):
         query = QueryCompiler(names, {}, {})
-        # Named values are expanded inside the query, so the query's variables must not hide any name in their definitions.
-        renamed = subquery_variable_renaming.rename_apart(
-            node, {*subquery_variable_renaming.free_names_of_values(node, names)}, names.fresh
-        )
-        select, head = query.select(renamed.elt, renamed.generators, node, _head_target(target, operator))
+        select, head = query.select(node.elt, node.generators, node, _head_target(target, operator))
         if isinstance(node, ast.SetComp):
             # `{… for …}` yields each row only once, even in a program whose collections keep duplicates.
             select = evolve(select, once=True)
-        if renamed is not node and operator == "=" and not select.names:
-            # A temporary's columns are named after the variables in its head. They must keep the names that the author wrote.
-            select = evolve(select, names=tuple(names.original_names.get(name, name) for name in head_names(select)))
         yield _checked_against_target(query, select, head, target, operator)
-    elif isinstance(node, ast.List | ast.Set) and (target is not None or operator == "="):
+    elif isinstance(node, ast.List | ast.Set) and target is not None:
         if not node.elts:
             raise UnsupportedStatement("an empty list has no rows to add", names.span(node), hint="remove the statement")
         for row in node.elts:
@@ -391,10 +382,10 @@ def check_literal(names: MethodNames, node: ast.expr, target: nodes.Collection |
     if target is None or not target.lattice or not unhashable_values.is_value(query, node, target.schema.columns[0]):
         _check_is_no_query(names, node)
     if target is not None and target.schema.width == 1 and target.schema.key_indexes and target.schema.columns[0].type is Any:
-        is_set = isinstance(node, ast.BinOp) and any(_is_set(names, names.value_of(side) or side) for side in (node.left, node.right))
+        is_set = isinstance(node, ast.BinOp) and any(_is_set(names, side) for side in (node.left, node.right))
         if is_set or isinstance(names.scope.parameters.get(names.path(node) or ""), tuple | frozenset):
             text = names.text(node)
-            warn_at(
+            refuse_at(
                 names, node, f"the whole of {text} becomes one row", f"write (x for x in {text}) for its items, or ({text},) for the whole"
             )
 
@@ -415,7 +406,7 @@ def _check_is_no_query(names: MethodNames, node: ast.expr) -> None:
             raise names.not_a_collection(node)
     if isinstance(node, ast.BinOp):
         for side in (node.left, node.right):
-            if names.collection(side) is not None or isinstance(side, ast.GeneratorExp | ast.ListComp | ast.SetComp):
+            if names.collection(side) is not None or isinstance(side, ast.GeneratorExp | ast.ListComp):
                 hint = (
                     "write one statement for each"
                     if isinstance(node.op, ast.BitOr | ast.Add)

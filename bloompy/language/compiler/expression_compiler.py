@@ -1,6 +1,5 @@
 """Compiles the Python expressions inside a query to expressions of the intermediate representation (IR).
 
-A *named value* is a name that the rule method assigns, as in `limit = self.horizon + 1`.
 A *selection* is a call such as `self.link(src="a")`, which stands for the matching rows.
 
 `ExpressionCompiler.read` is the entry point. It looks up the type of the syntax node in `_READERS`, at the end of this module, and calls
@@ -109,14 +108,12 @@ class ExpressionCompiler(QueryBindings):
     # -- names
 
     def name(self, node: ast.Name, called: bool = False) -> nodes.Expression:
-        """Compile a bare name: a named value, a variable of the query, or a global.
+        """Compile a bare name: a variable of the query, or a global.
 
         `called` is true if the name is the function of a call, as `f` is in `f(x)`.
         """
         name = node.id
         span = self.span(node)
-        if self.names.value_of(node) is not None:
-            return self.named_value(node)
         if name in self.rows:
             return nodes.RowVariable(name, self.rows[name], span)
         if name in self.values:
@@ -139,12 +136,6 @@ class ExpressionCompiler(QueryBindings):
             case NameOf(helper, written) if written not in helper.__code__.co_freevars:
                 return nodes.Python(f"_0.{written}", (nodes.Global(self.names.name_for_module(helper), span),), span)
         return nodes.Global(name, span)
-
-    def named_value(self, node: ast.Name) -> nodes.Expression:
-        """Compile the definition of a named value. The definition cannot see this query's variables, so a fresh compiler is used."""
-        query = type(self)(self.names, {}, {})
-        query.inside = self.inside
-        return query.read(self.expand_name(node))
 
     def check_global(self, node: ast.Name, called: bool) -> None:
         """Reject a misspelled global name, an impure function, or an aggregate that is used without being called.
@@ -358,7 +349,6 @@ class ExpressionCompiler(QueryBindings):
     def _call_of_name(self, node: ast.Call, function: ast.Name) -> nodes.Expression:
         """Compile `f(…)`, where `f` is a bare name and not a variable of the query."""
         callee = self.names.object_of(function)
-        node = self._expand_named_set(node)
         scanned = self._collection_within(node)
         # `any(… for x in self.c)` and `all(…)` are compiled to a test for matching rows.
         if callee in (any, all) and scanned is not None:
@@ -380,16 +370,6 @@ class ExpressionCompiler(QueryBindings):
             self._check_scalar_aggregate(node, function, callee)
         template, parts = expression_templates.split(node, self, self.name(function, called=True))
         return nodes.Python(template, parts, self.span(node), growth_of(callee))
-
-    def _expand_named_set(self, node: ast.Call) -> ast.Call:
-        """Expand a call's only argument if it is the name of a set comprehension.
-
-        For example, after `ids = {… for …}`, the call `len(ids)` becomes `len({… for …})`.
-        """
-        match node.args:
-            case [only] if isinstance(self.names.value_of(only), ast.SetComp):
-                return ast.copy_location(ast.Call(node.func, [self.expand_name(only)], node.keywords), node)
-        return node
 
     def _growth(self, function: ast.Attribute) -> Growth | None:
         """Return the declared monotonicity of the function `module.f`, `Class.f` or `self.f`, or None if it has none."""

@@ -19,7 +19,7 @@ from bloompy.base.human_readable_text import did_you_mean
 from bloompy.errors import AggregateError, ArityError, UnknownColumn, UnsupportedStatement
 from bloompy.language import declarations
 from bloompy.language.compiler.expression_equivalence import QueryEqualities
-from bloompy.language.compiler.mistakes.suspicious_code import warn_at
+from bloompy.language.compiler.mistakes.suspicious_code import refuse_at
 from bloompy.language.compiler.query_compiler_base import Head, QueryBindings
 from bloompy.language.ir import nodes
 from bloompy.language.ir.program import plain_name
@@ -144,9 +144,10 @@ def _columns(
     are_equal = QueryEqualities(query.names.collections, body)
     for row, at in rows:
         columns_given = ({*_column_names(query, row)} & {*head_target.columns}) - {*keywords}
-        if not columns_given and isinstance(row, nodes.Lookup) and isinstance(at, ast.Subscript):
+        may_be_missing = isinstance(row, nodes.Lookup) and (row.collection, row.span) not in query.names.certain_lookups
+        if not columns_given and may_be_missing and isinstance(at, ast.Subscript):
             hint = f"leave it out, or add the condition `if {ast.unparse(at.slice)} in {ast.unparse(at.value)}`"
-            warn_at(
+            refuse_at(
                 query.names,
                 at,
                 f"{ast.unparse(at)} contributes no column to row(…), but the query still derives nothing if that row is missing",

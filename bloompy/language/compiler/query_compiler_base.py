@@ -13,7 +13,6 @@ from collections.abc import Iterable, Iterator
 from typing import Any, Self
 
 from bloompy.base.source_span import Span
-from bloompy.language.compiler import subquery_variable_renaming
 from bloompy.language.compiler.borrowed_names import MISSING
 from bloompy.language.compiler.symbol_table import MethodNames
 from bloompy.language.ir import nodes
@@ -78,17 +77,6 @@ class QueryBindings(ABC):
             return self.read(node)
         finally:
             self.aggregates_allowed = allowed
-
-    def expand_name(self, node: ast.expr) -> ast.expr:
-        """Replace a named value by its definition: after `limit = self.n + 1`, the node `limit` becomes `self.n + 1`.
-
-        Variables inside the definition are renamed if they clash with variables of this query. Any other node is returned unchanged.
-        """
-        value = self.names.value_of(node)
-        if value is None or not isinstance(node, ast.Name):
-            return node
-        self.names.read_as_value.add(node.id)
-        return subquery_variable_renaming.rename_apart(value, {*self.rows, *self.values}, self.names.fresh)
 
     def binds(self, name: str) -> bool:
         """Return whether the name is defined here: as a variable of the query, a closure variable, a global or a builtin."""

@@ -18,7 +18,7 @@ from bloompy.base.human_readable_text import counted, did_you_mean
 from bloompy.errors import ArityError, UnknownColumn, UnknownName, UnsupportedStatement
 from bloompy.language.compiler import keyword_heads
 from bloompy.language.compiler.borrowed_names import MISSING
-from bloompy.language.compiler.mistakes.suspicious_code import warn_at
+from bloompy.language.compiler.mistakes.suspicious_code import refuse_at
 from bloompy.language.compiler.query_compiler_base import Head, QueryBindings
 from bloompy.language.ir import nodes
 from bloompy.language.ir.program import plain_name
@@ -41,12 +41,6 @@ def read(
     Raises:
         UnknownName: the head is `row(…)`, but the module has not imported `row`.
     """
-    if head_target is not None:
-        named_value = query.names.value_of(element)
-        # A row of the target's own class is the whole row, even if the head needs only one column.
-        if named_value is not None and row_class(query, named_value) is query.names.collections[head_target.collection].schema.row:
-            element = query.expand_name(element)
-        element = expand_if_row(query, element, len(head_target.columns))
     if keyword_heads.is_row(query, element):
         assert isinstance(element, ast.Call)
         return keyword_heads.head(query, element, body, head_target)
@@ -78,27 +72,6 @@ def _forbid_defaults(query: QueryBindings, node: ast.Call, head: Head, head_targ
         raise ArityError(message, query.span(node), hint=f"give every column, or delete by key: {by_key}")
 
 
-def expand_if_row(query: QueryBindings, node: ast.expr, width: int) -> ast.expr:
-    """Replace a name with its definition, if the name stands for a whole row or tuple of columns.
-
-    The name must have been assigned in the rule method. Any other node is returned unchanged.
-
-    `width` is the number of columns needed. After `pair = (a, b)`, the name `pair` supplies two columns.
-    But if only one column is needed, the whole tuple is the value of that column.
-    """
-    value = query.names.value_of(node)
-    if value is None:
-        return node
-    if width != 1:
-        is_row = isinstance(value, ast.Tuple) or keyword_heads.is_row(query, value) or row_class(query, value) is not None
-        return query.expand_name(node) if is_row else node
-    if isinstance(value, ast.Tuple) and len(value.elts) == 1 and not isinstance(value.elts[0], ast.Starred):
-        name = ast.unparse(node)
-        message = f"{name} is a tuple, so the column receives the whole tuple rather than its item"
-        warn_at(query.names, node, message, f"write {name}[0] for its item, or ({name},) for the tuple")
-    return node
-
-
 def _columns(query: QueryBindings, element: ast.expr) -> Iterator[tuple[nodes.Expression, ast.expr]]:
     """Yield (expression, syntax) for each column of a head in any form except `row(…)`."""
     if isinstance(element, ast.Tuple):
@@ -124,9 +97,9 @@ def _columns_of(query: QueryBindings, value: nodes.Expression, node: ast.expr) -
 
 
 def _unpacked(query: QueryBindings, node: ast.Starred) -> Iterator[tuple[nodes.Expression, ast.expr]]:
-    """Yield the columns of `*x` in a head. `x` must be a row, a tuple literal, or a name for a tuple literal."""
-    if isinstance(query.names.value_of(node.value) or node.value, ast.Tuple):
-        yield from _columns(query, query.expand_name(node.value))
+    """Yield the columns of `*x` in a head. `x` must be a row or a tuple literal."""
+    if isinstance(node.value, ast.Tuple):
+        yield from _columns(query, node.value)
         return
     columns = _columns_of(query, query.read(node.value), node.value)
     if not columns:
@@ -139,7 +112,7 @@ def _unpacked(query: QueryBindings, node: ast.Starred) -> Iterator[tuple[nodes.E
 
 
 def check_order(query: QueryBindings, head: Head, columns: Sequence[Column], target: nodes.Collection) -> None:
-    """Warn if the head is a whole row whose columns are ordered differently from the target's.
+    """Refuse a head that is a whole row whose columns are ordered differently from the target's.
 
     A row is copied by position, not by name, so its values would end up in the wrong columns.
     """
@@ -150,7 +123,12 @@ def check_order(query: QueryBindings, head: Head, columns: Sequence[Column], tar
         message = (
             f"{query.names.text(row_node)} has the columns of {plain_name(target.name)} in a different order, but is copied by position"
         )
-        warn_at(query.names, row_node, message, f"write {_by_names(query, head)} to copy the columns by name")
+        text = query.names.text(row_node)
+        is_collection = query.names.scanned_collection(row_node) is not None
+        values = ", ".join(f"{'x' if is_collection else text}.{name}" for name in row_names)
+        by_position = f"(({values}) for x in {text})" if is_collection else f"({values})"
+        hint = f"write {_by_names(query, head)} to copy the columns by name, or {by_position} to copy them by position"
+        refuse_at(query.names, row_node, message, hint)
 
 
 def hint_by_names(query: QueryBindings, head: Head, wanted: Sequence[str]) -> str:

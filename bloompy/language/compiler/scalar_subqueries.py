@@ -88,9 +88,7 @@ def read(query: QueryBindings, node: ast.Call | ast.SetComp, function: str) -> n
     """
     outer = {*query.rows, *query.values}
     # We tell inner and outer variables apart by name, so the subquery must not reuse an outer name.
-    # Earlier assignments, such as `limit = base + 1`, are inlined into the subquery. So the subquery must not hide `base` either.
-    reserved = outer | {*subquery_variable_renaming.free_names_of_values(node, query.names)}
-    comprehension = subquery_variable_renaming.rename_apart(_comprehension(query, node, function), reserved, query.names.fresh)
+    comprehension = subquery_variable_renaming.rename_apart(_comprehension(query, node, function), outer, query.names.fresh)
     inner = query.subquery()
     body = tuple(inner.clauses(comprehension.generators))
     span = query.span(node)

@@ -22,7 +22,7 @@ from bloompy.language.ir.ast_templates import hole
 def form(names: MethodNames, node: ast.Call | ast.SetComp, holes: Iterable[tuple[int, Span]]) -> str:
     """Return the template of a subquery.
 
-    A name that the method assigns, as in `limit = self.horizon + 1`, is replaced by its definition. `default=` is left out.
+    `default=` is left out.
 
     Args:
         names: the names of the method.
@@ -49,15 +49,11 @@ def form(names: MethodNames, node: ast.Call | ast.SetComp, holes: Iterable[tuple
 
 
 class _TemplateBuilder(ast.NodeTransformer):
-    """Replaces the nodes at the given source positions with holes, and inlines the values that the method has assigned to names."""
+    """Replaces the nodes at the given source positions with holes."""
 
     def __init__(self, names: MethodNames, holes: dict[Span, list[int]]) -> None:
         self.names = names
         self.holes = holes
-
-    def visit_Name(self, node: ast.Name) -> ast.expr:
-        value = self.names.value_of(node)
-        return node if value is None else self.visit(copied(value))
 
     def visit(self, node: ast.AST) -> Any:
         if isinstance(node, ast.expr) and (numbers := self.holes.get(self.names.span(node))):

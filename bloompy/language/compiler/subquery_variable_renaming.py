@@ -1,7 +1,7 @@
 """Renames the variables of a subquery that clash with names around it.
 
 As in Python, a variable of an inner comprehension hides an outer variable of the same name. But the compiler moves clauses between
-queries, and inlines *named values*, such as `limit` after `limit = base + 1`. Either step could mix up the inner and the outer variable.
+queries, and inlines local names, such as `limit` after `limit = base + 1`. Either step could mix up the inner and the outer variable.
 So the compiler first gives the inner variable a fresh name: if `x` is taken, `(x.a for x in self.c)` becomes
 `(some_x.a for some_x in self.c)`.
 """
@@ -12,7 +12,6 @@ import ast
 from collections.abc import Callable, Collection, Iterator
 
 from bloompy.base.syntax_trees import all_nodes, children, copied
-from bloompy.language.compiler.symbol_table import AsValue, MethodNames
 
 Comprehension = ast.GeneratorExp | ast.ListComp | ast.SetComp | ast.DictComp
 
@@ -43,18 +42,6 @@ def reads_outer(query: Comprehension) -> bool:
     """
     read_by_first_loop = {node.id for node in all_nodes(query.generators[0].iter) if isinstance(node, ast.Name)}
     return any(name in read_by_first_loop for name in bound_names(query))
-
-
-def free_names_of_values(node: ast.AST, names: MethodNames) -> Iterator[str]:
-    """Yield the free names in the definitions of all named values that the node uses, directly or indirectly.
-
-    After `limit = base + 1`, the result for a node that uses `limit` includes "base". `limit` will be replaced by `base + 1`, so no
-    variable of the query may be called `base`.
-    """
-    for part in all_nodes(node) if names.named_values else ():
-        if (value := names.value_of(part)) is not None:
-            yield from free_names(value)
-            yield from free_names_of_values(value, names)
 
 
 def free_names(node: ast.AST, bound: frozenset[str] = frozenset()) -> Iterator[str]:
@@ -97,9 +84,7 @@ class _VariableRenamer(ast.NodeTransformer):
         self.new_names = dict[str, str]()
 
     def visit_Name(self, node: ast.Name) -> ast.Name:
-        # A name with the mark `AsValue` refers to a named value, not to a variable.
-        if not isinstance(node.ctx, AsValue):
-            node.id = self.new_names.get(node.id, node.id)
+        node.id = self.new_names.get(node.id, node.id)
         return node
 
     def visit_arg(self, node: ast.arg) -> ast.arg:

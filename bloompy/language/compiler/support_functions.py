@@ -24,7 +24,7 @@ _KEY = itemgetter(0)
 
 
 def keyed(key: Any, item: Any) -> tuple[Any, Any]:
-    """Pair an item with its key, for the other functions here. A plain tuple would get the compiler's warnings about rows in it."""
+    """Pair an item with its key, for the other functions here. A plain tuple would get the compiler's errors about rows in it."""
     return key, item
 
 

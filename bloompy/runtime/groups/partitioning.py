@@ -7,14 +7,13 @@ rules.
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Iterable, Iterator
 from typing import Any
 
 from attrs import evolve
 
-from bloompy.base.notebook_cells import file_for_warnings
-from bloompy.errors import UsageError
+from bloompy.base.source_span import Span
+from bloompy.errors import NotPartitionable, UsageError
 from bloompy.language.analysis.dependencies import references
 from bloompy.language.analysis.partitioning.choices import partition_plan
 from bloompy.language.analysis.partitioning.plan import OwnerGuard, PartitionPlan
@@ -94,7 +93,7 @@ def _partitioned(cls: Any, program: Program) -> Program:
     # Errors should name the class that the user wrote.
     name = cls.__group__.program.__qualname__ if "__group__" in vars(cls) else program.name
     plan = partition_plan(evolve(program, name=name), cls.__group__.by, cls.__group__.everywhere)
-    _warn_of_scattered_keys(program, plan)
+    _check_partition_keys(program, plan)
     cls.__partition_plan__ = plan
     cls.__spanning_invariants__ = _invariant_program(program, [program.rules[position] for position in sorted(plan.spanning)])
     kept = ((rule, plan.guards.get(position)) for position, rule in enumerate(program.rules) if position not in plan.spanning)
@@ -104,27 +103,25 @@ def _partitioned(cls: Any, program: Program) -> Program:
 _STAGE: Any = classmethod(_partitioned)
 
 
-def _warn_of_scattered_keys(program: Program, plan: PartitionPlan) -> None:
-    """Warn if equal values may get different partitions. The hash must never change, so we cannot prevent that."""
+def _check_partition_keys(program: Program, plan: PartitionPlan) -> None:
+    """Raise NotPartitionable if equal values may get different partitions. The hash must never change, so we cannot prevent that."""
     for name, key in plan.keys.items():
         collection = program.by_name[name]
         column = collection.schema.columns[key.column]
         for record in filter(None, map(record_class, declared_classes(column.type))):
-            if problem := _hash_problem(record):
-                message = f"{name}.{column.name} decides the partition, and its class {record.cls.__qualname__} {problem}"
-                warnings.warn_explicit(message, RuntimeWarning, file_for_warnings(collection.span.file), collection.span.line)
-                return
+            _check_hash(record, f"{name}.{column.name} decides the partition, and its class {record.cls.__qualname__}", collection.span)
 
 
-def _hash_problem(record: RecordClass) -> str:
-    """Say why equal instances of a class may have different partition hashes, or return ""."""
+def _check_hash(record: RecordClass, subject: str, span: Span) -> None:
+    """Raise NotPartitionable if equal instances of a class may have different partition hashes."""
     consequence = "So equal values get different partitions if they differ in"
     if record.has_own("__eq__"):
-        return f"has its own __eq__. {consequence} a field; use field(compare=False), or normalize the field in __post_init__"
+        hint = "remove __eq__, and use field(compare=False), or normalize the field in __post_init__"
+        raise NotPartitionable(f"{subject} has its own __eq__. {consequence} a field", span, hint=hint)
     compared = {field.name for field in record.compared_fields}
     if ignored := [field.name for field in record.fields if field.is_compared and field.name not in compared]:
-        return f"has eq=False. {consequence} {ignored[0]!r}; give that field compare=False (with attrs: eq=False)"
-    return ""
+        hint = "give that field compare=False (with attrs: eq=False)"
+        raise NotPartitionable(f"{subject} has eq=False. {consequence} {ignored[0]!r}", span, hint=hint)
 
 
 def _guarded(rule: Rule, guard: OwnerGuard) -> Rule:

@@ -14,7 +14,7 @@ copies of them. The node then runs the rule as it was written.
 - `subquery_placement` chooses the node that computes a value such as `len(…)`.
 - `rule_placement` chooses the node at which each global rule runs, finds its remote reads, and rejects rules that no node can run.
 - `key_conflicts` rejects views that could have two values for a key while messages are in flight.
-- `remote_divisors` warns of a division by a count that has not arrived yet.
+- `remote_divisors` refuses a division by a count that has not arrived yet.
 - `cross_node_recursion` finds the views that depend on themselves through other nodes.
 - `subscription_rules` generates the rules that the nodes run.
 
@@ -27,7 +27,7 @@ from __future__ import annotations
 from bloompy.language.analysis.stratification import strata
 from bloompy.language.ir.nodes import Program
 from bloompy.stages.localize.key_conflicts import check_key_conflicts
-from bloompy.stages.localize.remote_divisors import warn_of_remote_divisors
+from bloompy.stages.localize.remote_divisors import check_remote_divisors
 from bloompy.stages.localize.rule_classification import place_rules
 from bloompy.stages.localize.subscription_rules import with_message_rules
 
@@ -48,5 +48,5 @@ def localized(program: Program) -> Program:
     check_key_conflicts(placement.program, placement.plans)
     if not any(plan.crosses for plan in placement.plans.values()):
         return program
-    warn_of_remote_divisors(placement.program, placement.plans.values())
+    check_remote_divisors(placement.program, placement.plans.values())
     return with_message_rules(placement.program, placement.plans, placement.location_columns)

@@ -1,25 +1,22 @@
-"""Warns if a global rule divides by a count or sum that needs other nodes. It is 0 until they answer, so the rule's first tick fails."""
+"""Refuses a global rule that divides by a count or sum that needs other nodes. It is 0 until they answer, so its first tick fails."""
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Collection
-from typing import Any
 
-from bloompy.base.notebook_cells import file_for_warnings
+from bloompy.errors import MisleadingRule
+from bloompy.errors.base import raise_all
 from bloompy.language.analysis.dependencies import expressions
 from bloompy.language.ir.lookup_key_expressions import parts_of
 from bloompy.language.ir.nodes import Const, Exists, Expression, Field, Get, Member, Program, Python
 from bloompy.language.ir.program import plain_name
 from bloompy.stages.localize.rule_placement import PlacementPlan
 
-_SHOWN_WARNINGS: dict[Any, Any] = {}
-"""Python's registry of shown warnings. Each subclass localizes the inherited rules again."""
 
-
-def warn_of_remote_divisors(program: Program, plans: Collection[PlacementPlan]) -> None:
-    """Give a `SyntaxWarning` for each such divisor, unless its rule has a test that may protect the division."""
+def check_remote_divisors(program: Program, plans: Collection[PlacementPlan]) -> None:
+    """Raise MisleadingRule for such a divisor, unless its rule has a test that may protect the division."""
     gathered = {plan.rule.head for plan in plans if plan.crosses}
+    errors = []
     for plan in plans:
         nodes = [*expressions(plan.rule.query)]
         if any(isinstance(node, Exists | Member) for node in nodes):
@@ -29,12 +26,9 @@ def warn_of_remote_divisors(program: Program, plans: Collection[PlacementPlan]) 
         for divisor in divisors:
             is_remote = id(divisor) in plan.remote or divisor.collection in gathered
             if is_remote and program.by_name[divisor.collection].form and _text(divisor) not in other_reads:
-                message = (
-                    f"{_text(divisor)} is 0 until other nodes have answered, "
-                    "and this rule divides by it; check that it is not 0 before dividing"
-                )
-                span = plan.rule.span
-                warnings.warn_explicit(message, SyntaxWarning, file_for_warnings(span.file), span.line, registry=_SHOWN_WARNINGS)
+                message = f"{_text(divisor)} is 0 until other nodes have answered, and this rule divides by it"
+                errors.append(MisleadingRule(message, plan.rule.span, hint="check that it is not 0 before dividing"))
+    raise_all(errors)
 
 
 def _divisor_that_begins_at_zero(expression: Expression) -> Get | None:

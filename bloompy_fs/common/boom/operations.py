@@ -16,7 +16,7 @@ from bloompy_fs.common.operation_catalog import OperationCatalog, catalog_of, fe
 from bloompy_fs.common.operation_description import Operation
 from bloompy_fs.common.operations import AS_EVER, NEW_FILE, PREFIX, TEXT_LIMIT
 from bloompy_fs.common.session_names import MARK
-from bloompy_fs.common.subclassing.unguarded_writes import warn_of_unguarded_writes
+from bloompy_fs.common.subclassing.unguarded_writes import check_writes_are_guarded
 
 _OF_FULL_NAMENODE = "only the full NameNode takes other values"
 
@@ -69,7 +69,7 @@ class DeclaredOperations(Bloom, stages=[classmethod(declared_rules)]):
         _check_declarations(cls)
         super().__init_subclass__(**options)
         if feature_of_class(cls):
-            warn_of_unguarded_writes(cls, cls._ops.of_clients, views={"found", "fqpath", "fsize"}, outcomes="outcome")
+            check_writes_are_guarded(cls, cls._ops.of_clients, views={"found", "fqpath", "fsize"}, outcomes="outcome")
 
     @classmethod
     def __single_rows__(cls) -> tuple[str, ...]:

@@ -8,7 +8,7 @@ from bloompy import Bloom
 from bloompy.errors import DeclarationError
 from bloompy.language.analysis.dependencies import expressions, references
 from bloompy.language.ir.nodes import Program, Rule, TickValue
-from bloompy_fs.common.boom.local_tables import warn_of_local_tables
+from bloompy_fs.common.boom.local_tables import check_local_tables
 from bloompy_fs.common.boom.replica_comparison import TurnComparison, shared_tables
 from bloompy_paxos.snapshots import RowBoxing, with_snapshots
 from bloompy_paxos.state_tables import class_statement
@@ -53,4 +53,4 @@ class SharedTables(Bloom, RowBoxing, stages=[without_local_causes, snapshot_rule
 
     def __init_subclass__(cls, **options: Any) -> None:
         super().__init_subclass__(**options)
-        warn_of_local_tables(cls, class_statement())
+        check_local_tables(cls, class_statement())

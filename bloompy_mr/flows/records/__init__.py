@@ -8,5 +8,4 @@ Where to begin:
 - `order_preserving_shuffle`: computes the column in jobs, and passes records through the shuffle.
 - `rule_inlining`: removes collections that only pass records on.
 - `origin_key_hiding` and `provenance`: hide the rewrite from the user.
-- `merged_duplicates_report`: counts the duplicates that are dropped in flows without `records=True`.
 """

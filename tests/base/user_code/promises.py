@@ -9,6 +9,7 @@ import os
 import sys
 import warnings
 from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from datetime import UTC, datetime
 from pathlib import Path
 from types import ModuleType
@@ -17,7 +18,7 @@ from typing import Any
 import pytest
 
 from bloompy import Node, exec_source
-from bloompy.errors import DoubtfulTest, UsageError
+from bloompy.errors import DoubtfulTest, MisleadingRule, UsageError
 from bloompy.sim import Faults
 from bloompy.testing.fault_search.campaign import campaign
 from bloompy.testing.model_checker import Model
@@ -25,6 +26,7 @@ from bloompy_paxos import replicated
 from bloompy_paxos.replication.errors import NotReplicable
 from tests.base.user_code.ways import IMPORTS, Way, route_of
 from tests.flows.test_reuse import Committing
+from tests.misleading import misleading_rules_accepted
 
 MODULES = ("users_program", "users_helpers")
 
@@ -79,9 +81,14 @@ def may_suspect_harmless_code(ways: Sequence[Way]) -> bool:
     return has_tag(ways, "blind") or (len(ways) > 1 and has_tag(ways, "reflective"))
 
 
+def suspicions_accepted(ways: Sequence[Way]) -> AbstractContextManager[object]:
+    """Harmless code must get an instance, unless the search has to guess what it calls."""
+    return misleading_rules_accepted() if may_suspect_harmless_code(ways) else nullcontext()
+
+
 def views_follow_a_constant(ways: Sequence[Way], folder: Path) -> None:
     module = loaded(ways, "CALLS.append(x) or x + OFFSET", around="OFFSET = 10\nCALLS = []")
-    with warnings.catch_warnings(action="ignore" if may_suspect_harmless_code(ways) else "error"):
+    with suspicions_accepted(ways):
         program = module.Program()
     program.given.insert(1)
     program.tick()
@@ -92,8 +99,9 @@ def views_follow_a_constant(ways: Sequence[Way], folder: Path) -> None:
     assert program.result.rows() == {(21,)}
 
 
-def an_instance_warns_of_the_clock(ways: Sequence[Way], folder: Path) -> None:
-    assert "may get other rows" in warnings_of(loaded(ways, "time.time()").Program)
+def an_instance_refuses_the_clock(ways: Sequence[Way], folder: Path) -> None:
+    with pytest.raises(MisleadingRule, match="may get other rows"):
+        loaded(ways, "time.time()").Program()
 
 
 def replicas_notice_the_clock(ways: Sequence[Way], folder: Path) -> None:
@@ -114,12 +122,13 @@ def a_model_proves_nothing_about_random_numbers(ways: Sequence[Way], folder: Pat
         model.input("a", "given", (1,))
         model.explore(progress=False)
 
-    assert "proves nothing" in warnings_of(explore, DoubtfulTest)
+    with misleading_rules_accepted():
+        assert "proves nothing" in warnings_of(explore, DoubtfulTest)
 
 
 def symmetry_is_checked_if_code_names_a_node(ways: Sequence[Way], folder: Path) -> None:
     program = loaded(ways, "x == 'a'", PROGRAM.replace("scratch", "table")).Program
-    with warnings.catch_warnings(action="ignore", category=RuntimeWarning):
+    with suspicions_accepted(ways):
         model = Model()
         for address in "ab":
             model.add(program, address)
@@ -137,7 +146,7 @@ def test(sim):
         sim.settle()
 """
     module = loaded(ways, "x and SEEN.append(x)", PROGRAM + test, around="SEEN = []")
-    with warnings.catch_warnings(action="ignore", category=RuntimeWarning):
+    with suspicions_accepted(ways):
         result = campaign(module.test, runs=15, faults=Faults())
     assert (result.failure, module.SEEN) == (None, [13])
     assert any(reason in result.why_one_process for reason in ("changes", "only a run can tell"))
@@ -171,7 +180,7 @@ def a_recording_hides_a_private_param(ways: Sequence[Way], folder: Path) -> None
     else:
         passing_self = Way("", frozenset(), "", "def helper(self): return INNER(self)", "self.helper()")
         module = loaded([*(way for way in ways if not way.members), passing_self], "x.token + '!'", program)
-    with warnings.catch_warnings(action="ignore", category=RuntimeWarning), Node(module.Program(token=token), recording=folder) as node:
+    with suspicions_accepted(ways), Node(module.Program(token=token), recording=folder) as node:
         assert node.call_sync("given", ("public-row",), reply="result", timeout_s=60).value == f"{token}!"
     recorded = b"".join(path.read_bytes() for path in folder.rglob("*") if path.is_file())
     assert b"public-row" in recorded
@@ -180,7 +189,7 @@ def a_recording_hides_a_private_param(ways: Sequence[Way], folder: Path) -> None
 
 PROMISES = [
     views_follow_a_constant,
-    an_instance_warns_of_the_clock,
+    an_instance_refuses_the_clock,
     replicas_notice_the_clock,
     a_model_proves_nothing_about_random_numbers,
     symmetry_is_checked_if_code_names_a_node,

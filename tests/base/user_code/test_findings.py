@@ -14,7 +14,7 @@ from bloompy import Bloom, std
 from bloompy.base.user_code.impure_calls import ImpurityWalk
 from bloompy.base.user_code.ownership import Owner, owner_of, owner_of_file
 from bloompy.base.user_code.walk import QUICK_ITEMS, Walk
-from bloompy.errors import DoubtfulTest, UsageError
+from bloompy.errors import DoubtfulTest, MisleadingRule, UsageError
 from bloompy.testing.model_checker import Model
 from bloompy_paxos import replicated
 from bloompy_paxos.replication.errors import NotReplicable
@@ -66,10 +66,11 @@ def explored(program, row=(1,), **params):
     "datetime.now()", "time.gmtime()", "time.strftime('%H')", "Order(x)", "Key.fresh()", "with_module()", "with_class()",
     "getattr(random, 'random')()", "__import__('random').random()",
 ])
-def test_sources_of_time_and_chance_give_one_warning(leaf):
+def test_sources_of_time_and_chance_are_refused(leaf):
     program = loaded(CALL, leaf, around=AROUND).Program
-    assert "Program.compute" in warnings_of(program)
-    assert warnings_of(program) == ""
+    for _ in range(2):
+        with pytest.raises(MisleadingRule, match="Program.compute"):
+            program()
 
 
 @pytest.mark.parametrize("leaf", [
@@ -117,7 +118,7 @@ def test_an_excused_function_gives_no_warning():
         Mistaken()
 
 
-@pytest.mark.filterwarnings("ignore::RuntimeWarning")
+@pytest.mark.usefixtures("misleading_rules")
 def test_a_model_searches_params_and_the_values_in_rows():
     module = loaded([WAYS["a param"]], "x", around=AROUND)
     assert explored(module.Program) == ""

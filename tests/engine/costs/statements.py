@@ -1,11 +1,11 @@
 """The kinds of statements in which the sweep tries each form of query, and the programs that result."""
 
-import warnings
 from textwrap import indent
 
 from attrs import frozen
 
 from bloompy import exec_source
+from tests.misleading import misleading_rules_accepted
 
 
 @frozen
@@ -49,7 +49,7 @@ _STATEMENTS = (
     Statement("insert what is missing", "self.out <+ ((a.k, 0) {query} if {value} >= -1 if a.k not in self.out)", "table('k -> v')"),
     Statement("insert into a scratch", "self.out <+ ((a.k, {value}) {query})", cost="a standing `<+` into a scratch"),
     Statement("send", "self.out <~ (('elsewhere', a.k, {value}) {query})", "channel('@to, k, v')", ("self.c <~ query",)),
-    Statement("temporary", "rows = ((a.k, {value}) {query})\nself.out <= rows", covers=("name = query",)),
+    Statement("temporary", "rows = ((a.k, {value}) {query})\nself.out <= rows", covers=("name = (… for …)",)),
     Statement("block", "{blocks}v = {value}; self.out <= (a.k, v)", covers=("name = value", "for m in self.c:", "if")),
     Statement(
         "branches",
@@ -128,6 +128,5 @@ def source_of(form, statement):
 
 
 def program_of(form, statement):
-    with warnings.catch_warnings():
-        warnings.filterwarnings("ignore", ".* finds no row", SyntaxWarning)  # Some forms have a lookup or a `min` without a default.
+    with misleading_rules_accepted():  # Some forms have a lookup or a `min` without a default.
         return exec_source(source_of(form, statement))["Program"]

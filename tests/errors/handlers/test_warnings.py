@@ -1,4 +1,4 @@
-"""Counts the false warnings in `protocols.txt`, and the planted mistakes that get a warning.
+"""Counts the false errors and warnings in `protocols.txt`, and the planted mistakes that get a true one.
 
 `python -m tests.errors.handlers.test_warnings` prints both.
 """
@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from bloompy import exec_source
+from tests.misleading import misleading_rules_accepted
 from tests.stories import stories
 
 pytestmark = pytest.mark.slow
@@ -21,11 +22,13 @@ MISTAKES = stories(Path(__file__).with_name("mistakes.txt"))
 
 @cache
 def warnings_of(source):
-    """Return the line and the text of each warning for a class."""
+    """Return the line and the text of each error and warning for a class."""
     lines = f"{IMPORTS}\n{source}".splitlines()
-    with warnings.catch_warnings(record=True, action="always", category=SyntaxWarning) as caught:
+    with warnings.catch_warnings(record=True, action="always", category=SyntaxWarning) as caught, misleading_rules_accepted() as errors:
         exec_source("\n".join(lines))
-    return [(lines[warning.lineno - 1].strip(), str(warning.message)) for warning in caught if warning.category is SyntaxWarning]
+    reports = [(warning.lineno, str(warning.message)) for warning in caught if warning.category is SyntaxWarning]
+    reports += dict.fromkeys((error.lineno, error.message) for error in errors)
+    return [(lines[line - 1].strip(), text) for line, text in reports]
 
 
 def false_warnings():

@@ -25,6 +25,7 @@ parquet = pytest.importorskip("pyarrow.parquet")
 # Without pyarrow these two modules stop half way, so they come after the check.
 from tests.flows.columns.test_same_as_rows import in_process, rows  # noqa: E402
 from tests.flows.columns.test_ungrouped_output import records_in  # noqa: E402
+from tests.misleading import misleading_rules_accepted  # noqa: E402
 
 __all__ = ["in_process"]
 
@@ -194,7 +195,7 @@ def made(seed: int, directory: Path) -> tuple[Any, Path]:
     else:
         path.write_text(text.file() if suffix == "csv" else text.json())
     program.write_text(text.program(path))
-    with warnings.catch_warnings():
+    with warnings.catch_warnings(), misleading_rules_accepted():
         warnings.simplefilter("ignore")
         return imported(program).P, program
 

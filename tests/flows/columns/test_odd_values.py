@@ -22,6 +22,7 @@ pa = pytest.importorskip("pyarrow")
 pq = pytest.importorskip("pyarrow.parquet")
 
 from bloompy_mr.flows.columns.execution.odd_groups import GroupMerger  # noqa: E402
+from tests.misleading import misleading_rules_accepted  # noqa: E402
 
 REST = "ref: int, n: int, x: float, price: Decimal, maybe: Decimal | None, word: str | None, time: datetime"
 USUAL = {
@@ -117,7 +118,7 @@ def random_rule(random):
 
 def flow_of(path, **parts):
     path.write_text(PROGRAM.format(rest=REST, **parts))
-    with warnings.catch_warnings():
+    with warnings.catch_warnings(), misleading_rules_accepted():
         warnings.simplefilter("ignore", SyntaxWarning)
         return imported(path).Odd
 

@@ -12,6 +12,7 @@ import pytest
 from bloompy_mr.flows.job_runner import FlowJobRunner
 from tests.flows.harness import imported
 from tests.flows.inprocess import InProcess
+from tests.misleading import misleading_rules_accepted
 
 pytest.importorskip("pyarrow")
 
@@ -86,7 +87,7 @@ def program(tmp_path):
     def load(query, schema="a, b"):
         path = tmp_path / f"expressions_{next(NUMBERS)}.py"
         path.write_text(PROGRAM.format(query=query, schema=schema), "utf-8")
-        with warnings.catch_warnings():
+        with warnings.catch_warnings(), misleading_rules_accepted():
             warnings.simplefilter("ignore")
             return imported(path)
 

@@ -24,6 +24,7 @@ from bloompy_mr.flows.columns.files import parquet_columns
 from bloompy_mr.flows.job_runner import FlowJobRunner
 from tests.flows.harness import imported, written
 from tests.flows.inprocess import InProcess
+from tests.misleading import misleading_rules_accepted
 
 VALUES = {
     "small: int": list(range(1, 7)),
@@ -85,7 +86,7 @@ def flow_class(directory, schema, *queries, seed=0, middle="agg.sum(r.small)"):
         path=str(directory / "data.parquet"), columns=", ".join(["id: int", *VALUES]), schema=schema, rules=rules, middle=middle
     )
     (directory / "results_query.py").write_text(text, "utf-8")
-    with warnings.catch_warnings():
+    with warnings.catch_warnings(), misleading_rules_accepted():
         warnings.simplefilter("ignore", SyntaxWarning)
         return imported(directory / "results_query.py").Query
 

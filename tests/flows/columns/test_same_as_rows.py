@@ -25,6 +25,7 @@ from tests.campaigns.seeds import Seeds
 from tests.flows.harness import imported
 from tests.flows.inprocess import InProcess
 from tests.flows.tasks import PageRank
+from tests.misleading import misleading_rules_accepted
 
 pytest.importorskip("pyarrow")
 
@@ -203,7 +204,7 @@ def test_columns_give_what_rows_give(seeds: Seeds, tmp_path: Path, monkeypatch: 
         (tmp_path / "others.csv").write_bytes(text.others().encode())
         program = tmp_path / f"columns_{seed}.py"
         program.write_text(text.program(path))
-        with warnings.catch_warnings():
+        with warnings.catch_warnings(), misleading_rules_accepted():
             warnings.simplefilter("ignore")
             made = imported(program).P
         expected, _ = rows(made(), lambda one: one.tick())

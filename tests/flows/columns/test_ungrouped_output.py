@@ -21,6 +21,7 @@ from tests.campaigns.seeds import Seeds
 from tests.flows.columns.test_same_as_rows import Text
 from tests.flows.harness import imported
 from tests.flows.inprocess import InProcess
+from tests.misleading import misleading_rules_accepted
 
 
 class Records(Text):
@@ -66,7 +67,7 @@ def test_records_come_in_the_order_of_the_input(seeds: Seeds, tmp_path: Path, mo
         path.write_bytes(text.file().encode())
         (tmp_path / "others.csv").write_bytes(text.others().encode())
         program.write_text(text.program(path))
-        with warnings.catch_warnings():
+        with warnings.catch_warnings(), misleading_rules_accepted():
             warnings.simplefilter("ignore")
             made = imported(program).P
         found, files = list[list[str] | None](), [tmp_path / f"{seed}-{i}.{'tsv' if seed % 5 else 'csv.gz'}" for i in range(2)]

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from bloompy import param, row, rule, table
+from bloompy.errors import MisleadingRule
 from bloompy.sim import Simulation
 from bloompy_fs import NameNode
 from bloompy_fs.common.operation_catalog import catalog_of
@@ -147,8 +148,8 @@ def test_no_delegated_write_reaches_a_replica_that_would_not_check_it(sim: Simul
     assert not len(desk.leader.answered)  # Each write in the log gets a row there.
 
 
-def test_a_grant_by_the_local_clock_gets_a_warning() -> None:
-    with pytest.warns(SyntaxWarning, match="self.now"):
+def test_a_grant_by_the_local_clock_is_refused() -> None:
+    with pytest.raises(MisleadingRule, match="self.now"):
 
         class OfficeHours(NameNode):
             @rule

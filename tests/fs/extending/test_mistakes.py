@@ -17,13 +17,14 @@ from bloompy_fs.common.internal_proposals import OWN_OPERATIONS
 from bloompy_fs.common.operation_catalog import catalog_of
 from bloompy_fs.extending import ANYONE, ANYTHING, read, write
 from tests.fs.extending import examples
+from tests.misleading import misleading_rules_accepted
 from tests.pooled_simulations import POOL
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("misleading_rules")]
 
 COUNTED = ("mkdir", "upload")
 
-with warnings.catch_warnings(action="ignore", category=SyntaxWarning):
+with warnings.catch_warnings(action="ignore", category=SyntaxWarning), misleading_rules_accepted():
 
     class Careless(ZonedNameNode):
         is_mended = param(False)

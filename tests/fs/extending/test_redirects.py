@@ -17,7 +17,7 @@ import click
 import pytest
 
 from bloompy import row, rule
-from bloompy.errors import DeclarationError, ParameterError
+from bloompy.errors import DeclarationError, MisleadingRule, ParameterError
 from bloompy.sim import Simulation
 from bloompy_fs import AsyncClient, Client, FsError, LocalCluster, namenode_class
 from bloompy_fs.commands.permissions import _each_status
@@ -286,8 +286,8 @@ def test_a_running_group_takes_links_in_a_rolling_restart(sim: Simulation) -> No
         assert sorted(inode.name for inode in node.inode) == ["Before0", "Before1", "Before2", "after", "l"]
 
 
-def test_a_target_that_differs_between_replicas_gets_a_warning() -> None:
-    with pytest.warns(SyntaxWarning, match="self.now"):
+def test_a_target_that_differs_between_replicas_is_refused() -> None:
+    with pytest.raises(MisleadingRule, match="self.now"):
 
         class Today(Links):
             @rule

@@ -8,6 +8,7 @@ from random import Random
 
 from bloompy import Bloom, agg, channel, expired, interface, invariant, loopback, migration, module, periodic, row, rule, scratch, table
 from tests.groups.keyed_programs import ClassGenerator, Generator
+from tests.misleading import misleading_rules_accepted
 from tests.random.campaign import case
 from tests.random.compare import _class_or_error
 
@@ -162,7 +163,7 @@ def random_versions(seed, with_classes=False):
         return text, None, []
     random = Random(seed)
     methods = re.findall(r"^    @rule\n    def .*\n(?:        .*\n)+", text, re.MULTILINE)
-    with warnings.catch_warnings():
+    with warnings.catch_warnings(), misleading_rules_accepted():
         warnings.simplefilter("ignore", SyntaxWarning)
         whole = _class_or_error(text)
         if not isinstance(whole, type):

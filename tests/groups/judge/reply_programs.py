@@ -13,6 +13,7 @@ from random import Random
 from typing import NamedTuple
 
 from bloompy import exec_source
+from tests.misleading import misleading_rules_accepted
 
 TOKENS = (2, 4, 8)
 """The tokens of the requests of one round."""
@@ -117,7 +118,7 @@ def random_program(seed):
             lines[section].append(code)
     sections = {section: "\n".join(" " * indent + line for line in lines[section]) for section, indent in _INDENTS.items()}
     text = _TEXT.format(beat_s=random.choice([0.3, 0.45]), **sections)
-    with warnings.catch_warnings():
+    with warnings.catch_warnings(), misleading_rules_accepted():
         warnings.simplefilter("ignore", SyntaxWarning)
         names = exec_source(text, name="<random server>")
     return ReplyProgram(text, names, tuple(part.name for part in parts), frozenset(traits))

@@ -6,6 +6,7 @@ from random import Random
 from typing import NamedTuple
 
 from bloompy.language.compiler.source_lookup import exec_source
+from tests.misleading import misleading_rules_accepted
 
 AT_ONCE, NEXT_TICK, LOOPBACK, TIMER, NEVER, DEAD_LETTER = range(6)
 """The values of the column `way`, which says how the service answers a request."""
@@ -88,5 +89,6 @@ def random_service(seed):
         dead_letter=DEAD_LETTER,
         rules="\n".join(rules),
     )
-    names = exec_source(text, name="<random service>")
+    with misleading_rules_accepted():
+        names = exec_source(text, name="<random service>")
     return Service(text, names["Wire"], (names["First"], names["Second"]), ways)

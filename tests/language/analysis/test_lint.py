@@ -112,7 +112,7 @@ def test_the_programs_of_the_project_have_no_recursion_without_a_bound():
     assert [one.__qualname__ for one in ours if any(unbounded_recursion.endless(one.program_ir))] == []
 
 
-@pytest.mark.filterwarnings("ignore:seen has equal records")
+@pytest.mark.usefixtures("misleading_rules")
 def test_records_of_a_log_that_are_counted_after_equal_ones_have_become_one():
     class Counted(Flow):
         visits = files("visits.csv", "user, url")

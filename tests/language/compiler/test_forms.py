@@ -44,7 +44,7 @@ def ticks(program: Any) -> list[Any]:
 
 
 @pytest.mark.slow
-@pytest.mark.filterwarnings("ignore:y is a row of one:SyntaxWarning")  # One form stores a whole row, and bloompy rightly warns of it.
+@pytest.mark.usefixtures("misleading_rules")  # One form stores a whole row in a column.
 @pytest.mark.parametrize("rule", RULES + MORE)
 def test_both_evaluators_agree_on_a_form(rule: str, capsys: pytest.CaptureFixture[str]) -> None:
     made = exec_source(program_of([rule]).replace(METHODS, ""), {"__name__": "forms"})["P"]
@@ -72,22 +72,27 @@ def test_several_rows_of_one_statement_are_several_rules() -> None:
     assert [(rule.statement, rule.query.body == ()) for rule in rules] == [(0, True), (0, True), (1, False)]
 
 
+def test_a_generator_that_is_used_only_for_its_values_leaves_no_temporary() -> None:
+    program = read("costs = (l.cost for l in self.link)\nself.number <= sum(costs)").program_ir
+    assert [rule.head for rule in program.rules if rule.label == "P.m"] == ["m:sum(costs)", "number"]
+
+
 def test_a_deletion_by_key_says_so() -> None:
     rules = written(read("self.link <- ((l.src, l.dst) for l in self.link)\nself.link <- self.link").program_ir)
     assert [rule.by_key for rule in rules] == [True, False]
 
 
 @pytest.mark.parametrize(
-    "flat",
+    "statements",
     [
-        "pair = (1, 2)\nself.s <= (x for x in pair)",
-        "costs = [l.cost for l in self.link]\nself.number <= (c.cost for c in costs)",
-        "pairs = [(l.src, n) for l in self.link for n in (1, 2)]\nmost = max(p.n for p in pairs)\nself.number <= most",
+        "pair = (1, 2)\nself.s <= pair",
+        "costs = [l.cost for l in self.link]\nself.number <= (c for c in costs)",
+        "pairs = ((l.src, n) for l in self.link for n in (1, 2))\nmost = max(p.n for p in pairs)\nself.number <= most",
         "near = self.link(src=1)\nself.s <= ((l.dst, len(near)) for l in near)",
-        "n = len(self.link)\nself.s <= ((l.src, n) for l in self.link if l.cost in n)",
+        "n = len(self.link)\nself.s <= ((l.src, n) for l in self.link if l.cost == n)",
     ],
 )
-def test_a_block_does_not_change_the_flat_statements_beside_it(flat: str) -> None:
-    alone = read(flat).program_ir.rules
-    beside_block = read(f"{flat}\nif self.timer:\n    self.one <= 1").program_ir.rules
+def test_a_block_does_not_change_the_statements_beside_it(statements: str) -> None:
+    alone = read(statements).program_ir.rules
+    beside_block = read(f"{statements}\nif self.timer:\n    self.one <= 1").program_ir.rules
     assert beside_block[:-1] == alone

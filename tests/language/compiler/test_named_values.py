@@ -1,16 +1,17 @@
-"""A name for a value works wherever the value does. The judge is Python, which runs the same two statements."""
+"""A name for a value works wherever the value does. The oracle is Python, which runs the same two statements."""
 
 from __future__ import annotations
 
 import itertools
 import re
-import warnings
 from random import Random
+from textwrap import indent
 from types import SimpleNamespace
 
 import pytest
 
 from bloompy import BloomError, exec_source
+from bloompy.errors import MisleadingRule
 from tests.errors.case_files import made, read, source
 
 PROGRAM = """
@@ -138,14 +139,11 @@ QUERIES = [
     "(name for c in self.item)",
 ]
 
-# Values that are rows as well. With these uses, the name is the temporary without a warning, as docs/meaning.md says.
-ROWS = {
+# These are valid Python, but are refused outside blocks, because they look as if the name were a temporary.
+LIKE_TEMPORARIES = {
     *itertools.product(["self.item[1]"], [query for query in QUERIES if " x in name" in query]),
-    *itertools.product(["self.item[1]", "(1, 2)"], ["((c.k, (c.k, c.v) in name) for c in self.item)"]),
+    *itertools.product(["self.item[1]", "(1, 2)", "(self.state.n, 1)"], ["((c.k, (c.k, c.v) in name) for c in self.item)"]),
 }
-
-# With these values, every use is clear.
-CLEAR = {"self.state.log", "self.state.members", "self.state.pairs", "self.state.maybe", "self.peers", "self.weights", "PRIMES", "LIMITS", "range(3)"}
 
 
 class Table(list):
@@ -193,32 +191,27 @@ def by_python(value, query, names):
 
 
 def by_bloompy(statements, names, evaluator="naive"):
-    """The rows that some statements derive, or the error of their class; and whether there was a warning."""
-    text = f"class Q(P):\n    out = scratch('a, b')\n    @rule\n    def rules(self):\n        {'; '.join(statements)}\n"
-    with warnings.catch_warnings(record=True) as caught:
-        warnings.simplefilter("always", SyntaxWarning)
-        try:
-            program = exec_source(text, dict(names))["Q"]
-        except BloomError as error:
-            return error, bool(caught)
-    return {tuple(row) for row in filled(program(evaluator=evaluator, anything=(2, 0))).out}, bool(caught)
+    """The rows that some statements derive, or the error of their class."""
+    text = "class Q(P):\n    out = scratch('a, b')\n    @rule\n    def rules(self):\n" + indent("\n".join(statements), " " * 8)
+    try:
+        program = exec_source(text, dict(names))["Q"]
+    except BloomError as error:
+        return error
+    return {tuple(row) for row in filled(program(evaluator=evaluator, anything=(2, 0))).out}
 
 
 def check(value, query, names, evaluator):
     """Compare a use of a name with Python. Returns False if Python cannot run it."""
     expected = by_python(value, query, names)
-    if expected is None or (value, query) in ROWS:
+    if expected is None:
         return False
     statements = [f"name = {value}", f"self.out <= {query}"]
-    found, warned = by_bloompy(statements, names, evaluator)
-    if found == expected and not warned:
-        return True
-    direct, also_warned = by_bloompy([f"self.out <= {re.sub(r'(?<!for )name', f'({value})', query)}"], names, evaluator)
-    if isinstance(found, BloomError):  # bloompy rejects more than Python does, but a list or set of tuples only as its rows
-        assert isinstance(direct, BloomError) or "(0, 1), (1, 2)]" in value or "{(c.k, c.v)" in value, (statements, found)
-    else:
-        assert warned, (statements, found, expected)
-        assert value not in CLEAR or also_warned and found == expected, statements
+    found = by_bloompy(statements, names, evaluator)
+    if not isinstance(found, BloomError):
+        assert found == expected, statements
+    elif (value, query) not in LIKE_TEMPORARIES:  # bloompy rejects more than Python does, but then also without the name.
+        direct = by_bloompy([f"self.out <= {re.sub(r'(?<!for )name', f'({value})', query)}"], names, evaluator)
+        assert isinstance(direct, BloomError), (statements, found)
     return True
 
 
@@ -266,42 +259,95 @@ def test_an_invariant_takes_names(kind):
     ]
 
 
-# What these derive was checked with the release in which a name after `for` and `in` was always a temporary.
-AS_ROWS = {
+# Each takes a value for a temporary. The hint has one phrase for each meaning, and the statements that follow it give these rows.
+AS_TEMPORARIES = {
+    "r = self.item[1]; self.out <= ((x.v, x.k) for x in r)": {
+        "use r without a loop": ("r = self.item[1]; self.out <= (r.v, r.k)", {(2, 1)}),
+        "in tuple(r)": ("r = self.item[1]; self.out <= ((x, 0) for x in tuple(r))", {(1, 0), (2, 0)}),
+    },
+    "r = self.item[1]; self.out <= (c for c in self.item if c in r)": {
+        "c == r": ("r = self.item[1]; self.out <= (c for c in self.item if c == r)", {(1, 2)}),
+    },
+    "r = (self.state.pairs[0], self.state.pairs[1]); self.out <= (c for c in self.item if (c.k, c.v) in r)": {
+        "(c.k, c.v) == r": ("r = (1, 2); self.out <= (c for c in self.item if (c.k, c.v) == r)", {(1, 2)}),
+        "in list(r)": ("r = (self.state.pairs[0], self.state.pairs[2]); self.out <= (c for c in self.item if (c.k, c.v) in list(r))", {(0, 1)}),
+    },
+    "r = (1, 2); self.out <= ((b, a) for a, b in r)": {
+        "a, b = r": ("r = (1, 2); a, b = r; self.out <= (b, a)", {(2, 1)}),
+        "assign a list": ("r = [self.state.pairs[0], self.state.pairs[1]]; self.out <= ((b, a) for a, b in r)", {(1, 0), (2, 1)}),
+    },
+    "vs = {c.v for c in self.item}; self.out <= ((v, 0) for v, in vs)": {
+        "for v in vs": ("vs = {c.v for c in self.item}; self.out <= ((v, 0) for v in vs)", {(1, 0), (2, 0)}),
+    },
+    "vs = {c.v for c in self.item}; self.out <= ((x.v, 0) for x in vs)": {
+        "write x for": ("vs = {c.v for c in self.item}; self.out <= ((x, 0) for x in vs)", {(1, 0), (2, 0)}),
+    },
+    "vs = [c.v.real for c in self.item]; self.out <= ((x.real, 0) for x in vs)": {
+        "getattr(x, 'real')": ("vs = [c.v.real for c in self.item]; self.out <= ((getattr(x, 'real'), 0) for x in vs)", {(1, 0), (2, 0)}),
+    },
+    "log = self.state.log; self.out <= ((x.log, 0) for x in log)": {
+        "write x for": ("log = self.state.log; self.out <= ((x, 0) for x in log)", {(1, 0), (2, 0), (7, 0)}),
+    },
+    "ps = [(k, v) for k, v in self.item]; self.out <= ((p.v, 0) for p in ps)": {
+        "unpack": ("ps = [(k, v) for k, v in self.item]; self.out <= ((v, 0) for _, v in ps)", {(1, 0), (2, 0)}),
+        "in parentheses": ("ps = ((k, v) for k, v in self.item); self.out <= ((p.v, 0) for p in ps)", {(1, 0), (2, 0)}),
+    },
+    "ts = [s.text for s in self.state]; self.out <= ((t[0], 0) for t in ts)": {
+        "write t for": ("ts = [s.text for s in self.state]; self.out <= ((t, 0) for t in ts)", {("a1b", 0)}),
+        "where you assign ts": ("ts = [s.text[0] for s in self.state]; self.out <= ((t, 0) for t in ts)", {("a", 0)}),
+    },
+    "vs = [c.v for c in self.item]; self.out <= ((0, x == (1,)) for x in vs)": {
+        "write x for": ("vs = [c.v for c in self.item]; self.out <= ((0, x == 1) for x in vs)", {(0, True), (0, False)}),
+    },
+    "ps = [(c.v, c.k) for c in self.item]; self.out <= (p for p in ps if p in self.item)": {
+        "pass the key itself": ("ps = [(c.v, c.k) for c in self.item]; self.out <= ((v, k) for v, k in ps if k in self.item)", {(1, 0), (2, 1), (2, 2)}),
+    },
+    "ks = {c.k for c in self.item(v=2)}; self.out <= (c for c in self.item if c in ks)": {
+        "the same form": ("ks = {c.k for c in self.item(v=2)}; self.out <= (c for c in self.item if c.k in ks)", {(1, 2), (2, 2)}),
+        "a temporary": ("ks = (c.k for c in self.item(v=2)); self.out <= (c for c in self.item if c in ks)", {(1, 2), (2, 2)}),
+    },
+    "vs = (c.v for c in self.item); self.out <= ((0, agg.sum(x.v)) for x in vs)": {
+        "assign a list": ("vs = [c.v for c in self.item]; self.out <= ((0, agg.sum(x)) for x in vs)", {(0, 5)}),
+        "assign a set": ("vs = {c.v for c in self.item}; self.out <= ((0, agg.sum(x)) for x in vs)", {(0, 3)}),
+    },
+}
+
+
+@pytest.mark.parametrize("statements", AS_TEMPORARIES)
+def test_a_value_that_is_taken_for_a_temporary_is_refused_with_a_hint_for_each_meaning(statements, python_names):
+    error = by_bloompy([statements], python_names)
+    assert isinstance(error, MisleadingRule), error
+    for phrase, (remedy, rows) in AS_TEMPORARIES[statements].items():
+        assert phrase in error.hint
+        assert by_bloompy([remedy], python_names) == rows
+
+
+AS_IN_PYTHON = {
     "r = self.item[1]; self.out <= r": {(1, 2)},
-    "r = self.item[1]; self.out <= ((x.v, x.k) for x in r)": {(2, 1)},
-    "r = self.item[1]; self.out <= (c for c in self.item if c in r)": {(1, 2)},
-    "r = self.item[9]; self.out <= (c for c in self.item if c.k == 0 and c not in r)": {(0, 1)},
-    "r = (1, 2); self.out <= ((b, a) for a, b in r)": {(2, 1)},
-    "r = (1, 2); self.out <= (x for x in r)": {(1, 2)},
-    "r = row(a=1, b=2); self.out <= (row(x) for x in r)": {(1, 2)},
-    "n = self.state.n; self.out <= (c for c in self.item if c.k in n)": {(2, 2)},
-    "n = self.state.n; self.out <= ((c.k, n[c.k].n) for c in self.item)": {(2, 2)},
-    "n = self.state.n; self.out <= ((c.k, n.get(c.k, 0).n) for c in self.item if c.k)": {(1, 0), (2, 2)},
-    "n = self.loose.n; self.out <= (c for c in self.item if c.k in n)": {(2, 2)},
-    "n = self.loose.n; self.out <= ((x.n, 0) for x in n)": {(2, 0)},
-    "n = self.loose.n; self.out <= ((x[0], 0) for x in n)": {(2, 0)},
-    "n = self.loose.n; self.out <= ((x, 0) for x, in n)": {(2, 0)},
-    "n = self.edge[9, 9].a; self.out <= (c for c in self.item if c.k == 0 and c.k not in n)": {(0, 1)},
-    "text = self.loose.text; self.out <= ((x, 0) for x in ('a', 'a1b') if x in text)": {("a1b", 0)},
-    "log = self.state.log; self.out <= ((x.log[0], 0) for x in log)": {(2, 0)},
-    "vs = {c.v for c in self.item}; self.out <= ((x.v, 0) for x in vs)": {(1, 0), (2, 0)},
+    "vs = [c.v for c in self.item]; self.out <= (len(vs), sum(v for v in vs))": {(3, 5)},
+    "vs = [self.state.n, 2]; self.out <= ((0, agg.count()) for _ in vs)": {(0, 2)},
+    "odd = (n % 2 for n in self.state.log); self.out <= ((n, agg.count()) for n in odd)": {(0, 1), (1, 3)},
+    "text = self.loose.text; self.out <= ((x, 0) for x in ('a', 'a1b', 'c') if x in text)": {("a", 0), ("a1b", 0)},
     "vs = {c.v for c in self.item}; self.out <= ((self.item[x].v, 0) for x in vs)": {(2, 0)},
     "rows = [(1, 2), (3, 4)]; self.out <= ((x[1], len(rows)) for x in rows)": {(2, 2), (4, 2)},
-    "self.out <= (0, 0); reached = {o.b for o in self.out}; self.out <= (c for c in self.item if c.k in reached)": {(0, 0), (0, 1), (1, 2), (2, 2)},
+    "rows = {c for c in self.item}; self.out <= (row(x, a=1, b=2) for x in rows)": {(1, 2)},
+    "rows = ((1, 2), (3, 4)); self.out <= (x for x in rows)": {(1, 2), (3, 4)},
+    "item = self.item; self.out <= (e for e in self.edge if e.a + 1 in item)": {(1, 2)},
     "item = self.item; self.out <= ((item, v) for e in self.edge for item, v in item if item == e.a)": {(1, 2), (2, 2)},
 }
 
 
-@pytest.mark.parametrize("statements", AS_ROWS)
-def test_a_name_is_a_temporary_where_the_rule_needs_rows(statements, python_names):
-    found, _ = by_bloompy([statements], python_names)
-    assert found == AS_ROWS[statements]
+@pytest.mark.parametrize("statements", AS_IN_PYTHON)
+def test_a_name_means_the_same_inside_and_outside_blocks(statements, python_names):
+    assignment, rule = statements.split("; ")
+    for lines in ([assignment, rule], [assignment, "if self.item:", f"    {rule}"], ["if self.item:", f"    {statements}"]):
+        assert by_bloompy(lines, python_names) == AS_IN_PYTHON[statements], lines
 
 
 HIDING = {
     "t = self.edge; self.out <= ((t[0], t[1]) for t in self.state.pairs if 5 in t)": {(5, 5)},
     "t = self.edge; self.out <= ((x, len(t)) for t in self.state.pairs[2:] for x in t)": {(5, 2)},
+    "t = (e for e in self.edge); self.out <= ((t.a, t.b) for t in t)": {(1, 2), (2, 1)},
     "n = 1; m = n + 1; self.out <= ((n, m) for n in (7,))": {(7, 2)},
     "big = any(c.v > 1 for c in self.item); self.out <= ((c.k, len([e for e in self.edge if big and e.a > c.k])) for c in self.item(0))": {(0, 2)},
 }
@@ -309,7 +355,7 @@ HIDING = {
 
 @pytest.mark.parametrize("statements", HIDING)
 def test_a_variable_hides_a_name_but_nothing_in_its_value(statements, python_names):
-    assert by_bloompy([statements], python_names) == (HIDING[statements], False)
+    assert by_bloompy([statements], python_names) == HIDING[statements]
 
 
 SLICED = ["self.q", "self.link", "self.load", "self.vote", "self.link(src=1)", "self.kvs.got", "rows", "l", "l.src", "self.q[l.src]", "log", "f"]
@@ -329,5 +375,5 @@ def test_several_slices_reach_the_value_as_one_key(python_names, evaluator):
         def __getitem__(self, key):
             return repr(key)
 
-    found, _ = by_bloompy(["self.out <= ((c.k, GRID[c.k:, ..., :c.v]) for c in self.item(1))"], {**python_names, "GRID": Grid()}, evaluator)
+    found = by_bloompy(["self.out <= ((c.k, GRID[c.k:, ..., :c.v]) for c in self.item(1))"], {**python_names, "GRID": Grid()}, evaluator)
     assert found == {(1, "(slice(1, None, None), Ellipsis, slice(None, 2, None))")}

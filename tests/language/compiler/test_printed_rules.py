@@ -14,10 +14,11 @@ from bloompy.language.ir import nodes
 from bloompy.language.ir.printer import rule_text
 from tests.language.compiler.corpus import HEADER, RULES, program_of
 from tests.language.compiler.printing import check_printed, written
+from tests.misleading import misleading_rules_accepted
 
 
 def test_every_form_printed_and_read_again_is_the_same() -> None:
-    with pytest.warns(SyntaxWarning, match="y is a row of one"):  # One form stores a whole row in a column.
+    with misleading_rules_accepted():  # One form stores a whole row in a column.
         check_printed(program_of(RULES))
 
 
@@ -113,6 +114,7 @@ def inside_python(expression: Any, seen: bool = False) -> bool:
 
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore::SyntaxWarning")
+@misleading_rules_accepted()
 @given(expressions)
 def test_a_random_expression_printed_and_read_again_is_the_same(expression: nodes.Expression) -> None:
     if inside_python(expression):

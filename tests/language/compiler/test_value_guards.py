@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import warnings
 from textwrap import indent
 from typing import Any, NamedTuple
 
 import pytest
 
 from bloompy import Bloom, exec_source
-from bloompy.errors import RowError
+from bloompy.errors import MisleadingRule, RowError
 from bloompy.language.compiler.value_guards.tuple_fields import LOST_NAMES_HINT
 
 EVALUATORS = ("codegen", "naive")
@@ -108,10 +107,13 @@ def test_another_column_of_a_plain_tuple_gets_the_same_hint(statement: str, eval
     assert f"hint: {LOST_NAMES_HINT}" in raised.value.__notes__
 
 
-def warnings_of(program: type[Bloom], value: Any) -> list[str]:
-    with warnings.catch_warnings(record=True, action="always") as caught:
+def refusal_of(program: type[Bloom], value: Any) -> str:
+    """Return the message and the hint of the MisleadingRule that a new instance or its tick raises, or ""."""
+    try:
         derived(program(), value)
-    return [str(warning.message) for warning in caught]
+    except MisleadingRule as error:
+        return f"{error.message}; {error.hint}"
+    return ""
 
 
 @pytest.mark.parametrize(
@@ -133,19 +135,19 @@ def warnings_of(program: type[Bloom], value: Any) -> list[str]:
         ("return members", False),
     ],
 )
-def test_a_function_that_shows_the_order_of_a_set_gets_a_warning(body: str, shows_order: bool) -> None:
+def test_a_function_that_shows_the_order_of_a_set_fails_the_tick(body: str, shows_order: bool) -> None:
     program = program_for("pick(e)", f"def pick(members):\n{indent(body, '    ')}")
-    assert warnings_of(program, tuple(NAMES)) == []
-    assert ["write sorted(members) in pick" in message for message in warnings_of(program, NAMES)] == [True] * shows_order
+    assert refusal_of(program, tuple(NAMES)) == ""
+    assert refusal_of(program, NAMES).rpartition("; ")[2] == "write sorted(members) in pick" * shows_order
 
 
 @pytest.mark.parametrize("statement", ["self.first(e)", "self.first(members=e)", "self.out <= ((0, pick(g)) for g in self.given)"])
-def test_methods_and_whole_rows_get_the_warning_too(statement: str) -> None:
-    assert len(warnings_of(program_for(statement, "def pick(row): return tuple(row.e)"), NAMES)) == 1
+def test_methods_and_whole_rows_are_checked_too(statement: str) -> None:
+    assert "depends on the order" in refusal_of(program_for(statement, "def pick(row): return tuple(row.e)"), NAMES)
 
 
-def test_a_function_that_calls_hash_gets_a_warning() -> None:
-    [message] = warnings_of(program_for("shard(e)", "def shard(key): return hash(key) % 3"), "ann")
+def test_a_function_that_calls_hash_is_refused() -> None:
+    message = refusal_of(program_for("shard(e)", "def shard(key): return hash(key) % 3"), "ann")
     assert "calls shard, which calls hash" in message
 
 

@@ -8,6 +8,7 @@ import pytest
 
 from bloompy import Bloom, exec_source, rule, scratch, table
 from tests.language.meaning.story_runner import rows, same
+from tests.misleading import misleading_rules_accepted
 
 PROGRAM = """
 from statistics import median
@@ -49,9 +50,10 @@ def test_queries_yield_exactly_their_rows():
     for i, (query, found) in enumerate(QUERIES.items()):
         width = len((rows(found) or [0])[0]) if found.strip().startswith("(") else 1
         text += f"    out{i} = scratch({', '.join('abcd'[:width])!r})\n    @rule\n    def query{i}(self): self.out{i} <= {query}\n"
-    # One query shows what a lookup before `or` means, and bloompy rightly warns of it.
-    with pytest.warns(SyntaxWarning, match="even if the part after `or` is true"):
+    # One query shows what a lookup before `or` means, and bloompy rightly refuses it.
+    with misleading_rules_accepted() as errors:
         program = exec_source(text)["P"]
+    assert [error.message.endswith("even if the part after `or` is true") for error in errors] == [True]
     for evaluator in ("naive", "codegen"):
         p = answered(program(evaluator=evaluator))
         found = {query: getattr(p, f"out{i}") for i, query in enumerate(QUERIES)}

@@ -11,8 +11,7 @@ from tests.language.meaning.story_runner import play, told
 STORIES = {f"{path.stem}: {title}": story for path in sorted(Path(__file__).parent.glob("stories/*.txt")) for title, story in told(path).items()}
 
 
-# One story shows what `in` means for a table without a key, and bloompy rightly warns of it when the story is first compiled.
-@pytest.mark.filterwarnings("ignore:self.only has one row and no key:SyntaxWarning")
+@pytest.mark.usefixtures("misleading_rules")  # One story shows what `in` means for a table without a key.
 @pytest.mark.parametrize("story", STORIES)
 def test_a_story_comes_out_as_told(way: str, story: str) -> None:
     play(*STORIES[story], way)

@@ -17,6 +17,7 @@ from textwrap import dedent
 import pytest
 
 from bloompy import Bloom, table
+from bloompy.errors import MisleadingRule
 from bloompy.sim import Simulation
 from bloompy.testing.fault_search.nemesis.timeout_lengths import timeouts_of
 from bloompy.testing.fault_search.parallel.shared_state import SharedState
@@ -181,13 +182,13 @@ def a_view_follows_its_constants(holder, bench):
         assert program.result.rows() == {(expected,)}
 
 
-def an_instance_warns_of_the_clock(holder, bench):
-    with pytest.warns(RuntimeWarning, match="time.time"):
+def an_instance_refuses_the_clock(holder, bench):
+    with pytest.raises(MisleadingRule, match="time.time"):
         bench.load(holding(holder, "time.time()") + PROGRAM).Program()
 
 
 CHECKS_OF_VALUES = [a_job_gets_the_same_result, a_call_gets_the_same_result, a_step_is_reused_until_an_edit, a_campaign_may_fork]
-CHECKS_OF_HOLDERS = [a_campaign_notices_a_side_effect, a_view_follows_its_constants, an_instance_warns_of_the_clock]
+CHECKS_OF_HOLDERS = [a_campaign_notices_a_side_effect, a_view_follows_its_constants, an_instance_refuses_the_clock]
 
 
 def simulated(main, seed=0):

@@ -14,7 +14,7 @@ from uuid import uuid7
 import pytest
 
 from bloompy.base.user_code.walk import Walk
-from bloompy.errors import UnsupportedStatement
+from bloompy.errors import MisleadingRule, UnsupportedStatement
 from bloompy.testing.fault_search.campaign import campaign
 from bloompy.testing.fault_search.parallel.shared_state import CannotWatch
 from bloompy_mr.jobs.machine_needs import need_settings
@@ -143,7 +143,7 @@ def test_replicas_refuse_a_new_impure_function(call, bench):  # noqa: F811
 
 
 def test_an_instance_warns_of_kde_random(bench):  # noqa: F811
-    with pytest.warns(RuntimeWarning, match="kde_random"):
+    with pytest.raises(MisleadingRule, match="kde_random"):
         bench.load("def work(x): return statistics.kde_random([x], 1)()" + PROGRAM).Program()
 
 

@@ -6,7 +6,7 @@ from importlib import import_module
 
 import pytest
 
-from bloompy.errors import UnsupportedStatement
+from bloompy.errors import MisleadingRule, UnsupportedStatement
 from bloompy_mr import Job
 from bloompy_mr.jobs.jobfile import pickled
 from bloompy_paxos import replicated
@@ -81,8 +81,8 @@ def test_a_rule_cannot_name_the_clock(load):
         load("@time()")
 
 
-def test_an_instance_warns_of_the_clock_behind_a_function(load):
-    with pytest.warns(RuntimeWarning, match="(?s)time.*may get other rows"):
+def test_an_instance_refuses_the_clock_behind_a_function(load):
+    with pytest.raises(MisleadingRule, match="(?s)time.*may get other rows"):
         load("function(g.x)", "@time()").Program()
 
 

@@ -12,26 +12,28 @@ from bloompy_fs.protocol import Protocol
 from bloompy_fs.replicated import ReplicatedNameNode
 from bloompy_paxos import ReplicasDiffer, ReplicatedState, SimulatedGroup
 from tests.campaigns.seeds import Seeds
+from tests.misleading import misleading_rules_accepted
 from tests.paxos.comparison.programs import Spellings, Till
 from tests.paxos.pooled_groups import pooled_group
 from tests.pooled_simulations import POOL, simulation
 
+with misleading_rules_accepted():  # Its replicas differ on purpose.
 
-class Notes(ReplicatedState, state=("note",)):
-    """Notes the value that a command names, three ticks later. It also notes queries, which only one replica sees."""
+    class Notes(ReplicatedState, state=("note",)):
+        """Notes the value that a command names, three ticks later. It also notes queries, which only one replica sees."""
 
-    note = table("name -> value", durable=True)
-    first_step = scratch("name, value")
-    second_step = scratch("name, value")
-    third_step = loopback("name, value")
+        note = table("name -> value", durable=True)
+        first_step = scratch("name, value")
+        second_step = scratch("name, value")
+        third_step = loopback("name, value")
 
-    @rule
-    def take_notes(self):
-        self.first_step <+ ((c.command, {"now": self.now, "me": self.me, "rand": self.rand}.get(c.command, c.time)) for c in self.command)
-        self.second_step <+ self.first_step
-        self.third_step <~ self.second_step
-        self.note <+- self.third_step
-        self.first_step <+ ((q.command, "read") for q in self.query)
+        @rule
+        def take_notes(self):
+            self.first_step <+ ((c.command, {"now": self.now, "me": self.me, "rand": self.rand}.get(c.command, c.time)) for c in self.command)
+            self.second_step <+ self.first_step
+            self.third_step <~ self.second_step
+            self.note <+- self.third_step
+            self.first_step <+ ((q.command, "read") for q in self.query)
 
 
 def write(group: SimulatedGroup, *commands: object) -> None:
@@ -159,6 +161,7 @@ def test_crashes_and_snapshots_are_no_alarm(seeds: Seeds) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("misleading_rules")
 def test_namenodes_are_compared_when_their_queues_are_empty() -> None:
     class Signing(ReplicatedNameNode, state=("signature",)):
         ONE_WRITE_PER_TICK = False  # Otherwise each write has its own slot, and none waits in the queue.

@@ -169,6 +169,7 @@ def test_entries_of_the_plain_store_have_the_same_effect() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("misleading_rules")
 def test_a_timer_cannot_change_a_key() -> None:
     class Impatient(ExtensibleStore):
         timer = periodic(0.1)

@@ -18,6 +18,7 @@ from bloompy.errors import InvariantViolation
 from bloompy.sim import Faults, Simulation
 from bloompy.testing.fault_search.campaign import campaign
 from tests.campaigns.seeds import Seeds
+from tests.misleading import misleading_rules_accepted
 from tests.paxos.quorums.planted_mistakes import programs_with
 from tests.paxos.rules import scenarios
 
@@ -32,6 +33,7 @@ FAULTS = Faults(
 
 
 @cache
+@misleading_rules_accepted()  # A mutant's copy of our rules counts as a user's class, which may not lead requests into the state.
 def flexible_programs(mistake: str) -> SimpleNamespace:
     programs = programs_with(mistake)
 

@@ -18,6 +18,7 @@ from bloompy.errors import CallTimeout, SimulationError
 from bloompy.sim import Simulation
 from bloompy.testing.histories import Recorder, linearizable, models
 from bloompy_paxos.protocol import Service
+from tests.misleading import misleading_rules_accepted
 from tests.stories import live, stories
 
 LOWEST = (0, "")
@@ -46,21 +47,23 @@ def replica_of(programs: Any) -> type[Bloom]:
     """The replicated list: appends result in the index of the command, reads in the values in order."""
     made: type[Bloom] | None = getattr(programs, "replica", None)
     if made is None:
+        # A mutant's copy of our rules counts as a user's class, which may not lead requests into the state.
+        with misleading_rules_accepted():
 
-        class List(programs.ReplicatedState, state=("item",)):  # type: ignore[misc, name-defined, call-arg]
-            # The scenarios test the log of the base as it is. That of our own classes has no verdicts, and must get none here.
-            if "log.verdict_count" not in programs.ReplicatedState.program_ir.by_name:
-                __implicit_declarations__ = None
+            class List(programs.ReplicatedState, state=("item",)):  # type: ignore[misc, name-defined, call-arg]
+                # The scenarios test the log of the base as it is. That of our own classes has no verdicts, and must get none here.
+                if "log.verdict_count" not in programs.ReplicatedState.program_ir.by_name:
+                    __implicit_declarations__ = None
 
-            item = table("request: int -> value", durable=True)
-            whole = scratch("-> values")
+                item = table("request: int -> value", durable=True)
+                whole = scratch("-> values")
 
-            @rule
-            def append(self):
-                self.item <+ ((c.request, c.command[1]) for c in self.command)
-                self.result <= ((c.request, c.request) for c in self.command)
-                self.whole <= (agg.collect((i.request, i.value)) for i in self.item)
-                self.result <= ((q.request, tuple(value for _, value in self.whole.get((), ((),)).values)) for q in self.query)
+                @rule
+                def append(self):
+                    self.item <+ ((c.request, c.command[1]) for c in self.command)
+                    self.result <= ((c.request, c.request) for c in self.command)
+                    self.whole <= (agg.collect((i.request, i.value)) for i in self.item)
+                    self.result <= ((q.request, tuple(value for _, value in self.whole.get((), ((),)).values)) for q in self.query)
 
         made = programs.replica = List
     return made

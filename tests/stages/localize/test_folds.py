@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from bloompy import exec_source
+from bloompy.errors import MisleadingRule
 from bloompy.sim import Faults, Simulation
 from bloompy.stages import staged, traced
 from bloompy.testing import check_global
@@ -104,11 +105,11 @@ def test_a_value_in_an_own_rule_counts_the_rows_of_its_node():
     assert {(row.to, row.value) for row in network(program(rules))["b"].out0} == {("all", 2), ("here", 0), ("others", 1), ("links", 2)}
 
 
-def test_a_rule_warns_if_a_temporary_keeps_it_at_its_node():
+def test_a_rule_is_refused_if_a_temporary_keeps_it_at_its_node():
     rules = """
-        ends = {m.to for m in self.link}
+        ends = (m.to for m in self.link)
         self.out <= ((l.node, l.to, 0) for l in self.link if l.to not in ends)"""
-    with pytest.warns(SyntaxWarning, match="no column of ends says at which node a row lives"):
+    with pytest.raises(MisleadingRule, match="no column of ends says at which node a row lives"):
         program(rules)
 
 

@@ -1,4 +1,4 @@
-"""Rewrites ordinary Python in a rule method to the flat statements that the rest of the compiler knows.
+"""Rewrites ordinary Python in a rule method to the plain statements that the rest of the compiler knows.
 
 A statement in blocks becomes a comprehension with the `for` and `if` of those blocks. A name stands for its expression, and a helper method
 for its body. So these two methods give the same rule:
@@ -17,7 +17,7 @@ nodes, which may share their children.
 
 Begin with these modules:
 
-- `blocks` goes through the statements, and `flat_statements` builds a query for each.
+- `blocks` goes through the statements, and `statement_queries` builds a query for each.
 - `expressions` replaces the names in an expression. `local_names` holds what they stand for.
 - `inlining` replaces helper methods, and `branches` turns `if` and `match` into conditions.
 - `helper_calls` lets `blocks` go through the statements of a helper method in place of its call.

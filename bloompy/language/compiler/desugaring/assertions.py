@@ -44,7 +44,7 @@ def asserted_tests(names: MethodNames, conditions: Iterable[ast.expr]) -> Iterat
     """Yield those conditions of an assertion that the lines below get on their path.
 
     The tick fails if a condition is false, so these lines need none of them. But with them, the tick fails with the author's own error,
-    and a lookup gets no warning of a missing row. We stop at the first one that reads the state, other than `key in self.table`.
+    and a lookup counts as guarded. We stop at the first one that reads the state, other than `key in self.table`.
     It could drop a binding for a missing row, make a rule depend on itself through a negation, or make its rows transient.
     """
     for condition in conditions:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import ast
 from typing import Any
 
-from bloompy.base.syntax_trees import LEAVES, all_nodes, changed
+from bloompy.base.syntax_trees import LEAVES, all_nodes, changed, children
 from bloompy.errors import UnknownName, UnsupportedStatement
 from bloompy.language import declarations
 from bloompy.language.compiler.condition_origins import rewritten_from
@@ -32,9 +32,9 @@ from bloompy.language.compiler.desugaring.shapes import (
 from bloompy.language.compiler.desugaring.table_accesses import Read
 from bloompy.language.compiler.desugaring.template_strings import as_constructor_call
 from bloompy.language.compiler.desugaring.templates import Clause, loops_of, opened, placed, tuple_of
+from bloompy.language.compiler.desugaring.values_as_collections import check_loop, check_membership
 from bloompy.language.compiler.helper_methods import mangled
-from bloompy.language.compiler.mistakes.suspicious_code import warn_at
-from bloompy.language.compiler.subquery_variable_renaming import Comprehension
+from bloompy.language.compiler.subquery_variable_renaming import Comprehension, rename_apart
 from bloompy.language.compiler.support_functions import with_state
 from bloompy.language.compiler.symbol_table import AsRow, AsVariable, Generated, MayBeRow, MethodNames, UnpackedItem
 from bloompy.language.ir.nodes import Collection
@@ -46,9 +46,9 @@ class Rewriter:
     Attributes:
         names: the names of the rule method.
         inliner: replaces helper methods.
-        rewritten_names: the names that the compiler has got as written, although rewriting changes their values.
+        is_in_block: whether the statement is inside a block, or in a helper with statements.
         has_changed: whether the statement has a form that the compiler does not take as written.
-        compiled_names: the names in the statement whose assignments the compiler has got as written.
+        has_names: whether the statement has a name that stands for an expression.
         reads: the collections that the statement reads, also in helper methods. Those behind a local name do not count.
     """
 
@@ -56,7 +56,7 @@ class Rewriter:
         self.names = names
         self._builtins = BuiltinCalls(names, self._applied)
         self.inliner = Inliner(self)
-        self.rewritten_names: set[str] = set()
+        self.is_in_block = False
         self._certain_assignment: ast.expr | None = None
         self._read_marks: set[ast.expr_context] = set()
         self.begin()
@@ -64,7 +64,7 @@ class Rewriter:
     def begin(self) -> None:
         """Forget what is known about the previous statement."""
         self.has_changed = False
-        self.compiled_names: set[str] = set()
+        self.has_names = False
         self.reads: list[Read] = []
 
     def value(self, node: ast.expr, local: LocalNames) -> ast.expr:
@@ -126,6 +126,11 @@ class Rewriter:
                     # Another call may pass or return None, so this test is no mistake.
                     return placed(ast.Constant(isinstance(operator, ast.IsNot)), node)
                 return self._idiom(changed(node, left=value))
+            case ast.Compare(_, [ast.In() | ast.NotIn()], [ast.Name()]) if self._is_outside_blocks(local):
+                test = self._children(node, local)
+                if self.named_value(node.comparators[0], local) is not None:
+                    check_membership(self.names, node, test.left, test.comparators[0])
+                return self._idiom(self._keep_tuple_key(node, test))
             case ast.UnaryOp(ast.Not(), operand):
                 return changed(node, operand=self.condition(operand, local))
             case ast.TemplateStr() | ast.Interpolation():
@@ -151,7 +156,7 @@ class Rewriter:
     def items(self, node: ast.expr, local: LocalNames) -> ast.expr:
         """Return a rewritten expression over which Python iterates. The name of a generator then gives its values, and not rows."""
         if isinstance(node, ast.Name) and isinstance(meaning := local.meanings.get(node.id), Definition) and meaning.items is not None:
-            self.compiled_names |= meaning.compiled_names
+            self.names.read_as_items.add(ast.unparse(meaning.value))
             return self._noted(node, meaning.items)
         return self.value(node, local)
 
@@ -179,6 +184,16 @@ class Rewriter:
         plain_mark = MayBeRow() if not is_scanned and may_be_row(names, source) else AsVariable()
         variables = self._variables(target, item_shape_of(names, source), is_scanned, plain_mark, local)
         return [ast.comprehension(variables, source, [], 0)]
+
+    def named_value(self, node: ast.expr, local: LocalNames) -> ast.expr | None:
+        """Return the expression that an assigned name stands for. Return None for a variable, a temporary, and any other node."""
+        meaning = local.meanings.get(node.id) if isinstance(node, ast.Name) else None
+        if not isinstance(meaning, Definition) or isinstance(getattr(meaning.value, "ctx", None), AsVariable):
+            return None
+        return None if self.names.collection(meaning.value) is not None else meaning.value
+
+    def _is_outside_blocks(self, local: LocalNames) -> bool:
+        return not self.is_in_block and local.helper is None
 
     def decided_by_call(self, test: ast.expr) -> bool | None:
         """Return the truth of a rewritten condition, if it is in a helper with statements whose arguments decide it."""
@@ -233,8 +248,13 @@ class Rewriter:
             # This is a variable or a temporary. The compiler knows a temporary only by its own name.
             self.has_changed |= value.id != node.id and not isinstance(value.ctx, AsVariable)
             return changed(node, id=value.id, ctx=value.ctx)
-        self.compiled_names |= meaning.compiled_names
-        self.has_changed |= not meaning.compiled_names or meaning.compiled_as in self.rewritten_names
+        self.has_names = True
+        self.has_changed |= not meaning.is_as_written
+        if self._is_outside_blocks(local):
+            # No variable inside the value may hide one of the statement, so that the printed rule is unambiguous.
+            variables = (other.value for other in local.meanings.values() if isinstance(other, Definition))
+            outer = {variable.id for variable in variables if isinstance(variable, ast.Name) and isinstance(variable.ctx, AsVariable)}
+            value = rename_apart(value, outer, self.names.fresh)
         return changed(node, id=value.id, ctx=value.ctx) if isinstance(value, ast.Name) else value
 
     def _attribute(self, node: ast.Attribute, local: LocalNames) -> ast.expr:
@@ -251,22 +271,7 @@ class Rewriter:
         for read in self.reads[first_read : first_read + 1]:
             if source is not None and node.attr in source.schema.index and read.collection == source.name and not read.column:
                 self.reads[first_read] = read._replace(column=node.attr)
-        self._warn_if_no_row(node, owner)
         return self._idiom(attribute, self.inliner.attribute(attribute, local))
-
-    def _warn_if_no_row(self, written: ast.Attribute, owner: ast.expr) -> None:
-        """Warn of `t.term for t in terms`, where `terms` is Python's list of `v.term`. The author takes it for a temporary."""
-        if isinstance(written.value, ast.Name) and isinstance(owner, ast.Attribute) and owner.attr == written.attr:
-            source = direct_row(self.names, owner.value)
-            is_item = isinstance(owner.value, ast.Name) and owner.value.id in self.names.original_names
-            # Enums have `value` and `name`, and a declared class may have any attribute.
-            if is_item and source is not None and owner.attr in source.schema.index.keys() - {"value", "name"}:
-                column_type = source.schema.columns[source.schema.index[owner.attr]].type
-                if column_type in (Any, int, float, str):
-                    message = (
-                        f"{written.value.id} is an item of a Python list here, not a row, so it already holds the value of {owner.attr}"
-                    )
-                    warn_at(self.names, written, message, f"write {written.value.id}")
 
     def _keep_tuple_key(self, written: ast.expr, node: ast.expr) -> ast.expr:
         """Keep a named tuple whole if it is the key of a single column. The compiler would take its items for several columns."""
@@ -303,7 +308,10 @@ class Rewriter:
         if isinstance(first_source, ast.List | ast.Tuple) and not first_source.elts and isinstance(node, ast.GeneratorExp | ast.ListComp):
             return placed(ast.List([], ast.Load()), node)  # Nothing tells us what its variable would hold.
         clauses: list[Clause] = []
-        for generator in node.generators:
+        for position, generator in enumerate(node.generators):
+            if (value := self.named_value(generator.iter, local)) is not None:
+                later = [*generator.ifs, *(part for part in children(node) if part not in node.generators[: position + 1])]
+                check_loop(self.names, generator, value, later, not self._is_outside_blocks(local))
             loops = self.loop(generator.target, self.value(generator.iter, local) if clauses else first_source, local)
             if not clauses and loops[0].iter is not first_source:
                 local.define("", first_source)  # Its clauses are now ours, so no later variable may hide a name in them.

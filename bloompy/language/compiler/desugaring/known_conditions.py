@@ -1,4 +1,4 @@
-"""`Facts`: what visibly follows from the conditions of a path. Only warnings use it, so it may take every order for a total one."""
+"""`Facts`: what visibly follows from the conditions of a path. No rule depends on it, so it may take every order for a total one."""
 
 from __future__ import annotations
 

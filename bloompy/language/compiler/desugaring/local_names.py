@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from types import FunctionType
 
 from attrs import define, evolve, field, frozen
@@ -31,16 +31,14 @@ class Definition:
     Attributes:
         value: the rewritten expression.
         free_names: the variables and globals in the value. No variable around a use of the name may hide them.
-        compiled_as: the name under which the compiler has got the assignment, or "" if it has not.
-        compiled_names: that name, and all such names that the value was made from.
         items: for a temporary from a generator of single values, that generator. `sum(name)` and `for x in name:` take these values.
+        is_as_written: whether an assignment outside blocks has given it a value that needed no rewriting, apart from other such names.
     """
 
     value: ast.expr
     free_names: frozenset[str]
-    compiled_as: str = ""
-    compiled_names: frozenset[str] = frozenset()
     items: ast.expr | None = None
+    is_as_written: bool = False
 
 
 @frozen
@@ -101,9 +99,9 @@ class LocalNames:
         return isinstance(self.meanings.get(name), Definition)
 
     def is_known_to_compiler(self, name: str) -> bool:
-        """Return whether a name means the same to the compiler: it is a global, or the compiler has got its last assignment."""
+        """Return whether a name means the same to the compiler: it is a global, or a temporary of that very name."""
         meaning = self.meanings.get(name)
-        return meaning is None or (isinstance(meaning, Definition) and meaning.compiled_as == name)
+        return meaning is None or (isinstance(meaning, Definition) and isinstance(meaning.value, ast.Name) and meaning.value.id == name)
 
     def check_is_new(self, name: str, at: ast.AST) -> None:
         """Raise UnsupportedStatement if the name has a value already."""
@@ -167,13 +165,10 @@ class LocalNames:
             held += getattr(part, "elts", getattr(part, "values", ()))
         return any(container in held for container in containers)
 
-    def define(
-        self, name: str, value: ast.expr, compiled_as: str = "", made_from: Iterable[str] = (), items: ast.expr | None = None
-    ) -> None:
+    def define(self, name: str, value: ast.expr, items: ast.expr | None = None, is_as_written: bool = False) -> None:
         """Let a name stand for a rewritten expression."""
         check_size(self.names, value, name)
-        compiled_names = frozenset([compiled_as, *made_from] if compiled_as else ())
-        self.meanings[name] = Definition(value, frozenset(free_names(value)), compiled_as, compiled_names, items)
+        self.meanings[name] = Definition(value, frozenset(free_names(value)), items, is_as_written)
 
     def is_needed(self, name: str) -> bool:
         """Return whether the value of another name contains this one, so that a new variable must not hide it."""

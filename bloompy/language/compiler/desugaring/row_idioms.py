@@ -57,7 +57,7 @@ def rewritten(names: MethodNames, node: ast.expr) -> ast.expr:
             if (row := as_row(names, left)) is not left:
                 return changed(node, left=row)  # The compiler then reports that a row never equals this value.
         case ast.BoolOp(ast.Or(), [first, *rest]) if all(is_choice(names, part) or is_row(names, part) for part in node.values):
-            if direct_row(names, first) is None:  # A plain lookup is never None, and gets the compiler's warning.
+            if direct_row(names, first) is None:  # A plain lookup is never None, and the compiler refuses it.
                 otherwise = rest[0] if len(rest) == 1 else rewritten(names, changed(node, values=rest))
                 return built(names, "_0 if _1 else _2", node, first, as_condition(names, first), otherwise)
         case ast.Call():

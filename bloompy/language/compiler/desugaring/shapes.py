@@ -15,6 +15,7 @@ from bloompy.language.compiler import aggregate_call_compiler
 from bloompy.language.compiler.support_functions import items_of, key_in, keyed, max_by, min_by, ranked, sorted_by, unpacked, with_state
 from bloompy.language.compiler.symbol_table import AsRow, MayBeRow, MethodNames
 from bloompy.language.ir.nodes import Collection
+from bloompy.schema import Row
 
 type Shape = Collection | tuple[Shape, ...] | None
 """For a row, its collection. For a tuple, the shapes of its items. None for any other value."""
@@ -82,6 +83,17 @@ def outcomes(node: ast.expr) -> list[ast.expr]:
 def is_row(names: MethodNames, node: ast.expr) -> bool:
     """Return whether the node is a row of a collection, or `row(…)`."""
     return isinstance(shape_of(names, node), Collection) or calls(names, node, declarations.row)
+
+
+def is_written_row(names: MethodNames, node: ast.expr) -> bool:
+    """Return whether the node is a whole row by its form: `self.c[k]`, `self.c.get(…)`, `row(…)`, or a call of a `Row` class."""
+    match node:
+        case ast.Subscript(source) | ast.Call(ast.Attribute(source, "get")) if names.collection(source) is not None:
+            return True
+        case ast.Call(function):
+            called = names.object_of(function)
+            return called is declarations.row or (isinstance(called, type) and issubclass(called, Row))
+    return False
 
 
 def is_choice(names: MethodNames, node: ast.expr) -> bool:

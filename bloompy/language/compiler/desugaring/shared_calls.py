@@ -11,9 +11,8 @@ import inspect
 
 from bloompy.base.syntax_trees import changed, copied, names_in
 from bloompy.language.compiler.desugaring.paths import Assignment, Path, conjuncts
-from bloompy.language.compiler.desugaring.shapes import aggregate_in, calls, is_query, reads_collections
+from bloompy.language.compiler.desugaring.shapes import aggregate_in, calls, is_query, is_written_row, reads_collections
 from bloompy.language.compiler.desugaring.templates import Clause, Query, loops_of, placed, tuple_of
-from bloompy.language.compiler.local_variable_type_inference import is_row
 from bloompy.language.compiler.subquery_variable_renaming import bound_names
 from bloompy.language.compiler.support_functions import unpacked
 from bloompy.language.compiler.symbol_table import AsVariable, MethodNames, NoLoop
@@ -33,7 +32,7 @@ def _shareable_call(names: MethodNames, value: ast.expr) -> ast.Call | None:
     """Return the call behind an assigned value, unless the compiler must see it in its place, or its result can be read only once."""
     if isinstance(value, ast.Subscript) and calls(names, value.value, unpacked):
         value = value.value
-    if not isinstance(value, ast.Call) or is_row(names, value) or reads_collections(names, value) or aggregate_in(names, value):
+    if not isinstance(value, ast.Call) or is_written_row(names, value) or reads_collections(names, value) or aggregate_in(names, value):
         return None
     function = names.scope.methods.get(names.path(value.func) or "") or names.object_of(value.func)
     is_cheap_or_lazy = getattr(function, "__module__", None) in ("builtins", "itertools") or inspect.isgeneratorfunction(function)

@@ -6,7 +6,7 @@ import ast
 from collections.abc import Collection, Iterator, Mapping
 
 from bloompy.base.syntax_trees import all_nodes
-from bloompy.language.compiler.mistakes.suspicious_code import warn_at
+from bloompy.language.compiler.mistakes.suspicious_code import refuse_at
 from bloompy.language.compiler.subquery_variable_renaming import Comprehension
 from bloompy.language.compiler.symbol_table import MethodNames
 
@@ -17,13 +17,13 @@ _CONTAINER_METHODS = ("add", "append", "extend", "update", "remove", "discard")
 
 
 def check_changed_values(names: MethodNames, body: list[ast.stmt], arguments: Mapping[str, ast.expr] | None = None) -> None:
-    """Warn of each lost change in a rule method, or in a helper with these arguments."""
+    """Refuse each lost change in a rule method, or in a helper with these arguments."""
     for parameter, value in (arguments or {}).items():
         # A parameter is an assigned name whose value the caller may use again.
         body = [ast.Assign([ast.Name(parameter, ast.Store())], value), *body, ast.Expr(ast.Name(parameter, ast.Load()))]
     for name, call in lost_changes(body, names.followed_changes):
         message = f"{name} is recomputed each time it is used, so this change to it is lost"
-        warn_at(names, call, message, f"move {name} and its uses into a helper method that returns the result")
+        refuse_at(names, call, message, f"move {name} and its uses into a helper method that returns the result")
 
 
 def lost_changes(body: list[ast.stmt], followed: Collection[ast.expr] = ()) -> Iterator[tuple[str, ast.Call]]:

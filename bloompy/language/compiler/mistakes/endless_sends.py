@@ -1,23 +1,24 @@
-"""Warns if a rule gives a reliable protocol the same message in every tick, so that no acknowledgement ends its retries.
+"""Refuses a rule that gives a reliable protocol the same message in every tick, so that no acknowledgement ends its retries.
 
-A protocol names such inputs in `__event_inputs__`. There is no warning if the program can withdraw the row, as it does with an outbox.
+A protocol names such inputs in `__event_inputs__`. The rule is fine if the program can withdraw the row, as it does with an outbox.
 """
 
 from __future__ import annotations
 
 from collections.abc import Container, Iterator, Sequence
 
-from bloompy.base.source_span import Span
+from bloompy.errors import MisleadingRule
 from bloompy.language.analysis.dependencies import reads_tick, references
 from bloompy.language.ir import nodes
 
 
-def endless_sends(program: nodes.Program, rules: Sequence[nodes.Rule], event_inputs: Container[str]) -> Iterator[tuple[Span, str]]:
-    """Yield the place and the text of a warning for each of these rules that fills one of the inputs with rows that stay forever."""
+def endless_sends(program: nodes.Program, rules: Sequence[nodes.Rule], event_inputs: Container[str]) -> Iterator[MisleadingRule]:
+    """Yield an error for each of these rules that fills one of the inputs with rows that stay forever."""
     for rule in rules:
         if rule.head in event_inputs and _derives_forever(program, rule, frozenset()):
             message = f"the rows of this rule stay in {rule.head}, so the module sends them again and again, also after they have arrived"
-            yield rule.span, f"{message}; derive them from an input or a message, or delete their cause once they are sent"
+            hint = "derive them from an input or a message, or delete their cause once they are sent; to repeat them, join with a periodic"
+            yield MisleadingRule(message, rule.span, hint=hint)
 
 
 def _derives_forever(program: nodes.Program, rule: nodes.Rule, visited: frozenset[str]) -> bool:

@@ -1,4 +1,4 @@
-"""Warns when a rule compares the rows of a query with a number, as in `self.vote(term=t) == 2`. The author has forgotten `len`."""
+"""Refuses a rule that compares the rows of a query with a number, as in `self.vote(term=t) == 2`. The author has forgotten `len`."""
 
 from __future__ import annotations
 
@@ -6,18 +6,20 @@ import ast
 from collections.abc import Iterable
 from contextlib import suppress
 from itertools import pairwise
-from types import FunctionType
+from types import FunctionType, NoneType
 
+from bloompy.base.signatures import annotations_of
 from bloompy.errors import SourceNotAvailable
 from bloompy.language.analysis.dependencies import expressions
 from bloompy.language.compiler import support_functions
 from bloompy.language.compiler.borrowed_names import MISSING, OwnClass
-from bloompy.language.compiler.local_variable_type_inference import NameKind, kind_of_expression
-from bloompy.language.compiler.mistakes.suspicious_code import warn_at
+from bloompy.language.compiler.mistakes.suspicious_code import refuse_at
+from bloompy.language.compiler.mistakes.wrong_types import type_of
 from bloompy.language.compiler.source_lookup import function_syntax
 from bloompy.language.compiler.symbol_table import MethodNames
 from bloompy.language.ir import nodes
 from bloompy.language.ir.ast_templates import hole, parsed
+from bloompy.language.ir.value_types import declared_types
 
 _LIST_MAKERS = (list, sorted, support_functions.items_of, support_functions.sorted_by)
 _CONTAINER_MAKERS = (*_LIST_MAKERS, tuple, set, frozenset, dict, support_functions.dict_of)
@@ -25,7 +27,7 @@ _COLLECTING = ("collect", "collect_set")
 
 
 def check_compared_queries(names: MethodNames, rules: Iterable[nodes.Rule]) -> None:
-    """Warn of each comparison between the items of a query and a value that can never equal them."""
+    """Refuse each comparison between the items of a query and a value that can never equal them."""
     if not names.subquery_temporaries:
         return
     for node in (node for rule in rules for node in expressions(rule.query) if isinstance(node, nodes.Python)):
@@ -43,10 +45,10 @@ def _check_sides(names: MethodNames, comparison: nodes.Python, items: nodes.Expr
     if not _has_items_of_query(names, items):
         return
     if _is_number(names, other):
-        warn_at(names, comparison.span, "this compares the items of a query with a number", "to count them, put len(…) around the query")
+        refuse_at(names, comparison.span, "this compares the items of a query with a number", "to count them, put len(…) around the query")
     elif _is_call_of(names, items, _LIST_MAKERS) and not _may_be_list(names, other):
         hint = "put len(…) around the query to count its items, or tuple(…) to compare them; `if query` tests whether it has any"
-        warn_at(names, comparison.span, "this compares the result of a query, which is a list, with a value that is not a list", hint)
+        refuse_at(names, comparison.span, "this compares the result of a query, which is a list, with a value that is not a list", hint)
 
 
 def _has_items_of_query(names: MethodNames, expression: nodes.Expression) -> bool:
@@ -72,9 +74,23 @@ def _aggregate_of(names: MethodNames, expression: nodes.Expression) -> str:
 
 
 def _is_number(names: MethodNames, expression: nodes.Expression) -> bool:
+    """Return whether an expression is a number, going by declared types, the defaults of params and the current values of constants."""
     if (value := _current_value(names, expression)) is not MISSING:
         return type(value) in (int, float)
-    return _aggregate_of(names, expression).startswith("count") or kind_of_expression(names, expression) is NameKind.SCALAR
+    if _aggregate_of(names, expression).startswith("count") or _is_call_of(names, expression, (len, abs, round, ord, int, float)):
+        return True
+    match expression:
+        case nodes.Python("_0 + _1" | "_0 - _1" | "_0 / _1" | "_0 // _1", operands):
+            return any(_is_number(names, operand) for operand in operands)
+        case nodes.Python("_0 * _1" | "_0 % _1" | "-_0", operands):
+            return all(_is_number(names, operand) for operand in operands)
+        case nodes.Python("_0 if _1 else _2", (then, _, otherwise)):
+            return _is_number(names, then) and _is_number(names, otherwise)
+        case nodes.Python(template, (function, *_)) if template.startswith("_0("):
+            called = names.scope.methods[function.name] if isinstance(function, nodes.Method) else _current_value(names, function)
+            return isinstance(called, FunctionType) and annotations_of(called).get("return") in (int, float)
+    types = declared_types(type_of(expression, names.collections, {})) - {NoneType}
+    return bool(types) and types <= {int, float}
 
 
 def _may_be_list(names: MethodNames, expression: nodes.Expression) -> bool:

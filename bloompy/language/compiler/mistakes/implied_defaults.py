@@ -1,6 +1,6 @@
-"""Warns if the default of a field overwrites a stored value in an update with `row(…)`.
+"""Refuses an update with `row(…)` in which the default of a field overwrites a stored value.
 
-A default is meant for new rows. So an upsert gets the warning only if it computes another column from the row that it replaces.
+A default is meant for new rows. So an upsert is refused only if it computes another column from the row that it replaces.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from collections.abc import Sequence
 
 from bloompy.base.syntax_trees import all_nodes
 from bloompy.language import declarations
-from bloompy.language.compiler.mistakes.suspicious_code import warn_at
+from bloompy.language.compiler.mistakes.suspicious_code import refuse_at
 from bloompy.language.compiler.symbol_table import MethodNames
 from bloompy.language.ir import nodes
 from bloompy.language.ir.equality_condition_classes import EquivalenceClasses, equalities
@@ -20,7 +20,7 @@ from bloompy.schema import Schema
 
 
 def check_implied_defaults(names: MethodNames, rules: Sequence[nodes.Rule]) -> None:
-    """Warn about the upserts of a method that leave out a value column with a default."""
+    """Refuse the upserts of a method that leave out a value column with a default."""
     for rule in rules:
         if rule.operator != "<+-" or not (schema := names.collections[rule.head].schema).field_defaults:
             continue
@@ -33,7 +33,7 @@ def check_implied_defaults(names: MethodNames, rules: Sequence[nodes.Rule]) -> N
             if names.object_of(call.func, {}) is declarations.row and _reads_replaced_row(rule, schema):
                 default = f"{declared.name}={value.value!r}"
                 message = f"this update of {rule.head} resets {declared.name} to its default"
-                warn_at(names, call, message, f"pass the old row, as in row(old, …), or write {default} if you mean that")
+                refuse_at(names, call, message, f"pass the old row, as in row(old, …), or write {default} if you mean that")
 
 
 def _reads_replaced_row(upsert: nodes.Rule, schema: Schema) -> bool:

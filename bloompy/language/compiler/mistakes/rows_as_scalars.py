@@ -1,7 +1,8 @@
 """Detects a whole row that is used where one of its columns is meant, such as `p + 1` instead of `p.port + 1`.
 
 A row is a tuple. Where a tuple can never be right, we raise `RowForValue`, with a hint that names the columns.
-Where a tuple is possible but unlikely, we issue a `SyntaxWarning`. An example is `p == g.name`, if the row `p` has one column.
+Where a tuple is possible but unlikely, the error is `MisleadingRule`, and its hint also says how to use the whole row.
+An example is `p == g.name`, if the row `p` has one column.
 Rules may freely compare rows with rows and tuples, count them, collect them, and pass them to functions.
 
 Many checks apply only to rows with a single column, because such a row is easily mistaken for the value in that column.
@@ -18,7 +19,7 @@ from typing import Any
 from bloompy.errors import ColumnTypeError, RowForValue
 from bloompy.language.compiler.borrowed_names import MISSING
 from bloompy.language.compiler.mistakes.is_operator import check_identity
-from bloompy.language.compiler.mistakes.suspicious_code import warn_at
+from bloompy.language.compiler.mistakes.suspicious_code import refuse_at
 from bloompy.language.compiler.mistakes.wrong_types import elements_of, fits, misfit, type_of
 from bloompy.language.compiler.query_compiler_base import QueryBindings
 from bloompy.language.compiler.symbol_table import shown
@@ -39,7 +40,7 @@ class _RowContext(Enum):
     """
 
     LIKELY_TUPLE = "a tuple, or a value that may well be a tuple"
-    COMPUTED = "the result of arithmetic on values of unknown types, which can lead to a warning but never to an error"
+    COMPUTED = "the result of arithmetic on values of unknown types, which may be a tuple"
     UNKNOWN = "a value whose type is unknown"
     NEVER_TUPLE = "a value that is never a tuple, or never a tuple of the row's width"
 
@@ -78,44 +79,45 @@ def check_expression(query: QueryBindings, node: ast.expr, parts: Sequence[nodes
                 _check_neighbors(query, part, operands[:i] + operands[i + 1 :])
         case ast.Subscript(value, ast.Slice()):
             if _is_single(query, parts[0]):
-                _warn(query, (parts[0], value), ", and this takes a part of the row")
+                _refuse(query, (parts[0], value), ", and this takes a part of the row")
         case ast.Subscript(value, ast.Constant(str())):
             _reject_if_row(query, (parts[0], value))
 
 
 def check_truth(query: QueryBindings, expression: nodes.Expression, node: ast.expr) -> None:
-    """Warn if a whole row is used as a condition. A row is always true, whatever its columns hold.
+    """Refuse a whole row that is used as a condition. A row is always true, whatever its columns hold.
 
     Raises:
         RowForValue: the row is `self.c[key]`, and the collection has a default, so the lookup cannot even fail.
     """
-    if isinstance(expression, nodes.Lookup):
-        _warn(query, (expression, node), ", and a row is always true")
-    elif isinstance(expression, nodes.Get) and isinstance(node, ast.Subscript):
+    if isinstance(expression, nodes.Get) and isinstance(node, ast.Subscript):
         source = ast.unparse(node.value)
         hint = f"write `key in {source}`, or name a column"
         raise RowForValue(f"{source}[…] is always true, since {source} has a default", query.span(node), hint=hint)
-    elif isinstance(expression, Row):
-        _warn(query, (expression, node), ", and a row is always true")
+    if isinstance(expression, Row):
+        part = expression, node
+        alternative = "True if any row will do" if isinstance(expression, nodes.RowVariable) else "test with `in` whether the row exists"
+        hint = f"write {_suggested_columns(query, part)}, or {alternative}"
+        refuse_at(query.names, node, f"{_describe_row(query, part)}, and a row is always true", hint)
 
 
 def check_exists(query: QueryBindings, expression: nodes.Expression, node: ast.expr) -> None:
     """Check the head of `any(x for x in self.c)`.
 
-    A whole row is fine there, unless its only column is a bool. The author then probably meant to test that bool, so we warn.
+    A whole row is fine there, unless its only column is a bool. The author then probably meant to test that bool.
     """
     if _is_single(query, expression) and _columns(query, expression)[0].type is bool:
         check_truth(query, expression, node)
 
 
 def _check_neighbors(query: QueryBindings, part: Part, others: Iterable[Part]) -> None:
-    """Warn if `part` is a one-column row that appears among non-tuples, as `x` does in `x if c else 0`.
+    """Refuse a one-column row that appears among non-tuples, as `x` does in `x if c else 0`.
 
-    There is no warning if one of the `others` is likely a tuple.
+    The row is fine if one of the `others` is likely a tuple.
     """
     expression, _ = part
     if _is_single(query, expression) and not any(_classify(query, other) is _RowContext.LIKELY_TUPLE for other in others):
-        _warn(query, part, ", but the value beside it is not")
+        _refuse(query, part, ", but the value beside it is not")
 
 
 def _check_arithmetic(query: QueryBindings, operator: ast.operator, left: Part, right: Part) -> None:
@@ -135,7 +137,7 @@ def _check_arithmetic(query: QueryBindings, operator: ast.operator, left: Part, 
         # `row + tuple` concatenates. With a row of one column, the author more likely meant to add its value.
         if isinstance(operator, ast.Add) and context is not _RowContext.NEVER_TUPLE:
             if _is_single(query, expression) and (context is _RowContext.UNKNOWN or _is_single(query, other_expression)):
-                _warn(query, part, ", and + would join it to another tuple")
+                _refuse(query, part, ", and + would join it to another tuple")
             return
         _reject_if_row(query, part)
 
@@ -151,7 +153,7 @@ def _check_comparison(query: QueryBindings, operator: ast.cmpop, left: Part, rig
         if isinstance(left_expression, Row):
             _check_compared_row(query, left, _classify_elements(query, right))
         elif _is_single(query, right_expression):
-            _warn(query, right, ", and `in` compares with its whole columns")
+            _refuse(query, right, ", and `in` compares with its whole columns")
         return
     for part, other in ((left, right), (right, left)):
         expression, _ = part
@@ -168,14 +170,14 @@ def _check_comparison(query: QueryBindings, operator: ast.cmpop, left: Part, rig
 def _check_compared_row(query: QueryBindings, row: Part, compared_with: Iterable[_RowContext]) -> None:
     """Reject a row that is compared only with non-tuples.
 
-    If the other side may or may not be a tuple, a one-column row gets a warning. There is no warning if the other side is likely a tuple.
+    If the other side may or may not be a tuple, only a one-column row is refused.
     """
     expression, _ = row
     contexts = set(compared_with)
     if contexts == {_RowContext.NEVER_TUPLE}:
         _reject_if_row(query, row)
     elif contexts and _RowContext.LIKELY_TUPLE not in contexts and _is_single(query, expression):
-        _warn(query, row, ", and a row equals only a tuple")
+        _refuse(query, row, ", and a row equals only a tuple")
 
 
 # --- whether a value can be a tuple -----------------------------------------------------------------------------
@@ -263,6 +265,10 @@ def _classify_elements(query: QueryBindings, part: Part) -> list[_RowContext]:
             return [_RowContext.LIKELY_TUPLE]
         case ast.Constant():
             return [_RowContext.NEVER_TUPLE]
+        case ast.SetComp(item, loops):
+            row_variables = [ast.unparse(loop.target) for loop in loops if query.names.scanned_collection(loop.iter) is not None]
+            if isinstance(item, ast.Tuple) or ast.unparse(item) in row_variables:
+                return [_RowContext.LIKELY_TUPLE]
     match expression:
         case nodes.Global(name):
             return [_classify_current_elements(query.names.object(name))]
@@ -290,7 +296,7 @@ def _classify_current_elements(container: Any) -> _RowContext:
 def check_column(query: QueryBindings, expression: nodes.Expression, node: ast.expr, column: Column | None) -> None:
     """Check whether a whole row is stored in a single column, as `x` is in the head `(x, 1)`.
 
-    A row with one column gets a warning if the column has no declared type.
+    A row with one column is also refused if the column has no declared type.
 
     Args:
         query: the query being compiled.
@@ -312,7 +318,7 @@ def check_column(query: QueryBindings, expression: nodes.Expression, node: ast.e
     if column is not None and (column.address or not fits(tuple, column.type)):
         _reject_if_row(query, (expression, node))
     elif (column is None or column.type is Any) and _is_single(query, expression):
-        _warn(query, (expression, node), ", so the column would store a tuple")
+        _refuse(query, (expression, node), ", so the column would store a tuple")
 
 
 def check_value(query: QueryBindings, expression: nodes.Expression, node: ast.expr, column: Column) -> None:
@@ -360,11 +366,11 @@ def _reject_if_row(query: QueryBindings, part: Part) -> None:
         raise RowForValue(f"{_describe_row(query, part)}, not the value {suggestions}", query.span(node), hint=f"write {suggestions}")
 
 
-def _warn(query: QueryBindings, part: Part, message_end: str) -> None:
-    """Warn about a row that is probably meant as a value. The message is "x is a row of c", followed by `message_end`."""
+def _refuse(query: QueryBindings, part: Part, message_end: str) -> None:
+    """Refuse a row that is probably meant as a value. The message is "x is a row of c", followed by `message_end`."""
     expression, node = part
     alternative = f", or tuple({query.names.text(node)}) if you mean the whole row" if _is_single(query, expression) else ""
-    warn_at(query.names, node, f"{_describe_row(query, part)}{message_end}", f"write {_suggested_columns(query, part)}{alternative}")
+    refuse_at(query.names, node, f"{_describe_row(query, part)}{message_end}", f"write {_suggested_columns(query, part)}{alternative}")
 
 
 def _describe_row(query: QueryBindings, part: Part) -> str:

@@ -1,4 +1,4 @@
-"""Warns about lookups that silently skip a result when the row is missing. The warning is a `SyntaxWarning` at class creation.
+"""Refuses lookups that silently skip a result when the row is missing.
 
 If `self.c[key]` finds no row, the query skips the current combination of rows. That is surprising in a query like this:
 
@@ -9,8 +9,8 @@ If `self.c[key]` finds no row, the query skips the current combination of rows. 
 The author expects to get the users without a row in `ban`, but the query skips exactly those users.
 
 We check each lookup by evaluating the query symbolically. We assume that the row is missing, and pretend that the lookup is just false.
-If the query would then yield a result, the author probably expected that result, so we warn. In the example, `not False` is true, so the
-query would yield the user. A query that tests `key in self.c` first never reaches the lookup, and gets no warning.
+If the query would then yield a result, the author probably expected that result, so we refuse. In the example, `not False` is true, so the
+query would yield the user. A query that tests `key in self.c` first never reaches the lookup, and is accepted.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from bloompy.base.source_span import Span, without_calls
 from bloompy.base.syntax_trees import all_nodes
 from bloompy.language.analysis.dependencies import expressions
 from bloompy.language.compiler.hidden_temporaries import ASKED, source_text
-from bloompy.language.compiler.mistakes.suspicious_code import warn_at
+from bloompy.language.compiler.mistakes.suspicious_code import refuse_at
 from bloompy.language.compiler.symbol_table import MethodNames, shown
 from bloompy.language.ir import nodes
 from bloompy.language.ir.ast_templates import hole, parsed
@@ -53,7 +53,7 @@ _INDEPENDENT: frozenset[Outcome] = frozenset({(None, True), (None, False)})
 _MAX_CHOICES = 5
 """We try all combinations of true and false for so many conditions in an assigned value."""
 
-# The end of the warning's message for each way. If several ways apply, the one that comes first in this dict is reported.
+# The end of the message for each way. If several ways apply, the one that comes first in this dict is reported.
 _MESSAGE_ENDS: dict[Way, str] = {
     "invariant": "so the invariant reports no violation",
     "else": "neither in this branch, nor in an `else` or after a `continue` or `return`",
@@ -65,19 +65,19 @@ _MESSAGE_ENDS: dict[Way, str] = {
 
 
 def check_rows(names: MethodNames, rules: Sequence[nodes.Rule], is_invariant: bool) -> None:
-    """Warn about the lookups in the rules of a method where a missing row would unexpectedly drop a result."""
+    """Refuse the lookups in the rules of a method where a missing row would unexpectedly drop a result."""
     violation_heads = _violation_heads(rules) if is_invariant else set()
-    warned: set[Span] = set()
+    reported: set[Span] = set()
     for rule in rules:
         if rule.head and names.collections[rule.head].form == ASKED:
             continue  # It only repeats the first clauses of another rule.
         for lookup in _uncertain_lookups(names, rule.query):
             query = _QueryWithoutRow(names.collections[lookup.collection], lookup, rule.head in violation_heads)
             way = evolve(query, else_conditions=names.else_conditions.get(rule.statement, ())).surprise(rule.query)
-            if way and lookup.span not in warned and (node := _syntax_of(names, lookup)) is not None:
-                warned.add(lookup.span)
+            if way and lookup.span not in reported and (node := _syntax_of(names, lookup)) is not None:
+                reported.add(lookup.span)
                 message = f"if {source_text(names, node)} finds no row, the query derives nothing, {_MESSAGE_ENDS[way]}"
-                warn_at(names, node, message, _hint(query.source, node, way))
+                refuse_at(names, node, message, _hint(query.source, node, way))
 
 
 def unguarded_in_head(names: MethodNames, query: nodes.Select) -> list[nodes.Lookup]:
@@ -337,7 +337,7 @@ class _QueryWithoutRow:
     def condition_outcomes(self, node: ast.expr, python: nodes.Python) -> frozenset[Outcome]:
         """Return the outcomes of a template node that is tested for truth.
 
-        We ignore a test of a whole row, as in `not self.c[k]`, because the module `rows_as_scalars` already warns about such a test.
+        We ignore a test of a whole row, as in `not self.c[k]`, because the module `rows_as_scalars` already refuses such a test.
         """
         number = hole(node)
         if number is not None and isinstance(python.parts[number], nodes.Lookup):
@@ -404,8 +404,10 @@ def _hint(source: nodes.Collection, node: ast.Subscript | ast.Attribute | ast.Ca
         # The call is `min(…)` or `max(…)` over a query, which is compiled to a lookup in a hidden temporary, or it is `self.c.get(k)`.
         return "pass default= to it" if source.form else "test the row with `is not None` first"
     row_test = ast.Compare(node.slice, [ast.In()], [node.value]) if isinstance(node, ast.Subscript) else node.value
-    hint = f"also check `{ast.unparse(row_test)}`"
-    if way == "or":
-        # The parts of a condition can swap places, but those of a default value cannot, as in `row.name or "unknown"`.
-        hint += " (in a condition, you can instead put the operand without the lookup first)"
+    exists = ast.unparse(row_test)
+    hint = f"also check `{exists}`"
+    if way:
+        is_missing = f"{ast.unparse(node.slice)} not in {ast.unparse(node.value)}" if isinstance(node, ast.Subscript) else f"not {exists}"
+        hint = f"write `{exists} and …` if a missing row makes the condition false, `{is_missing} or …` if it makes it true"
+        hint += f", and `… if {exists} else …` in a value"
     return f"{hint}, or declare {shown(source.name)} with a default=" if source.kind in ("table", "scratch") else hint

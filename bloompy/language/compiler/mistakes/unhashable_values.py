@@ -124,7 +124,6 @@ def _lattice_accepts(column_type: type[Lattice] | Any, mutable: _MutableValue) -
 
 def _mutable_kind(query: QueryBindings, node: ast.expr) -> _MutableValue | None:
     """Return the kind of mutable value that the node creates, or None if its syntax shows no such value."""
-    node = query.names.value_of(node) or node
     if isinstance(node, ast.Call) and isinstance(node.func, ast.Name):
         called = query.names.object_of(node.func, {**query.rows, **query.values})
         return next((mutable for function, mutable in _KINDS_BY_FUNCTION if called is function), None)

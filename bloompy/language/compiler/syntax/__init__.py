@@ -2,5 +2,5 @@
 
 - `known_syntax.py` refuses syntax on which the compiler has not decided, and `unpacking_comprehensions.py` rewrites a form of Python 3.15.
 - `statement_operators.py` recognises the operator, and checks that the target accepts it.
-- `variable_name_resolution.py` marks each name as a variable of the query or as a named value.
+- `variable_marks.py` marks the variables that hide a temporary.
 """

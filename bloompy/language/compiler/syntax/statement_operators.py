@@ -10,9 +10,7 @@ import ast
 
 from attrs import frozen
 
-from bloompy.base.human_readable_text import counted
-from bloompy.base.source_span import Span
-from bloompy.errors import ArityError, IllegalOperator, RuleError, UnsupportedStatement
+from bloompy.errors import IllegalOperator, RuleError, UnsupportedStatement
 from bloompy.language.compiler.class_scope import TICK_VALUES
 from bloompy.language.compiler.symbol_table import MethodNames, shown
 from bloompy.language.ir.nodes import Collection, Operator
@@ -230,12 +228,3 @@ def _check_sign_after(names: MethodNames, node: ast.Compare) -> None:
     if isinstance(right, ast.UnaryOp) and (isinstance(right.operand, _QUERIES) or names.collection(right.operand) is not None):
         sign = _UNARY.get(type(right.op), "not")
         raise UnsupportedStatement(f"<={sign} is not an operator", names.span(right), hint=_choices_hint(names, node.left))
-
-
-def uneven_rows_error(span: Span, width: int, target: Collection) -> ArityError:
-    """Return the error for a row whose `width` differs from that of the first row in the temporary `target`."""
-    return ArityError(
-        f"the first row of {shown(target.name)} has {counted(target.schema.width, 'column')}, but this one has {width}",
-        span,
-        hint="give all rows the same columns",
-    )

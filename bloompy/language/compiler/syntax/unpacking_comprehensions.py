@@ -32,16 +32,6 @@ def without_unpacking(names: MethodNames, statements: list[ast.stmt]) -> list[as
     return statements
 
 
-def names_of_unpacking_queries(statements: list[ast.stmt]) -> set[str]:
-    """Return each name in `name = [*e for …]` or `(*e for …)`. It means that query, and never a temporary, which would lose equal items."""
-    names: set[str] = set()
-    for statement in statements:
-        match statement:
-            case ast.Assign([ast.Name(name)], ast.ListComp(ast.Starred()) | ast.GeneratorExp(ast.Starred())):
-                names.add(name)
-    return names
-
-
 def _unpacking_comprehensions(statements: list[ast.stmt]) -> list[Comprehension]:
     return [node for node in all_nodes(*statements) if isinstance(node, Comprehension) and _unpacks(node)]
 

@@ -5,6 +5,6 @@ expression into code. So the printed rules, and their checksum, do not have them
 
 - `insertion.py` puts the guards into an expression. Begin there. The guarded code calls the other modules.
 - `sorted_sets.py` sorts a set for a loop, for unpacking and for a text.
-- `calls.py` does so for the functions of Python's library. `user_functions.py` warns of a user's function that shows the order.
+- `calls.py` does so for the functions of Python's library. `user_functions.py` refuses a user's function that shows the order.
 - `tuple_fields.py` reports a method of a tuple that the rule takes for a column.
 """

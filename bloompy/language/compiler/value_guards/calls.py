@@ -11,7 +11,7 @@ from types import BuiltinFunctionType, FunctionType, GenericAlias, MethodDescrip
 from typing import Any
 
 from bloompy.language.compiler.value_guards.sorted_sets import has_only_scalars, is_unordered, printable, sorted_if_set
-from bloompy.language.compiler.value_guards.user_functions import call_and_warn, order_leaks
+from bloompy.language.compiler.value_guards.user_functions import checked_call, order_leaks
 
 
 def with_sorted_sets(function: Any) -> Any:
@@ -20,7 +20,7 @@ def with_sorted_sets(function: Any) -> Any:
     if kind is FunctionType or (kind is MethodType and type(function.__func__) is FunctionType):
         leaks = order_leaks(function.__code__)
         if leaks is not None:
-            return partial(call_and_warn, function, leaks) if leaks else function
+            return partial(checked_call, function, leaks) if leaks else function
     elif kind is partial:
         return partial(with_sorted_sets(function.func), *function.args, **function.keywords)
     elif not issubclass(kind, _NAMED_CALLABLES):

@@ -9,15 +9,16 @@ from functools import cache
 import bloompy
 from tests.language.compiler.judge.declarations import CHANGED, COLLECTIONS, DERIVED, PARAMS, Contents, Declaration
 from tests.language.compiler.judge.loading import load
+from tests.misleading import misleading_rules_accepted
 
 
 def compiled(text: str) -> tuple[type[bloompy.Bloom], list[str]]:
-    """Return the class of the program, and the warnings that it and its first instance got."""
+    """Return the class of the program, and the messages with which bloompy would refuse it as misleading."""
     imports = {"Declared": _base_class(), "rule": bloompy.rule, "row": bloompy.row}
-    with warnings.catch_warnings(record=True, action="always") as caught:
+    with warnings.catch_warnings(action="ignore"), misleading_rules_accepted() as errors:
         program = load(text, imports, bloompy.exec_source)
         program()
-    return program, [str(warning.message) for warning in caught]
+    return program, [error.message for error in errors]
 
 
 def compiled_ticks(program: bloompy.Bloom, ticks: list[Contents]) -> Iterator[Contents]:

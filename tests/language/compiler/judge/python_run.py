@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Iterator
 from functools import lru_cache
 from types import CodeType
 from typing import Any, NamedTuple
@@ -34,9 +34,9 @@ class ExpectedTick(NamedTuple):
     derives_rows: bool
 
 
-def python_ticks(text: str, ticks: list[Contents], lists_as_sets: Collection[str] = ()) -> Iterator[ExpectedTick]:
-    """Yield the result of each tick. The named lists in `lists_as_sets` lose their equal items."""
-    program = _PlainProgram(text, lists_as_sets)
+def python_ticks(text: str, ticks: list[Contents]) -> Iterator[ExpectedTick]:
+    """Yield the result of each tick."""
+    program = _PlainProgram(text)
     reads_only_tables = not any(f"self.{name}" in text for name in [*_INPUTS, "step"])
     stored: Contents = {name: set() for name in COLLECTIONS}
     earlier_messages: set[tuple[Any, ...]] = set()
@@ -70,15 +70,15 @@ def _next_rows(declaration: Declaration, rows: set[tuple[Any, ...]], collection:
 
 
 @lru_cache(maxsize=8)
-def _code_of(source: str, lists_as_sets: frozenset[str], file: str) -> CodeType:
+def _code_of(source: str, file: str) -> CodeType:
     """Compile a rewritten module. The runs of one program on several seeds share the code, but not its globals."""
-    return compile(rewritten(source, lists_as_sets), file, "exec")
+    return compile(rewritten(source), file, "exec")
 
 
 class _PlainProgram:
     """An instance of a program's class that has no base class of bloompy."""
 
-    def __init__(self, text: str, lists_as_sets: Collection[str]) -> None:
+    def __init__(self, text: str) -> None:
         self._rule_names: set[str] = set()
 
         def rule(method: Callable[[Any], None]) -> Callable[[Any], None]:
@@ -86,7 +86,7 @@ class _PlainProgram:
             return method
 
         def execute(source: str, namespace: dict[str, Any], file: str) -> None:
-            exec(_code_of(source, frozenset(lists_as_sets), file), namespace)
+            exec(_code_of(source, file), namespace)
 
         declared = type("Declared", (), {"me": "local", **PARAMS})
         self._instance = load(text, {"__builtins__": BUILTINS, "Declared": declared, "rule": rule, "row": row}, execute)()

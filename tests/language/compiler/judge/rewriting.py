@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import ast
 import builtins
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from itertools import takewhile
 from typing import Any
 
@@ -61,12 +61,12 @@ BUILTINS = vars(builtins) | {
 """The builtins that rewritten code needs."""
 
 
-def rewritten(source: str, lists_as_sets: Collection[str]) -> ast.Module:
-    """Return a module with its methods rewritten. The named lists in `lists_as_sets` count as temporaries."""
+def rewritten(source: str) -> ast.Module:
+    """Return a module with its methods rewritten."""
     module = ast.parse(source)
     classes = [node for node in ast.walk(module) if isinstance(node, ast.ClassDef)]
     for method in (member for cls in classes for member in cls.body if isinstance(member, ast.FunctionDef)):
-        _MethodRewriter(method, lists_as_sets).generic_visit(method)
+        _MethodRewriter(method).generic_visit(method)
     return ast.fix_missing_locations(module)
 
 
@@ -105,12 +105,11 @@ def _assigned_names(statement: ast.stmt) -> set[str]:
 class _MethodRewriter(ast.NodeTransformer):
     """Rewrites one rule method or helper method."""
 
-    def __init__(self, method: ast.FunctionDef, lists_as_sets: Collection[str]) -> None:
+    def __init__(self, method: ast.FunctionDef) -> None:
         self._is_rule = "rule" in map(ast.unparse, method.decorator_list)
         # The lines after `if …: return` are a block, too.
         self._outside_blocks = list(takewhile(lambda statement: not _may_return(statement), method.body)) if self._is_rule else []
         self._assigned = _assigned_names(method)
-        self._lists_as_sets = lists_as_sets
 
     def visit(self, node: ast.AST) -> Any:
         if not isinstance(node, ast.stmt):
@@ -134,9 +133,8 @@ class _MethodRewriter(ast.NodeTransformer):
     def visit_Assign(self, assignment: ast.Assign) -> ast.stmt:
         self.generic_visit(assignment)
         match assignment:
-            case ast.Assign([ast.Name(name)], value) if assignment in self._outside_blocks:
-                if isinstance(value, ast.GeneratorExp) or name in self._lists_as_sets:
-                    assignment.value = _call("_each_once", value)
+            case ast.Assign([ast.Name()], ast.GeneratorExp() as value) if assignment in self._outside_blocks:
+                assignment.value = _call("_each_once", value)
         return assignment
 
     def visit_Expr(self, statement: ast.Expr) -> ast.stmt:

@@ -30,7 +30,7 @@ def check_idiom(heading: str, lines: list[str]) -> None:
     # A difference need not show on all rows.
     telling = [judgement for judgement in judgements if judgement.verdict is not Verdict.SAME] or judgements
     assert all(judgement.verdict is Verdict(verdict) and reason in judgement.reason for judgement in telling), telling
-    assert verdict != Verdict.SAME or any(judgement.derives_rows for judgement in judgements)
+    assert verdict not in (Verdict.SAME, Verdict.MISLEADING) or any(judgement.derives_rows for judgement in judgements)
 
 
 @pytest.mark.parametrize("heading", IDIOMS)

@@ -9,7 +9,6 @@ from typing import Any, NamedTuple
 import pytest
 
 from bloompy.language.compiler.desugaring import blocks, branches, builtin_calls, inlining, local_names
-from bloompy.language.compiler.mistakes import named_lists
 from tests.language.compiler.judge.drawing import random_program
 from tests.language.compiler.judge.shrinking import shrunk
 from tests.language.compiler.judge.test_idioms import program_of
@@ -63,14 +62,9 @@ def test_random_programs_show_a_planted_fault(fault: Fault, monkeypatch: pytest.
     assert not judge(*failing).is_failure
 
 
-def test_a_difference_without_its_warning_is_silent(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(named_lists, "warn_at", lambda *arguments: None)
-    assert judge(program_of(COUNTED_LIST), seed=0).verdict is Verdict.SILENT
-
-
-def test_a_warning_excuses_no_other_difference(monkeypatch: pytest.MonkeyPatch) -> None:
-    text = program_of(COUNTED_LIST + BRANCHES)
-    assert judge(text, seed=0).verdict is Verdict.WARNED
+def test_a_refusal_as_misleading_excuses_no_difference(monkeypatch: pytest.MonkeyPatch) -> None:
+    text = program_of(["self.out <= (row(r, no=1) for r in self.pairs if not self.kv[r].v)", *BRANCHES])
+    assert judge(text, seed=0).verdict is Verdict.MISLEADING
     FAULTS["else keeps the condition"].plant(monkeypatch)
     assert judge(text, seed=0).verdict is Verdict.SILENT
 

@@ -8,7 +8,7 @@ from tests.campaigns.seeds import Seeds
 from tests.language.compiler.judge.drawing import random_program
 from tests.language.compiler.judge.outlining import judge_with_helpers, outlined
 from tests.language.compiler.judge.shrinking import report
-from tests.language.compiler.judge.verdicts import Verdict, judge
+from tests.language.compiler.judge.verdicts import judge
 
 pytestmark = pytest.mark.slow
 
@@ -28,7 +28,7 @@ def test_random_methods_mean_what_they_mean_in_python(is_flat: bool, seeds: Seed
         text = random_program(seed, is_flat)
         judgement = judge(text, seed)
         assert not judgement.is_failure, report(text, seed)
-        same_with_rows += judgement.verdict is Verdict.SAME and judgement.derives_rows
+        same_with_rows += judgement.derives_rows
     if seeds.are_fixed:
         assert same_with_rows > 0.75 * seeds.size
 

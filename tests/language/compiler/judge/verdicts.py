@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterator
 from enum import StrEnum
 from typing import Any, NamedTuple
@@ -19,7 +18,7 @@ _INTENDED_ERRORS = {KeyConflict: "KeyConflict", AssertionError: "InvariantViolat
 
 class Verdict(StrEnum):
     SAME = "same"
-    WARNED = "warned and different"  # The results differ exactly as a warning says.
+    MISLEADING = "refused as misleading"  # If bloompy accepts it all the same, the results are equal.
     REFUSED = "refused"
     CRASHED = "crashed"  # The compiler raised an error that is not one of bloompy's.
     RAISED = "raised"  # A tick raised, although Python has a result.
@@ -37,7 +36,7 @@ class Judgement(NamedTuple):
     @property
     def is_failure(self) -> bool:
         """Whether this is wrong for a program that bloompy must accept."""
-        return self.verdict not in (Verdict.SAME, Verdict.WARNED)
+        return self.verdict not in (Verdict.SAME, Verdict.MISLEADING)
 
 
 class _Run(NamedTuple):
@@ -54,16 +53,13 @@ def judge(text: str, seed: int, compiler: Callable[[str], tuple[type[Bloom], lis
     if expected.error and type(expected.error) not in _INTENDED_ERRORS:
         return Judgement(Verdict.NO_RESULT, _described(expected.error))
     try:
-        program, warnings = compiler(text)
+        program, refusals = compiler(text)
     except Exception as error:  # A crash of the compiler is a verdict, too.
         return Judgement(Verdict.REFUSED if isinstance(error, BloomError) else Verdict.CRASHED, _described(error))
     actual = _until_error(compiled_ticks(program(), ticks))
     judgement = _compared(text, ticks, expected, actual)
-    if judgement.is_failure and (lists := _lists_said_to_be_sets(warnings)):
-        # A warning excuses only what it announces: Python must agree once these very lists lose their equal items.
-        announced = _until_error(python_ticks(text, ticks, lists))
-        if not _compared(text, ticks, announced, actual).is_failure:
-            judgement = judgement._replace(verdict=Verdict.WARNED)
+    if refusals and not judgement.is_failure:
+        judgement = Judgement(Verdict.MISLEADING, refusals[0])
     return judgement._replace(derives_rows=any(tick.derives_rows for tick in expected.ticks))
 
 
@@ -92,11 +88,6 @@ def _compared(text: str, ticks: list[Contents], expected: _Run, actual: _Run) ->
     if actual.error and (len(actual.ticks) < len(expected.ticks) or not is_same_error):
         return Judgement(Verdict.RAISED, _described(actual.error))
     return Judgement(Verdict.SAME)
-
-
-def _lists_said_to_be_sets(warnings: list[str]) -> set[str]:
-    pattern = r"len\((\w+)\) counts rows, so duplicate items count only once|(\w+) is a temporary, so duplicate items count only once"
-    return {match[1] or match[2] for warning in warnings if (match := re.search(pattern, warning))}
 
 
 def _described(error: Exception) -> str:

@@ -9,6 +9,7 @@ from random import Random
 from attrs import frozen
 
 from bloompy import Bloom, exec_source
+from tests.misleading import misleading_rules_accepted
 from tests.random.user_classes import VALUE_TYPES
 
 HEAD = """
@@ -305,7 +306,8 @@ def compiled(common: list[str], special: list[str], header: str = "", attributes
     source = header + _class_source("Common", collections, common) + attributes
     if special != common:
         source += _class_source("Special", collections, special) + attributes
-    classes = exec_source(source, {"__name__": "random_programs"})
+    with misleading_rules_accepted():
+        classes = exec_source(source, {"__name__": "random_programs"})
     return Programs(classes["Common"], classes.get("Special", classes["Common"]), collections, source)
 
 

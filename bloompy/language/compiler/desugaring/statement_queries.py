@@ -19,11 +19,11 @@ from bloompy.language.compiler.desugaring.shapes import (
     is_choice,
     is_none,
     is_query,
+    is_written_row,
     outcomes,
 )
 from bloompy.language.compiler.desugaring.shared_calls import with_shared_calls
 from bloompy.language.compiler.desugaring.templates import Query, negated, opened, query_of, tuple_of
-from bloompy.language.compiler.local_variable_type_inference import is_row
 from bloompy.language.compiler.subquery_variable_renaming import free_names, rename_apart
 from bloompy.language.compiler.support_functions import raised
 from bloompy.language.compiler.symbol_table import MethodNames
@@ -65,7 +65,7 @@ def _is_selection(names: MethodNames, node: ast.expr) -> bool:
     return _is_list(node) or (isinstance(node, ast.Call) and is_query(names, node))
 
 
-def flat_queries(names: MethodNames, right_side: ast.expr, path: Path, target: Collection | None, width: int | None) -> Iterator[ast.expr]:
+def queries_of(names: MethodNames, right_side: ast.expr, path: Path, target: Collection | None, width: int | None) -> Iterator[ast.expr]:
     """Yield right sides that the compiler knows. Together they give the rows of `right_side` for each way along the path.
 
     If there is nothing to do, the only result is `right_side` itself.
@@ -124,7 +124,7 @@ def _chooses_rows(names: MethodNames, head: ast.IfExp, width: int | None) -> boo
     """Return whether each branch of a head gives all columns. For a single column, a longer tuple is its value."""
     if aggregate_in(names, head):
         return False
-    if is_choice(names, head) or any(is_row(names, outcome) for outcome in outcomes(head)):
+    if is_choice(names, head) or any(is_written_row(names, outcome) for outcome in outcomes(head)):
         return True
     tuples = [outcome for outcome in outcomes(head) if isinstance(outcome, ast.Tuple)]
     if width == 1:
