@@ -65,6 +65,9 @@ class IncompatibleVersion(BloomError):
     Upgrade the node that has the older version. If a rule raises this error, its node stops, because the node must not continue as if it
     had understood its input.
 
+    A `call` raises it as soon as the handshake fails, and drops its request. A call to a group does so if most members of its partition are
+    incompatible and the others can't be reached.
+
     Example:
         from bloompy.errors import IncompatibleVersion
 
@@ -208,8 +211,8 @@ class NoMajority(CallTimeout):
 class AmbiguousReply(CallTimeout):
     """The reply to a `call` cannot be told from the reply to another call, because both have the same values in the matched columns.
 
-    Give the request and the reply a key column such as `no`, with another value in each call. If one reply answers several requests,
-    pass `share_reply=True` to their calls. The message says whether the request was sent.
+    Give the request and the reply a key column such as `no`, with a different value in each call. If one reply answers several
+    requests, pass `share_reply=True` to their calls. The message says whether the request was sent.
 
     Example:
         from bloompy.sim import Simulation
@@ -220,19 +223,11 @@ class AmbiguousReply(CallTimeout):
 
         sim = Simulation(allow="undeliverable")
         client = sim.add(Client, "c")
-        client.call("pay", ("slow", "c", 1), reply="paid", timeout_s=5, share_reply=False)
+        client.call("pay", ("slow", "c", 1), reply="paid", timeout_s=5)
         client.call_sync("pay", ("slow", "c", 2), reply="paid", timeout_s=1)
     """
 
     code = "BLM414"
-
-
-class GuessedReply(RuntimeWarning):
-    """The replies to two calls look the same, and bloompy has guessed which call a reply belongs to. The message says how.
-
-    Give the request and the reply a key column such as `no`, with another value in each call. Or pass `share_reply` to the calls.
-    If you turn this warning into an error, the later call raises it, and its request is not sent.
-    """
 
 
 class TooFewOpenFiles(BloomError, OSError):

@@ -3,19 +3,18 @@
 from __future__ import annotations
 
 import asyncio
-import logging
+from functools import partial
 
 import pytest
 
 from bloompy import Bloom, Node, channel, interface, periodic, row, rule, scratch, table
-from bloompy.errors import AmbiguousReply, CallTimeout, RequestFailed
+from bloompy.errors import AmbiguousReply, CallTimeout, RequestFailed, UsageError
 from bloompy.runtime import Limits
 from bloompy.runtime.calls import call_lines
+from bloompy.runtime.transports import UdpTransport
 from bloompy_paxos.replication.leading import call_records
 from tests.groups.shared_classes import partitioned, replicated
 from tests.pooled_simulations import simulation
-
-pytestmark = pytest.mark.filterwarnings("ignore::bloompy.errors.GuessedReply")  # `test_shared_replies.py` tests the warnings.
 
 
 class Wire(Bloom):
@@ -30,7 +29,7 @@ class Prompt(Wire):
 
     @rule
     def answering(self):
-        self.paid < ~((p.client, p.account, 100 // p.amount) for p in self.pay if p.amount >= 0)
+        self.paid <~ ((p.client, p.account, 100 // p.amount) for p in self.pay if p.amount >= 0)
 
 
 class Late(Wire):
@@ -42,10 +41,10 @@ class Late(Wire):
 
     @rule
     def answering(self):
-        self.due < +((p.client, p.account, 100 // p.amount, self.now + 2) for p in self.pay if p.amount >= 0)
+        self.due <+ ((p.client, p.account, 100 // p.amount, self.now + 2) for p in self.pay if p.amount >= 0)
         self.ripe <= (d for b in self.beat for d in self.due if d.at <= self.now)
-        self.paid < ~(row(r) for r in self.ripe)
-        self.due < -self.ripe
+        self.paid <~ (row(r) for r in self.ripe)
+        self.due <- self.ripe
 
 
 RARE_HEARTBEATS = {"pulse_s": 1.0, "election_s": 3.0}
@@ -69,8 +68,8 @@ class Site:
         self.client = self.sim.add(client, "client")
         self.sim.run(for_s=1)
 
-    def pay(self, amount, timeout_s=30, to="bank"):
-        return self.client.call("pay", (to, "client", "ann", amount), reply="paid", timeout_s=timeout_s)
+    def pay(self, amount, timeout_s=30, to="bank", **options):
+        return self.client.call("pay", (to, "client", "ann", amount), reply="paid", timeout_s=timeout_s, **options)
 
     def outcomes(self, *answers):
         """Return the share of each call, or the class of its error."""
@@ -85,7 +84,7 @@ class Site:
 def outcome_of(answer):
     try:
         return answer.result().share
-    except CallTimeout as error:
+    except (CallTimeout, UsageError) as error:
         return type(error)
 
 
@@ -126,7 +125,7 @@ def test_requests_with_another_order_of_columns_take_turns_too():
     class Bank(Both, Prompt):
         @rule
         def refunding(self):
-            self.paid < ~((r.client, r.account, "refunded") for r in self.refund)
+            self.paid <~ ((r.client, r.account, "refunded") for r in self.refund)
 
     site = Site(Bank, Both)
     assert site.outcomes(site.pay(1), site.client.call("refund", ("bank", "ann", "client"), reply="paid")) == [100, "refunded"]
@@ -136,7 +135,7 @@ def test_one_request_to_several_nodes_gets_the_reply_of_each():
     class Named(Wire):
         @rule
         def answering(self):
-            self.paid < ~((p.client, p.account, self.me) for p in self.pay)
+            self.paid <~ ((p.client, p.account, self.me) for p in self.pay)
 
     site = Site(Named)
     site.sim.add(Named, "other")
@@ -145,26 +144,30 @@ def test_one_request_to_several_nodes_gets_the_reply_of_each():
 
 @pytest.mark.slow
 @in_each_shape
-def test_equal_requests_still_share_a_late_reply(shape):
+def test_equal_requests_share_a_late_reply_only_if_they_ask_for_that(shape):
     site = Site(shape(Late))
-    assert site.outcomes(*[site.pay(1, timeout_s=3.5) for _ in range(5)]) == [100] * 5
+    assert site.outcomes(*[site.pay(1, timeout_s=3.5) for _ in range(3)]) == [100, CallTimeout, AmbiguousReply]
+    site = Site(shape(Late))
+    assert site.outcomes(*[site.pay(1, timeout_s=3.5, share_reply=True) for _ in range(5)]) == [100] * 5
 
 
-def test_equal_calls_at_once_each_take_effect_at_a_group():
+@pytest.mark.parametrize(("shape", "share_reply"), [(SHAPES["one node"], None), (replicated, None), (replicated, True)])
+def test_equal_calls_at_once_each_take_effect(shape, share_reply):
     class Counting(Wire):
+        __batch__ = "all"
         count = table("account -> times", default=0)
 
         @rule
         def counting(self):
-            self.count < +-((p.account, self.count[p.account].times + 1) for p in self.pay)
-            self.paid < ~((p.client, p.account, self.count[p.account].times + 1) for p in self.pay)
+            self.count <+- ((p.account, self.count[p.account].times + len(self.pay)) for p in self.pay)
+            self.paid <~ ((p.client, p.account, self.count[p.account].times + 1) for p in self.pay)
 
     class Keyed(Bloom):
         pay = channel("@bank, client, account, amount")
         paid = channel("@client, account -> share")
 
-    site = Site(replicated(Counting), Keyed)
-    assert site.outcomes(*[site.pay(1) for _ in range(20)]) == list(range(1, 21))
+    site = Site(shape(Counting), Keyed)
+    assert site.outcomes(*[site.pay(1, share_reply=share_reply) for _ in range(20)]) == list(range(1, 21))
 
 
 @pytest.mark.slow
@@ -184,7 +187,8 @@ def test_inserted_requests_get_their_own_replies(shape, columns):
     assert site.outcomes(*calls) == [100, CallTimeout, 50]
 
 
-def test_a_row_of_a_table_answers_all_calls_for_its_key():
+@pytest.mark.parametrize(("share_reply", "expected"), [(True, "done"), (None, UsageError), (False, CallTimeout)])
+def test_a_row_of_a_table_answers_several_calls_only_if_they_share_it(share_reply, expected):
     class Deciding(Bloom):
         propose = interface.input("slot, value")
         decided = table("slot -> share")
@@ -194,7 +198,8 @@ def test_a_row_of_a_table_answers_all_calls_for_its_key():
             self.decided <= ((p.slot, "done") for p in self.propose)
 
     site = Site(Deciding)
-    assert site.outcomes(*[site.bank.call("propose", (1, value), reply="decided") for value in "ab"]) == ["done", "done"]
+    calls = [site.bank.call("propose", (1, value), reply="decided", share_reply=share_reply) for value in "ab"]
+    assert site.outcomes(*calls) == ["done", expected]
 
 
 # --- after a timeout
@@ -227,22 +232,32 @@ def test_a_lost_request_does_not_hold_up_the_next_call_to_a_prompt_program(shape
     assert site.outcomes(site.pay(2, timeout_s=0.5)) == [50]
 
 
-def test_a_lost_request_holds_up_the_next_call_to_a_late_program_for_a_while_and_warns(caplog):
+def test_a_lost_request_to_a_late_program_holds_up_all_calls_but_retries_and_those_that_share():
     site = Site(Late)
     site.lose_requests(1.0)
     site.outcomes(site.pay(1, timeout_s=0.5))
     site.lose_requests(0.0)
-    assert site.outcomes(site.pay(2, timeout_s=call_lines.LATE_S - 1)) == [AmbiguousReply]
-    with caplog.at_level(logging.WARNING):
-        assert site.outcomes(site.pay(2, timeout_s=5)) == [50]
-    assert "a call of 'pay' has got no reply in 'paid'" in caplog.text
+    assert site.outcomes(site.pay(2, timeout_s=300)) == [AmbiguousReply]
+    assert site.outcomes(site.pay(1)) == [100]
+    assert site.outcomes(site.pay(2, share_reply=True)) == [50]
 
 
 def test_a_retry_at_another_node_leaves_at_once():
     site = Site(Prompt, allow="undeliverable")
     assert site.outcomes(site.pay(1, timeout_s=0.5, to="nobody")) == [CallTimeout]
     assert site.outcomes(site.pay(1, timeout_s=0.1)) == [100]
-    assert site.outcomes(site.pay(2, timeout_s=call_lines.LATE_S + 2)) == [50]
+    assert site.outcomes(site.pay(2, timeout_s=300)) == [AmbiguousReply]
+    site.sim.add(Prompt, "nobody")
+    assert site.outcomes(site.pay(2, timeout_s=2)) == [50]
+
+
+@pytest.mark.slow
+def test_a_request_that_never_left_for_a_group_holds_up_nothing():
+    site = Site(replicated(Late, **RARE_HEARTBEATS))
+    site.lose_requests(1.0)
+    assert issubclass(site.outcomes(site.pay(1, timeout_s=0.5))[0], CallTimeout)
+    site.lose_requests(0.0)
+    assert site.outcomes(site.pay(2)) == [50]
 
 
 class KeyedWire(Bloom):
@@ -250,14 +265,13 @@ class KeyedWire(Bloom):
     paid = channel("@client, account, share")
 
 
-def test_a_retry_with_the_same_key_and_other_values_is_answered_within_its_timeout(caplog):
+@pytest.mark.parametrize(("share_reply", "expected"), [(None, AmbiguousReply), (True, 50)])
+def test_a_request_with_the_same_key_and_other_values_is_no_retry(share_reply, expected):
     site = Site(Late, KeyedWire)
     site.lose_requests(1.0)
     site.outcomes(site.pay(1, timeout_s=0.5))
     site.lose_requests(0.0)
-    with caplog.at_level(logging.WARNING):
-        assert site.outcomes(site.pay(2, timeout_s=7)) == [50]
-    assert "counts as its retry" in caplog.text
+    assert site.outcomes(site.pay(2, timeout_s=7, share_reply=share_reply)) == [expected]
 
 
 @pytest.mark.slow
@@ -268,7 +282,8 @@ def test_a_request_with_the_same_key_still_waits_for_the_late_reply(shape):
     assert site.outcomes(site.pay(2, timeout_s=7)) == [50]
 
 
-def test_an_inserted_retry_at_another_server_leaves_at_once_and_answers_the_call_that_still_waits():
+@pytest.mark.parametrize(("share_reply", "expected"), [(None, [AmbiguousReply, CallTimeout]), (True, [100, 100])])
+def test_an_inserted_request_for_another_server_answers_the_waiting_call_only_if_they_share(share_reply, expected):
     class Asking(Wire):
         ask = interface.input("account -> bank")
         told = interface.output("account, share")
@@ -279,8 +294,9 @@ def test_an_inserted_retry_at_another_server_leaves_at_once_and_answers_the_call
             self.told <= (row(p) for p in self.paid)
 
     site = Site(Prompt, Asking, allow="undeliverable")
-    stuck = site.client.call("ask", ("ann", "nobody"), reply="told", timeout_s=5)
-    assert site.outcomes(site.client.call("ask", ("ann", "bank"), reply="told", timeout_s=0.1), stuck) == [100, 100]
+    ask = partial(site.client.call, "ask", reply="told", share_reply=share_reply)
+    stuck = ask(("ann", "nobody"), timeout_s=5)
+    assert site.outcomes(ask(("ann", "bank"), timeout_s=0.1), stuck) == expected
 
 
 def test_a_node_that_is_far_behind_gives_no_call_the_reply_to_an_earlier_one():
@@ -291,7 +307,7 @@ def test_a_node_that_is_far_behind_gives_no_call_the_reply_to_an_earlier_one():
 
 
 def test_a_group_refuses_a_reply_that_may_belong_to_a_much_older_call(monkeypatch):
-    monkeypatch.setattr(call_lines, "LATE_S", 0.1)
+    monkeypatch.setattr(call_lines, "MAX_IDLE_LINES", 0)  # The client forgets the first call.
     site = Site(replicated(Late))
     assert site.outcomes(site.pay(1, timeout_s=0.2)) == [CallTimeout]
     second = site.pay(2)
@@ -299,6 +315,20 @@ def test_a_group_refuses_a_reply_that_may_belong_to_a_much_older_call(monkeypatc
     site.bank.leader.crash()
     with pytest.raises(AmbiguousReply, match="the request has run"):
         site.client._wait_for(second)
+
+
+@pytest.mark.slow
+def test_a_request_that_reaches_a_group_late_does_not_answer_a_later_call():
+    site = Site(replicated(Prompt, **RARE_HEARTBEATS))
+    site.client._host.transport.track_frames = None  # A real client cannot know what is left in its connection to another member.
+    site.outcomes(site.pay(5))
+    link = site.sim.link("client", site.bank.leader.address)
+    link.latency_s = 3.0
+    # The next calls reuse the record of the call that ends last, so the group will still run the other request.
+    other = site.client.call("pay", ("bank", "client", "bob", 1), reply="paid", timeout_s=0.06)
+    assert site.outcomes(site.pay(1, timeout_s=0.05), other) == [CallTimeout, CallTimeout]
+    link.latency_s = 0.001
+    assert site.outcomes(site.pay(2, timeout_s=1), site.pay(-1, timeout_s=5)) == [50, CallTimeout]
 
 
 def test_ended_calls_take_bounded_memory(monkeypatch):
@@ -338,7 +368,7 @@ def test_a_group_keeps_a_reply_while_its_client_asks_and_never_runs_the_request_
 
         @rule
         def logging(self):
-            self.seen < +((self.now,) for p in self.pay if p.amount == 1)
+            self.seen <+ ((self.now,) for p in self.pay if p.amount == 1)
 
     site = Site(replicated(Logged, keep_s=10.0))
     site.outcomes(site.pay(2))
@@ -376,10 +406,21 @@ def test_handlers_that_share_a_real_client_get_their_own_replies():
     assert isinstance(failed, CallTimeout)
 
 
+def test_over_udp_any_reply_may_come_twice():
+    with Node(Prompt(), transport=UdpTransport("127.0.0.1:0")) as bank, Node(Wire(), transport=UdpTransport("127.0.0.1:0")) as client:
+
+        def pay(account, amount, timeout_s=60):
+            return client.call_sync("pay", (bank.address, client.address, account, amount), reply="paid", timeout_s=timeout_s).share
+
+        assert [pay("ann", 1), pay("ann", 1), pay("bob", 2)] == [100, 100, 50]
+        with pytest.raises(AmbiguousReply, match="was not sent"):
+            pay("ann", 2, timeout_s=0.1)
+
+
 class Padding(Wire):
     @rule
     def answering(self):
-        self.paid < ~((p.client, p.account, "x" * p.amount) for p in self.pay)
+        self.paid <~ ((p.client, p.account, "x" * p.amount) for p in self.pay)
 
 
 @pytest.mark.parametrize("listen", [None, "127.0.0.1:0"], ids=["without a port", "with a port"])

@@ -1,18 +1,15 @@
-"""Calls share a reply if `share_reply` or the server's rules say so, and each guess gives a warning. `judge/reply_runs.py` has more servers."""
+"""Calls share a reply only with `share_reply=True`, and fail at once if they seem to need that. `judge/reply_runs.py` has more servers."""
 
 from __future__ import annotations
 
 import asyncio
-import warnings
 
 import pytest
 
-from bloompy import Bloom, Node, agg, channel, rule, scratch, table
-from bloompy.errors import AmbiguousReply, CallTimeout, GuessedReply, UsageError
+from bloompy import Bloom, Node, agg, channel, periodic, rule, scratch, table
+from bloompy.errors import AmbiguousReply, CallTimeout, UsageError
 from tests.groups.shared_classes import replicated
 from tests.groups.test_own_answers import KeyedWire, Late, Prompt, Site, Wire, in_each_shape
-
-pytestmark = pytest.mark.filterwarnings("error::bloompy.errors.GuessedReply")
 
 
 class Pool(Wire):
@@ -34,31 +31,52 @@ def pay(site, amounts, **options):
 
 @pytest.mark.slow
 @in_each_shape
-def test_a_guess_names_both_remedies_and_the_declaration(shape):
+def test_a_barrier_needs_the_argument(shape):
     site = Site(shape(Pool))
-    with pytest.warns(GuessedReply, match=r"'pay'.*'paid' with the same client, account.*`no`.*share_reply=True.*share_reply=False") as caught:
-        assert site.outcomes(*pay(site, [1, 2, 4])) == [7, 7, 7]
-    assert caught[0].filename.endswith("test_own_answers.py")
+    assert site.outcomes(*pay(site, [1, 2, 4], share_reply=True)) == [7, 7, 7]
+    site = Site(shape(Pool))
+    assert site.outcomes(*pay(site, [1, 2, 4])) == [CallTimeout, UsageError, UsageError]
 
 
 @pytest.mark.parametrize(
     ("program", "share_reply", "expected"), [(Pool, True, [7, 7, 7]), (Late, False, [100, 50, 25]), (Prompt, None, [100, 50, 25])]
 )
-def test_there_is_no_warning_without_a_guess(program, share_reply, expected):
+def test_calls_share_a_reply_or_take_turns(program, share_reply, expected):
     site = Site(program)
     assert site.outcomes(*pay(site, [1, 2, 4], share_reply=share_reply)) == expected
 
 
 @pytest.mark.parametrize("asks_with_frames", [False, True])
-def test_a_warning_that_is_an_error_fails_only_the_later_call(asks_with_frames):
-    site = Site(Late)
+@pytest.mark.parametrize("wishes", [(None, None), (True, None), (None, True)])
+def test_the_second_call_at_a_barrier_fails_at_once_and_unsent(asks_with_frames, wishes):
+    site = Site(Pool)
     if asks_with_frames:
         site.client._host.front.outbox.verdicts_at = None
-    first = site.pay(1)
-    with pytest.raises(GuessedReply):
-        site.outcomes(site.pay(2))
-    assert site.outcomes(first) == [100]
+    first, second = (site.pay(amount, share_reply=wish) for amount, wish in zip([1, 2], wishes, strict=True))
+    site.sim.run(for_s=0.05)
+    with pytest.raises(UsageError, match=r"'ann', 2\) was not sent.*'ann', 1\).*'paid' with the same client, account") as caught:
+        second.result()
+    assert all(remedy in caught.value.hint for remedy in ("share_reply=True", "share_reply=False", "`no`"))
+    assert [entry.amount for entry in site.bank.entry] == [1]
+    site.sim.add(Wire, "other").send("pay", ("bank", "client", "ann", 4), ("bank", "client", "ann", 8))
+    assert site.outcomes(first) == [13]
     assert not site.client._host.front.calls.lines.all()
+
+
+def test_calls_that_insist_on_turns_get_their_own_acknowledgements():
+    class Flushing(Wire):
+        beat = periodic(1.0)
+        waiting = table("client, account, amount")
+
+        @rule
+        def flushing(self):
+            self.waiting <= ((p.client, p.account, p.amount) for p in self.pay)
+            self.paid <~ ((w.client, w.account, agg.sum(w.amount)) for b in self.beat for w in self.waiting)
+            self.waiting <- (w for b in self.beat for w in self.waiting)
+
+    site = Site(Flushing)
+    assert site.outcomes(*pay(site, [1, 2, 4])) == [1, UsageError, UsageError]
+    assert site.outcomes(*pay(site, [1, 2, 4], share_reply=False)) == [1, 2, 4]
 
 
 @pytest.mark.parametrize("value", ["yes", 1])
@@ -90,11 +108,13 @@ def test_a_majority_for_one_value_answers_all_votes():
             self.paid <~ ((t.client, t.account, t.choice) for t in self.tally if t.votes >= 2)
 
     site = Site(Voting)
-    with pytest.warns(GuessedReply):
-        assert site.outcomes(*pay(site, enumerate(["tea", "rum", "rum"]))) == ["rum"] * 3
+    assert site.outcomes(*pay(site, enumerate(["tea", "rum", "rum"]), share_reply=True)) == ["rum"] * 3
+    site = Site(Voting)
+    assert site.outcomes(*pay(site, enumerate(["tea", "rum"]))) == [CallTimeout, UsageError]
 
 
-def test_a_call_does_not_wait_behind_the_watch_that_it_ends():
+@pytest.mark.parametrize(("share_reply", "expected"), [(True, [50, 50]), (None, [CallTimeout, UsageError])])
+def test_a_call_does_not_wait_behind_the_watch_that_it_ends(share_reply, expected):
     class Watched(Prompt):
         watch = channel("@bank, client")
         watcher = table("client")
@@ -105,8 +125,26 @@ def test_a_call_does_not_wait_behind_the_watch_that_it_ends():
             self.paid <~ ((w.client, p.account, 100 // p.amount) for p in self.pay for w in self.watcher)
 
     site = Site(Watched, Watched)
-    with pytest.warns(GuessedReply):
-        assert site.outcomes(site.client.call("watch", ("bank", "client"), reply="paid"), site.pay(2)) == [50, 50]
+    watch = site.client.call("watch", ("bank", "client"), reply="paid", share_reply=share_reply)
+    assert site.outcomes(watch, site.pay(2, share_reply=share_reply)) == expected
+
+
+def test_a_write_takes_its_turn_behind_a_prompt_read():
+    class Store(Bloom):
+        put = channel("@bank, client, key, value")
+        get = channel("@bank, client, key")
+        done = channel("@client, key, share")
+        stored = table("key -> value", default=0)
+
+        @rule
+        def serving(self):
+            self.stored <+- ((p.key, p.value) for p in self.put)
+            self.done <~ ((p.client, p.key, p.value) for p in self.put)
+            self.done <~ ((g.client, g.key, self.stored[g.key].value) for g in self.get)
+
+    site = Site(Store, Store)
+    requests = [("get", ()), ("put", (7,)), ("get", ())]
+    assert site.outcomes(*[site.client.call(name, ("bank", "client", "x", *rest), reply="done") for name, rest in requests]) == [0, 7, 7]
 
 
 def test_numbered_calls_that_match_different_columns_leave_at_once():
@@ -135,17 +173,16 @@ def test_a_probe_that_has_overtaken_the_request_proves_nothing():
     link.latency_s = 3.0
     site.outcomes(site.pay(1, timeout_s=0.3))
     link.latency_s = 0.01
-    with pytest.raises(GuessedReply, match="if that reply still comes"):
-        site.outcomes(site.pay(2))
+    assert site.outcomes(site.pay(2, timeout_s=2)) == [AmbiguousReply]
+    assert site.outcomes(site.pay(2)) == [50]
 
 
-@pytest.mark.parametrize("share_reply", [None, True])
-def test_a_real_client_with_only_the_channels_passes_a_barrier(share_reply):
-    async def run(bank, client):
-        rows = [(bank.address, client.address, "ann", amount) for amount in (1, 2, 4)]
-        return await asyncio.gather(*(client.call("pay", row, reply="paid", timeout_s=60, share_reply=share_reply) for row in rows))
+def test_a_real_client_with_only_the_channels_passes_a_barrier_if_it_shares_the_reply():
+    async def run(account, **options):
+        rows = [(bank.address, client.address, account, amount) for amount in (1, 2, 4)]
+        return await asyncio.gather(*(client.call("pay", row, reply="paid", timeout_s=600, **options) for row in rows))
 
-    with warnings.catch_warnings(record=True) as caught, Node(Pool(), listen="127.0.0.1:0") as bank, Node(Wire()) as client:
-        warnings.simplefilter("always")
-        assert [reply.share for reply in asyncio.run(run(bank, client))] == [7, 7, 7]
-    assert any(warning.category is GuessedReply for warning in caught) == (share_reply is None)
+    with Node(Pool(), listen="127.0.0.1:0") as bank, Node(Wire()) as client:
+        assert [reply.share for reply in asyncio.run(run("ann", share_reply=True))] == [7, 7, 7]
+        with pytest.raises(UsageError, match="share_reply=True"):
+            asyncio.run(run("bob"))

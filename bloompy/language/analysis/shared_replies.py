@@ -1,7 +1,7 @@
 """Guesses whether one reply answers several different requests, as at a barrier, or whether each request gets its own.
 
 The rules cannot settle that: a sum that a timer sends may be the result of a round, or the balance after one deposit.
-So callers warn whenever a wrong guess could change a result without an error.
+So the guess never decides which reply a call gets. It only makes a call fail at once that would probably wait for its turn in vain.
 """
 
 from __future__ import annotations

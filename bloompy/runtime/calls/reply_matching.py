@@ -2,7 +2,7 @@
 
 Requests have no separate ids. A *correlation column* is a key column of the request whose name also occurs in the reply collection.
 A row is the reply to a request if both have the same values in all correlation columns.
-If that holds for several requests, `call_lines.py` lets them take turns, or share the reply.
+If that holds for several requests, `call_lines.py` lets them take turns, unless their calls pass `share_reply=True`.
 """
 
 from __future__ import annotations
@@ -18,9 +18,8 @@ from bloompy.base.human_readable_text import printable
 from bloompy.errors import AmbiguousReply, CallTimeout, IncompatibleVersion, NoMajority, UsageError
 from bloompy.language.ir.program import Collection, Program
 from bloompy.runtime.calls.call_lines import CallLines, Prober
-from bloompy.runtime.calls.call_sharing import REMEDY
 from bloompy.runtime.calls.outbox import Outbox
-from bloompy.runtime.calls.pending_call import PendingCall, ReplyColumns, ReplyFuture, short_repr
+from bloompy.runtime.calls.pending_call import AMBIGUITY_HINT, PendingCall, ReplyColumns, ReplyFuture, short_repr
 from bloompy.runtime.interfaces import Clock
 from bloompy.schema import PlainRow
 
@@ -119,7 +118,7 @@ class PendingCalls:
         self._open_calls += 1
         self.is_lone = self._lone_calls > 2
         try:
-            self.begin(call, timeout_s)
+            self.begin(call)
             return await call.answer  # type: ignore[misc]  # this is the asyncio future created above
         finally:
             self._open_calls -= 1
@@ -155,16 +154,16 @@ class PendingCalls:
             UsageError: if a collection does not exist, `reply` has none of the key columns of `request`, or `share_reply` is not a bool.
         """
         if share_reply is not None and type(share_reply) is not bool:
-            hint = "give True if one reply answers several calls, False if each call gets its own, or leave the argument out"
+            hint = "pass True if one reply answers several calls, False if each call gets its own, or leave the argument out"
             raise UsageError(f"a call of {request!r} has share_reply={short_repr(share_reply)}", hint=hint)
         columns, positions = self.correlation(request, reply)
         values = tuple([row[i] for i in positions])
-        return PendingCall(request, row, columns, values, answer, positions, self._unmatched_count, send, share_reply, share_reply)
+        return PendingCall(request, row, columns, values, answer, positions, self._unmatched_count, send, share_reply)
 
-    def begin(self, call: PendingCall, timeout_s: float) -> None:
+    def begin(self, call: PendingCall) -> None:
         """Send the request of a call, now or when no other request can get the same reply. Raise any error of sending it now."""
         try:
-            is_its_turn = self.lines.join(call, timeout_s)
+            is_its_turn = self.lines.join(call)
             self._unanswered[call] = None
             if is_its_turn:
                 call.send(call)
@@ -255,7 +254,7 @@ class PendingCalls:
         return AmbiguousReply(
             f"{call.request!r} {short_repr(call.row)} was not sent within {timeout_s:g} s: it has waited for the reply to "
             f"{obstacle}, because both replies in {reply!r} would have the same {names}",
-            hint=REMEDY,
+            hint=AMBIGUITY_HINT,
         )
 
     def fail(self, request: str, row: PlainRow, error: Exception) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Protocol
 
 from bloompy.runtime.calls.reply_verdicts import OwnVerdicts
@@ -52,11 +52,16 @@ class NodePeers:
         host = self._hosts.get(address)
         return host is not None and hasattr(host, "front") and any(call.request == channel for call in host.front.calls.in_flight())
 
-    def channels_in_flight(self, address: str) -> set[str]:
-        """Return the channels whose rows are on their way between this node and a node or group."""
+    def frames_in_flight(self, address: str, channels: set[str]) -> set[int]:
+        """Return the numbers of the frames with rows of these channels that are in flight between this node and a node or group."""
         pairs = [{self._address, member} for members in self._layouts.get(address, ((address,),)) for member in members]
         frames = [frame for frame in self._network.undelivered_frames() if {frame.source, frame.destination} in pairs]
-        return {channel for frame in frames for channel in frame.channels}
+        return {frame.number for frame in frames if not channels.isdisjoint(frame.channels)}
+
+    def has_duplicated(self, channels: Iterable[str]) -> bool:
+        """Return whether the network has duplicated a frame of one of these channels, from or to this node."""
+        duplicated = self._network.duplicated_channels.get(self._address)
+        return duplicated is not None and not duplicated.isdisjoint(channels)
 
     def slow_transfers(self) -> SlowTransfers:
         """Return a new follower of the queues of this node's links. It reports to the transports at both ends."""

@@ -5,7 +5,8 @@ neither. In each kind, a client may have an address that is out of date. A run c
 
 - no call ends with the reply to another request;
 - a request takes effect once for each answered call, at most once for each other call, and never if it is a dead letter;
-- without faults, each call that the rules answer gets its reply, and after the faults, the next call does;
+- without faults, each call that the rules answer gets its reply;
+- after the faults, the next call does, unless an earlier reply for its account is missing and the rules may still send it;
 - slow links carry each large row about once, and cause no election.
 """
 
@@ -50,6 +51,7 @@ class CallRun:
         self.calls = Counter()  # by (account, token)
         self.answered = Counter()
         self.dead_letters = set()
+        self.unanswered = set()  # (client, account)
         self.needed_bytes = 0
         self.tasks = []
         self.deploy = None
@@ -89,6 +91,7 @@ class CallRun:
             reply = await client.call("request", request, reply="reply", timeout_s=timeout_s)
         except CallTimeout as error:
             self.counts[type(error).__name__] += 1
+            self.unanswered.add((client.address, account))
             return error
         assert reply.echo == token, f"the call with the token {token} has got the reply {reply}"
         self.answered[account, token] += 1
@@ -116,12 +119,14 @@ class CallRun:
             await self.sim.sleep(random.choice([0.0, 0.0, 0.05, 0.5]))
 
     async def call_after_faults(self, client, account):
-        """An ignored request may cost one later call its reply. The call after that must get one."""
-        for attempt in range(2):
-            error = await self.call(client, account, f"{client.address} last {attempt}", self.service.ways[0])
-            if not isinstance(error, AmbiguousReply):
-                break
-        assert error is None, f"a call fails after all faults have ended: {error}"
+        """Nobody has used the account 4, so at least that call must get its reply."""
+        is_reply_missing = (client.address, account) in self.unanswered and self.service.ways != (AT_ONCE,)
+        error = await self.call(
+            client, account, f"{client.address} last", self.service.ways[0], timeout_s=30 if is_reply_missing else PATIENCE_S
+        )
+        assert error is None or (is_reply_missing and isinstance(error, AmbiguousReply)), (
+            f"a call fails after all faults have ended: {error}"
+        )
 
     def is_done(self):
         return all(task.done() for task in self.tasks) and (self.deploy is None or self.deploy.done())
@@ -143,7 +148,7 @@ class CallRun:
             assert self.terms() == terms, "slow links have caused an election"
         sim.run_until(self.is_done, 10 * PATIENCE_S)
         sim.calm()
-        tasks += [sim.spawn(self.call_after_faults, client, account) for client in self.clients for account in range(3)]
+        tasks += [sim.spawn(self.call_after_faults, client, account) for client in self.clients for account in (0, 1, 2, 4)]
         sim.run_until(self.is_done, 10 * PATIENCE_S)
         sim.run(for_s=1.0)
 

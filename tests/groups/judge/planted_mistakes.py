@@ -11,7 +11,6 @@ from unittest.mock import patch
 
 from bloompy.runtime.calls import reply_verdicts
 from bloompy.runtime.calls.call_lines import CallLines
-from bloompy.runtime.calls.call_sharing import CallSharing
 from bloompy.runtime.calls.group_calls import GroupCalls
 from bloompy.runtime.calls.line_index import LineIndex
 from bloompy.runtime.calls.reply_verdicts import OwnVerdicts
@@ -88,11 +87,7 @@ MISTAKES = {
 }
 
 CALL_MISTAKES = {
-    "different requests share a reply": Mistake(CallLines._may_share_reply, "return is_repeated or", "return True or"),
-    "the reply to an ended call ends the next one": Mistake(
-        GroupCalls._new_replies, "self._outbox.name_reply(self._abandoned.pop(number), number, row)", "pass"
-    ),
-    "calls with one key share a tick": Mistake(CallRecords._admit, "rivals[-1].step == call.step", "False"),
+    "different requests share a reply": Mistake(CallLines._may_pass, "return False", "return True"),
     "an outdated address loses the tickets": Mistake(GroupCalls.learn, "not is_current and route.is_replica", "False"),
     "a leader resends into a slow link": Mistake(FlowControl.admit, "if self._keys:", "if False:"),
     "a slow link counts as a silent one": Mistake(FlowControl._note_progress, "self._machine.transfer_inputs", "()"),
@@ -104,10 +99,24 @@ CALL_MISTAKES = {
 REPLY_MISTAKES = {
     "a barrier takes turns": Mistake(OwnVerdicts._analyse, "is_shared=is_shared", "is_shared=False"),
     "a broker counts as prompt": Mistake(
-        OwnVerdicts._analyse, "replies_are_prompt(program, request, reply, matched, watched)", "rules_answer_at_once(program, request, reply, matched)"
+        OwnVerdicts._analyse, "import replies_are_prompt", "import rules_answer_at_once as weak; replies_are_prompt = lambda *args: weak(*args[:4])"
     ),
     "lines never overlap": Mistake(LineIndex.overlapping, "reply not in self.common", "True"),
-    "a guess is silent": Mistake(CallSharing._warn, "warnings.warn_explicit(", "False and warnings.warn_explicit("),
     "a group lets no calls share a reply": Mistake(CallRecords._wait, "call.shares_with(rivals[-1])", "False"),
 }
 """Mistakes with calls that have no number, for `reply_runs.py`."""
+
+GUESSES = {
+    "any request counts as a retry": Mistake(CallLines._may_pass, "line.overdue.request.has_same_content(self._summary_of(call))", "True"),
+    "a retry may follow different requests": Mistake(CallLines._may_pass, "line.overdue.is_one_request", "True"),
+    "one call decides that both share": Mistake(CallLines._may_pass, "all(earlier.share_reply for earlier in line.sent)", "True"),
+    "a shared reply is the only one": Mistake(CallLines.take_reply, "takers[1:]", "()"),
+    "a reply comes only once": Mistake(CallLines.leave, "call.is_named", "True"),
+    "a duplicate counts as an overdue reply": Mistake(CallLines.take_reply, "is_named=False", "is_named=True"),
+    "a row counts in several lines": Mistake(CallLines._counts_as_one_reply, "if self.index.common and", "if False and"),
+    "frames keep their order": Mistake(CallLines._probe, "if receiver.has_frames_in_flight():", "if False:"),
+    "each server is prompt": Mistake(CallLines.take_probe_answer, "receiver.is_prompt = is_prompt", "receiver.is_prompt = True"),
+    "one server speaks for all": Mistake(CallLines._rule_out, "if not line.overdue.receivers:", "if True:"),
+    "each copy of a group's reply counts": Mistake(GroupCalls._new_replies, "list(dict.fromkeys(replies))", "replies"),
+}
+"""Ways in which a call could get the reply to another one, for `test_no_guesses.py`."""

@@ -1,9 +1,12 @@
 """Calls the random servers of `reply_programs.py` without numbers, and judges the replies. Each server runs twice:
 
 - With the right value of `share_reply`, each call gets its reply.
-- Without that argument, no call gets a wrong reply unless bloompy warns. And the guess is right, unless the rules hide the truth.
+- Without that argument, no call gets a wrong reply. The later calls of a barrier or round fail at once, unless the rules hide the truth,
+  and all other calls get their replies.
 
-The calls of a barrier or round must get what they got in 0.2.0. Other calls come at once, time out, get lost, or meet a slow link.
+The exception is a call after a request that was lost or ignored. If the server may answer later, it ends with `AmbiguousReply`.
+
+Calls outside barriers and rounds come at once, time out, get lost, or meet a slow link.
 `python -m tests.groups.judge.reply_runs 0 1000` prints a tally of the runs without `share_reply`.
 """
 
@@ -11,17 +14,18 @@ from __future__ import annotations
 
 import logging
 import sys
-import warnings
 from collections import Counter
 from random import Random
 
-from bloompy.errors import AmbiguousReply, CallTimeout, GuessedReply
+from bloompy.errors import AmbiguousReply, CallTimeout, UsageError
 from bloompy.sim import Simulation
 from bloompy_paxos import replicated
 from tests.groups.judge.reply_programs import IGNORED, REFUSED, TOKENS, random_program
 from tests.pooled_simulations import POOL
 
 PATIENCE_S = 20.0
+AT_ONCE = {"ignores some", "refuses some at once", "a view", "an echo"}
+"""A server with only these parts plainly answers in the tick of the request, or never."""
 
 
 class ReplyRun:
@@ -31,6 +35,7 @@ class ReplyRun:
         self.random = random = Random(f"reply run {seed}")
         self.traits = traits = program.traits
         self.options = options
+        self.answers_at_once = set(program.parts) <= AT_ONCE
         self.counts = Counter()
         self.sim = sim = Simulation(seed, trace=False, dead_letters="allow", pool=POOL)
         server = program.names["Server"]
@@ -56,17 +61,28 @@ class ReplyRun:
         self.sim.run_until(answer.done, 10 * PATIENCE_S)
         try:
             self.counts["right" if is_right(answer.result()) else "wrong"] += 1
-        except CallTimeout as error:
+        except (CallTimeout, UsageError) as error:
             self.counts["right" if isinstance(error, allowed_errors) else "failed"] += 1
 
     def play_round(self, topic):
         answers = [self.call(token, 4.0, topic) for token in self.random.sample(TOKENS, 3)]
+        if not self.options:
+            self.judge_lone_calls(answers)
+            return
         self.sim.run_until(lambda: any(answer.done() for answer in answers))
         self.sim.run(for_s=0.02)
         is_together = all(answer.done() for answer in answers)
         result = max(TOKENS) if "max" in self.traits else sum(TOKENS)
         for answer in answers:
             self.judge(answer, lambda reply: is_together and ("bare" in self.traits or reply.result == result))
+
+    def judge_lone_calls(self, answers):
+        """Only the first request of a round may leave. It ends with a round of its own, or times out."""
+        self.sim.run(for_s=0.1)
+        self.counts["failed"] += "hidden" not in self.traits and not all(answer.done() for answer in answers[1:])
+        self.judge(answers[0], lambda reply: "bare" in self.traits or reply.result in TOKENS, CallTimeout)
+        for answer in answers[1:]:
+            self.judge(answer, lambda reply: False, (CallTimeout, UsageError) if "hidden" in self.traits else UsageError)
 
     def play_with_state(self):
         answers = [self.call(token, 2.0) for token in TOKENS]
@@ -92,61 +108,52 @@ class ReplyRun:
             answers[token] = self.call(token)
             if pause_s := random.choice([0.0, 0.0, 0.001, 0.2]):
                 self.sim.run(for_s=pause_s)
-        # A group cannot tell whether a late reply belongs to a request that the rules have ignored.
-        allowed_errors = AmbiguousReply if {"ignores", "replicated"} <= self.traits else ()
+        is_reply_missing = trouble == "lost" or (trouble != "none" and first == IGNORED)
+        allowed_errors = AmbiguousReply if is_reply_missing and not self.answers_at_once else ()
         for token, answer in answers.items():
             self.judge(answer, lambda reply, token=token: reply.result == token, allowed_errors)
 
     def play(self):
-        with warnings.catch_warnings(record=True) as caught:
-            warnings.simplefilter("always")
-            try:
-                if "shared" in self.traits:
-                    self.play_round(0)
-                    self.play_round(1)
-                elif self.traits & {"sum", "limited"}:
-                    self.play_with_state()
-                else:
-                    self.play_with_trouble()
-            finally:
-                for task in self.tasks:
-                    task.cancel()
-                self.sim.close()
-        self.counts["warned"] = any(issubclass(warning.category, GuessedReply) for warning in caught)
+        try:
+            if "shared" in self.traits:
+                self.play_round(0)
+                self.play_round(1)
+            elif self.traits & {"sum", "limited"}:
+                self.play_with_state()
+            else:
+                self.play_with_trouble()
+        finally:
+            for task in self.tasks:
+                task.cancel()
+            self.sim.close()
         return self.counts
 
 
-def complaint_about(program, counts):
-    """Return what is wrong with a run without `share_reply`, or ""."""
-    if counts["wrong"] and not counts["warned"]:
-        return "a wrong reply without a warning"
-    # An inserted request with the key of an unanswered one counts as its retry.
-    may_guess_wrong = "hidden" in program.traits or {"inserted", "keyed"} <= program.traits
-    return "a wrong guess" if (counts["wrong"] or counts["failed"]) and not may_guess_wrong else ""
+def complaint_about(counts):
+    """Return what is wrong with a run, or ""."""
+    return "a wrong reply" if counts["wrong"] else "a call fails, or fails too late" if counts["failed"] else ""
 
 
 def judge_replies(seeds):
     """Run the server of each seed with and without `share_reply`, and check both runs."""
     for seed in seeds:
         program = random_program(seed)
-        complaint = complaint_about(program, ReplyRun(program, seed).play())
+        complaint = complaint_about(ReplyRun(program, seed).play())
         assert not complaint, f"seed {seed}: {complaint}\n{program.text}"
         counts = ReplyRun(program, seed, share_reply="shared" in program.traits).play()
         assert counts["wrong"] + counts["failed"] == 0, f"seed {seed}: share_reply does not help\n{program.text}"
 
 
 def print_tally(seeds):
-    tally = Counter({"calls with a wrong reply and no warning": 0})
+    tally = Counter()
     texts = set()
     for seed in seeds:
         program = random_program(seed)
         counts = ReplyRun(program, seed).play()
-        if complaint := complaint_about(program, counts):
+        if complaint := complaint_about(counts):
             print(f"seed {seed}: {complaint}: {', '.join(program.parts)}; {' '.join(sorted(program.traits))}; {dict(counts)}", flush=True)
         texts.add(program.text)
         tally["calls"] += counts["right"] + counts["wrong"] + counts["failed"]
-        tally["calls with a wrong reply and no warning"] += 0 if counts["warned"] else counts["wrong"]
-        tally["programs that warn"] += counts["warned"]
         tally["programs with a wrong reply"] += bool(counts["wrong"])
         tally["programs with a call that fails"] += bool(counts["failed"])
     print(f"{len(seeds)} programs, {len(texts)} different ones", *(f"{count} {name}" for name, count in tally.items()), sep="\n")

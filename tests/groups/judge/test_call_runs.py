@@ -7,12 +7,10 @@ import pytest
 from tests.groups.judge.call_runs import judge_calls
 from tests.groups.judge.planted_mistakes import CALL_MISTAKES
 
-pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::bloompy.errors.GuessedReply")]
+pytestmark = pytest.mark.slow
 
 FIRST_SEEDS = {
-    "different requests share a reply": 10,
-    "the reply to an ended call ends the next one": 16,
-    "calls with one key share a tick": 4,
+    "different requests share a reply": 11,
     "an outdated address loses the tickets": 4,
     "a leader resends into a slow link": 5,
     "a slow link counts as a silent one": 5,

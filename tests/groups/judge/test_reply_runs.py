@@ -13,7 +13,6 @@ FIRST_SEEDS = {
     "a barrier takes turns": 0,
     "a broker counts as prompt": 90,
     "lines never overlap": 56,
-    "a guess is silent": 24,
     "a group lets no calls share a reply": 27,
 }
 """The first seed that shows each mistake. This only saves time: if the programs change, the search goes on from there."""
