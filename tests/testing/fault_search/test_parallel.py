@@ -40,6 +40,10 @@ FAULTS = Faults(drop=0.06, duplicate=0.06, delay=0.06, crashes=1, partitions=1)
 RARE_SEED = 13
 """A seed that comes after the workers have started."""
 
+# If another test has left a thread, `recording_fork` gets a warning, for which Python would add this name in the middle of a campaign.
+# The campaign would take that for a change of the test's globals.
+__warningregistry__: dict[object, object] = {}
+
 find_patches = SharedState._patches
 obstacle_to_forking = process_limits._obstacle_to_forking
 
