@@ -168,7 +168,7 @@ class PendingCalls:
             if is_its_turn:
                 call.send(call)
         except Exception:  # Nothing was sent, so the next call must not wait for a reply.
-            call.is_settled = True
+            call.is_settled = call.is_unsent = True
             self.forget(call)
             raise
 
@@ -258,9 +258,10 @@ class PendingCalls:
         )
 
     def fail(self, request: str, row: PlainRow, error: Exception) -> None:
-        """Raise the error in all callers that have sent this row to the collection `request`."""
+        """Raise the error in all callers whose request is this row of `request`, which this node has set aside."""
         for call in self.in_flight():
             if call.request == request and call.row == row:
+                call.is_unsent = True
                 call.fail(error)
 
     def has_sent(self, request: str, row: PlainRow) -> bool:
