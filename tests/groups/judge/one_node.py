@@ -9,6 +9,7 @@ from collections import Counter
 
 from bloompy.engine.rows.tick_types import Expiry, TickBatch
 from bloompy.program import machine_of
+from bloompy.program.batching import says_message
 from bloompy.runtime.ticks.batch_bisection import split_into_units
 from tests.groups.judge.programs import ME, converted
 
@@ -102,7 +103,7 @@ class OneNode:
         units = split_into_units(batch)
         timed = [unit for unit in units if isinstance(unit.change, Expiry) or collections[unit.collection].kind == "periodic"]
         others = [unit for unit in units if unit not in timed]
-        if self.program.__batch__ == "message":
+        if says_message(self.program):
             inputs = [unit for unit in units if unit.change is None or (isinstance(unit.change, Expiry) and unit.change.lost)]
             assert len(inputs) <= 1, f"tick {batch.step} has several inputs: {inputs}"
         is_from_outside = any(unit.change is not None or collections[unit.collection].kind == "input" for unit in others)

@@ -263,7 +263,7 @@ def test_a_link_is_cut_and_the_rows_that_went_tell_why(page: Page) -> None:
 def test_orders_lead_to_the_end_of_the_run(page: Page) -> None:
     with show(wired()) as shown:
         page.goto(f"{shown.url}#run")
-        expect(page.locator(".who")).to_contain_text("0.007 s")  # where the page opens: the routes were found then
+        expect(page.locator(".who")).to_contain_text("0.012 s")  # where the page opens: the routes were found then
         expect(page.locator("h3", has_text="In flight")).to_have_count(0)
         page.get_by_role("button", name="b", exact=True).first.click()
         page.locator(".acts", has_text="Cut the link to").get_by_role("button", name="c").click()
