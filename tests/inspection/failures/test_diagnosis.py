@@ -126,7 +126,7 @@ def test_a_fault_that_the_failure_does_not_need_is_not_blamed():
 def test_a_crash_shows_the_pending_changes_and_the_restart_the_lost_rows():
     text = report_text(add_and_remove, Decision("crash", ("c", "tick", 2), [0.1, "crash"]))
     assert re.search(r"c  tell.* → \+known\S+ \(pending\) \[store", text)
-    assert re.search(r"c  restarts without known.*\(text=fig\)", text)
+    assert re.search(r"c  restarts without known\(text=plum\)", text)
 
 
 @pytest.mark.slow
