@@ -7,6 +7,7 @@ from collections import Counter
 from itertools import product
 from unittest.mock import patch
 
+from bloompy.engine.rows.tick_types import Expiry
 from bloompy.testing.model_checker.reports.counterexample_trace import _TraceBuilder, trace_run
 from tests.inspection.failures.judge.faults import no_faults
 from tests.inspection.failures.judge.forms import NODE, ROW, Forms, masked, require, with_brackets
@@ -42,6 +43,10 @@ def _messages(record, events, *kinds):
 
 def _ticks(events):
     return [event for event in events if event.kind == "tick"]
+
+
+def _changes_of(event):
+    return [change for changes in event.batch.changes.values() for change in changes.values()]
 
 
 def _separate(messages):
@@ -148,6 +153,10 @@ def _is_taken(record, own, stimulus):
         return True
     name, values = re.fullmatch(r"(?:timer |the expiry of |delete |upsert )?([\w.]+) ?(.*)", stimulus).groups()
     batches = [event for event in own if event.batch is not None]
+    if stimulus.startswith("timer ") and any(isinstance(change, Expiry) for event in batches for change in _changes_of(event)):
+        # An expiry goes first, so the timer waits in the queue for a later tick, if there is one.
+        later = [event for event in record.events[own[-1].no + 1 :] if event.node == own[-1].node and event.batch is not None]
+        return not later or any(name in given_rows(event) for event in batches + later)
     if stimulus.startswith(("timer ", "the expiry ", "delete ")):
         return any(name in given_rows(event) for event in batches)
     return any(record.row_text(event.node, name, row) in name + values for event in batches for row in given_rows(event).get(name, ()))
