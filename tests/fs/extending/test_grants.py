@@ -9,11 +9,10 @@ from typing import Any
 
 import pytest
 
-from bloompy import param, row, rule, table
-from bloompy.errors import MisleadingRule
+from bloompy import row, rule
+from bloompy.errors import InheritanceConflict, MisleadingRule
 from bloompy.sim import Simulation
 from bloompy_fs import NameNode
-from bloompy_fs.common.operation_catalog import catalog_of
 from bloompy_fs.extending import ANYONE, SOMETHING, SUPERUSER, read
 from bloompy_fs.rules import pieces
 from bloompy_fs.servers.programs import served_class
@@ -173,26 +172,12 @@ def test_a_mistake_fails_only_its_request_even_in_a_later_tick(desk: Desk, name:
     assert len(desk.ask("", *FSCK).result) == 1
 
 
-def test_an_earlier_class_keeps_members_with_the_names_of_openings(sim: Simulation) -> None:
-    class Earlier(NameNode):
-        granted_access = table("user: str, n: int")
-        file_rights = param(3)
+def test_a_subclass_cannot_hide_a_collection_of_the_grants() -> None:
+    with pytest.raises(InheritanceConflict, match=r"request_user would hide the scratch Grants\.request_user"):
 
-        def request_user(self, request):
-            return request.user.upper()
-
-        @rule
-        def access_check(self):
-            self.granted_access <+ ((self.request_user(r), self.file_rights) for r in self.checked_request)
-
-    class Later(Earlier):
-        pass
-
-    desk = Desk(sim, Later, "a")
-    assert desk.ask("ann", "mkdir", "/d").code == "EACCES"
-    sim.run(for_s=0.1)
-    assert [*desk.leader.granted_access] == [("ANN", 3)]
-    assert not catalog_of(Later).filled
+        class Hiding(NameNode):
+            def request_user(self, request):
+                return request.user.upper()
 
 
 def test_the_plain_class_has_no_rule_for_grants() -> None:
