@@ -76,10 +76,10 @@ def test_writers_and_readers_are_those_in_the_source(program):
     assert not {method: listed[method] - uses for method, uses in in_source.items() if listed[method] - uses}
     incomplete = [method for method, uses in in_source.items() if uses - listed[method]]
     if program is NameNode:
-        # The NameNode drops the statements that only a subclass needs: those that depend on `_ops`, and those of three unread views.
+        # The NameNode drops the statements that only a subclass needs: those that depend on `_ops`, and those of an unread view.
         functions = {(base, member.function.__name__): member.function for base, member in rule_methods(program)}
         unconditional = [name for base, name in incomplete if "self._ops" not in inspect.getsource(functions[base, name])]
-        assert sorted(unconditional) == ["files_in_danger", "paths", "weigh"]
+        assert sorted(unconditional) == ["paths"]
     else:
         assert not incomplete
 
