@@ -65,7 +65,7 @@ def outcome(flow: Any, run: Any) -> Any:
             raise Unneeded from error
         return None
     kept = [one.name for one in type(flow).program_ir.collections if one.kind in ("output", "table") and "." not in one.name]
-    return {name: Counter(map(comparable, getattr(flow, name))) for name in kept if name not in type(flow)._data_sets}
+    return {name: Counter(map(comparable, getattr(flow, name).rows())) for name in kept if name not in type(flow)._data_sets}
 
 
 def comparable(row: tuple[Any, ...]) -> tuple[Any, ...]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator
 from enum import StrEnum
 from typing import Any, NamedTuple
@@ -102,6 +103,8 @@ def _compared(text: str, ticks: list[Contents], expected: _Run, actual: _Run) ->
                 return Judgement(Verdict.SILENT, f"{name} in tick {step}: {difference}\ngiven {read}")
     if len(actual.ticks) > len(expected.ticks):
         return Judgement(Verdict.SILENT, f"only Python raises {expected.error!r} in tick {len(expected.ticks) + 1}")
+    if actual.error and re.match(r"UsageError: \d+ rows of \w+ in one tick would all see the old", _described(actual.error)):
+        return Judgement(Verdict.MISLEADING, _described(actual.error))  # A tick by hand refuses rows that would lose updates.
     is_same_error = type(actual.error).__name__ == _INTENDED_ERRORS.get(type(expected.error))
     if actual.error and (len(actual.ticks) < len(expected.ticks) or not is_same_error):
         return Judgement(Verdict.RAISED, _described(actual.error))
