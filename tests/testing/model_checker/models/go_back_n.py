@@ -15,6 +15,8 @@ WINDOW = 3
 
 
 class Messages(Bloom):
+    __batch__ = "all"  # The model in Promela has the same states.
+
     data = channel("@to, number: int")
     ack = channel("@to, count: int")
 
