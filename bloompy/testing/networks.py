@@ -17,7 +17,7 @@ from attrs import frozen
 
 from bloompy.base.human_readable_text import time_text
 from bloompy.engine.rows.tick_types import PlainRow
-from bloompy.errors import NoProgress, UsageError, ViewsDiffer
+from bloompy.errors import DoubtfulTest, NoProgress, UsageError, ViewsDiffer
 from bloompy.language.ir.nodes import Parameter
 from bloompy.language.ir.program import places_of
 from bloompy.program import Bloom, machine_of
@@ -28,7 +28,6 @@ from bloompy.sim.node import SimNode
 from bloompy.sim.simulation import Simulation
 from bloompy.sim.vacuity.evidence import note_check
 from bloompy.sim.vacuity.reporting import VacuityChecks, hint_for
-from bloompy.sim.vacuity.weak_tests import warn_doubtful
 from bloompy.testing.centralized_evaluation import global_rules, local_part_name, local_rules_by_view, together, with_local_parts
 from bloompy.testing.decorators import random_faults
 from bloompy.testing.empty_view_causes import EmptyTableFinder
@@ -506,7 +505,7 @@ def _complain_of_empty_views(program: type[Bloom], views: Set[str], filled: Set[
     hint = hint_for("empty views", f'add some in the function that changes the network: network.upsert(node, "{tables[0]}", row)')
     if views == set(empty_table_by_view):
         raise UsageError(message, hint=hint)
-    warn_doubtful(message, hint=hint)
+    raise DoubtfulTest(message, hint=hint)
 
 
 def _addresses(count: int) -> Iterator[str]:

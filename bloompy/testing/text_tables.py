@@ -138,10 +138,10 @@ def assert_rows(rows: Iterable[Any], text: str) -> None:
 
 
 def _warn_of_repeated(name: str, row: tuple[Any, ...]) -> None:
-    from bloompy.sim.vacuity.weak_tests import warn_doubtful  # Imported here, because a test of tables needs nothing else of the simulator.
+    from bloompy.errors import DoubtfulTest
 
     message = f"{name} has the row {_literal_text(row)} less often than the table says, but assert_rows counts equal rows once"
-    warn_doubtful(message, hint="add a column in which they differ; if you intend one row, write it once")
+    raise DoubtfulTest(message, hint="add a column in which they differ; if you intend one row, write it once")
 
 
 # --- reading ----------------------------------------------------------------------------------------------------

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from functools import wraps
 from types import FrameType
 
-from bloompy.sim.vacuity.weak_tests import warn_doubtful
+from bloompy.errors import DoubtfulTest
 
 _CACHE, _POP_TOP, _RETURN_VALUE = (dis.opmap[name] for name in ("CACHE", "POP_TOP", "RETURN_VALUE"))
 _RESUMABLE = inspect.CO_GENERATOR | inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR
@@ -48,7 +48,7 @@ def warn_if_discarded(checker: str, *, remedy: str = "write `assert` before the 
         frame = frame.f_back
     if frame is not None and _next_instruction(frame) == _POP_TOP:
         message = f"nobody looks at the result of {checker}, so the test passes whatever it finds"
-        warn_doubtful(message, hint=f"{remedy}; if you intend to drop the result, assign it to `_`")
+        raise DoubtfulTest(message, hint=f"{remedy}; if you intend to drop the result, assign it to `_`")
 
 
 def _next_instruction(frame: FrameType) -> int | None:

@@ -21,8 +21,7 @@ from itertools import islice
 from attrs import define, evolve, field, frozen
 
 from bloompy.base.human_readable_text import counted
-from bloompy.errors import NothingChecked
-from bloompy.sim.vacuity.weak_tests import warn_doubtful
+from bloompy.errors import DoubtfulTest, NothingChecked
 
 __all__ = ["Ledger", "Tally", "gathering", "is_example_of_hypothesis", "is_gathering", "note_check", "note_doubt"]
 
@@ -114,9 +113,9 @@ class Ledger:
         """
         for name, tally in self.tallies.items():
             if not tally.applied:
-                warn_doubtful(f"{name} may have checked nothing{_in_runs(runs)}: {tally.missing}", hint=tally.hint)
+                raise DoubtfulTest(f"{name} may have checked nothing{_in_runs(runs)}: {tally.missing}", hint=tally.hint)
         for message, hint in islice(self.doubts.items(), _MAX_DOUBTS):
-            warn_doubtful(message, hint=hint)
+            raise DoubtfulTest(message, hint=hint)
 
 
 def _in_runs(runs: int) -> str:
@@ -165,7 +164,7 @@ def note_doubt(message: str, *, hint: str) -> None:
     """
     ledger = _LEDGER.get()
     if ledger is None:
-        warn_doubtful(message, hint=hint)
+        raise DoubtfulTest(message, hint=hint)
     else:
         ledger.doubts.setdefault(message, hint)
 

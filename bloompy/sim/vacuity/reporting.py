@@ -8,10 +8,9 @@ from typing import Any
 from attrs import frozen
 
 from bloompy.base.signatures import signature_of
-from bloompy.errors import NothingChecked
+from bloompy.errors import DoubtfulTest, NothingChecked
 from bloompy.program import Bloom
 from bloompy.sim.argument_checks import allowed
-from bloompy.sim.vacuity.weak_tests import warn_doubtful
 
 
 @frozen
@@ -53,7 +52,7 @@ class VacuityChecks:
     def warn(self, name: str, doubt: str, remedy: str) -> None:
         """Give a `DoubtfulTest` warning, unless the test allows `name`. `doubt` says what is wrong, and `remedy` how to correct it."""
         if name not in self.allow:
-            warn_doubtful(f"{self.checker} checked little: {doubt}", hint=hint_for(name, remedy))
+            raise DoubtfulTest(f"{self.checker} checked little: {doubt}", hint=hint_for(name, remedy))
 
 
 def hint_for(name: str, remedy: str) -> str:

@@ -17,8 +17,8 @@ from attrs import frozen
 
 from bloompy.base.human_readable_text import counted, printable, short_place
 from bloompy.base.user_code.ownership import is_core_frame
+from bloompy.errors import DoubtfulTest
 from bloompy.sim.vacuity.evidence import note_check
-from bloompy.sim.vacuity.weak_tests import warn_doubtful
 from bloompy.testing.histories.history import History
 from bloompy.testing.histories.operation import Operation
 
@@ -110,7 +110,7 @@ class CheckerCoverage:
         if self.unexpected and OTHER_OPERATIONS not in self.allow:
             skipped = ", ".join(map(repr, self.unexpected))
             remedy = "rename them with history.map(…), or leave them out with history.where(…)"
-            warn_doubtful(f"{self.call} skipped the operations named {skipped}", hint=_hint(remedy, OTHER_OPERATIONS))
+            raise DoubtfulTest(f"{self.call} skipped the operations named {skipped}", hint=_hint(remedy, OTHER_OPERATIONS))
 
 
 def coverage_of(

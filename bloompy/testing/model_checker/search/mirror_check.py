@@ -12,8 +12,7 @@ import time
 from collections.abc import Callable, Iterable, Sequence
 from typing import NoReturn
 
-from bloompy.errors import UsageError
-from bloompy.sim.vacuity.weak_tests import warn_doubtful
+from bloompy.errors import DoubtfulTest, UsageError
 from bloompy.testing.model_checker.reductions.asymmetry_signs import has_sign_in_properties, sign_in_nodes
 from bloompy.testing.model_checker.reductions.mirrored_ticks import Asymmetry, Mirror
 from bloompy.testing.model_checker.reductions.node_permutations import NodePermutation
@@ -64,7 +63,7 @@ class MirrorCheck:
                 raise UsageError(message, hint="name only nodes that everything treats alike, or leave out interchangeable") from None
             if "asymmetry" not in self._space.model.allow:
                 message = f"the rules tell interchangeable nodes apart, so the search may have missed states: {asymmetry}"
-                warn_doubtful(message, hint='leave out interchangeable; if you intend this, write Model(allow="asymmetry")')
+                raise DoubtfulTest(message, hint='leave out interchangeable; if you intend this, write Model(allow="asymmetry")')
 
     def properties_agree(self) -> bool:
         """Return whether the properties and limits give the same answers for the mirror images of the states. Call `check_ticks` first."""
@@ -87,7 +86,7 @@ class MirrorCheck:
         if self._is_out_of_time:
             sign = self._sign or "a property names one of them"
             message = f"the time ran out before the search could check that the nodes are interchangeable, although {sign}"
-            warn_doubtful(message, hint="raise limit_s, or leave out interchangeable")
+            raise DoubtfulTest(message, hint="raise limit_s, or leave out interchangeable")
 
     def _all_images(
         self,
