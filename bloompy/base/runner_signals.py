@@ -2,8 +2,9 @@
 
 pytest ends a test by raising an exception inside it, for a *skip* as well as for a *timeout* of the plugin pytest-timeout. Neither says
 anything about the protocol under test, so a search must not shrink, save or explain it, and must not lose a real failure to it.
+A `DoubtfulTest` says nothing about the protocol either, so a search treats it like a skip. It reaches the runner, where it fails the test.
 
-This module imports neither pytest nor unittest. Whoever raises one of their exceptions has already imported them.
+This module imports none of these exceptions. Whoever raises one has already imported it.
 """
 
 from __future__ import annotations
@@ -45,8 +46,10 @@ def is_timeout(error: BaseException | None) -> bool:
 
 
 def _skip_classes() -> tuple[type[BaseException], ...]:
-    """Return the exceptions with which a test declines to give a verdict: those of `pytest.skip`, `xfail` and `exit`, and `SkipTest`."""
+    """Return the exceptions that end a test without a verdict: those of `pytest.skip`, `xfail` and `exit`, SkipTest and DoubtfulTest."""
     classes: list[type[BaseException]] = []
+    if (errors := sys.modules.get("bloompy.errors.testing")) is not None:
+        classes.append(errors.DoubtfulTest)
     if (outcomes := sys.modules.get("_pytest.outcomes")) is not None:
         classes += [outcomes.Skipped, outcomes.XFailed, outcomes.Exit]
     if (cases := sys.modules.get("unittest.case")) is not None:

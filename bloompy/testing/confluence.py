@@ -29,7 +29,7 @@ from bloompy.errors import UsageError
 from bloompy.language.analysis.generated_collections import SourceProgram
 from bloompy.language.analysis.order import OrderAnalysis, order
 from bloompy.program import Bloom
-from bloompy.sim.vacuity.discarded_verdicts import warn_if_discarded
+from bloompy.sim.vacuity.discarded_verdicts import raise_if_discarded
 from bloompy.sim.vacuity.evidence import is_example_of_hypothesis
 from bloompy.sim.vacuity.reporting import VacuityChecks
 from bloompy.testing.confluence_execution import ConfluenceExecution, Item, Outcome, Run, row_text
@@ -212,16 +212,16 @@ def check_confluence(
     if result.difference is None:
         _complain_if_weak(result, search, vacuity)
     if expected is None:
-        warn_if_discarded("check_confluence", remedy="give confluent=True or confluent=False, since the program has points of order")
+        raise_if_discarded("check_confluence", remedy="give confluent=True or confluent=False, since the program has points of order")
     return result
 
 
 def _complain_if_weak(result: Confluence, search: _ConfluenceSearch, vacuity: VacuityChecks) -> None:
-    """Fail or warn if the runs could hardly have differed, for example because they had no input. Call this if no runs differed."""
+    """Fail if the runs could hardly have differed, for example because they had no input. Call this if no runs differed."""
     if result.runs < 2:
         vacuity.fail("few runs", "it needs two runs to compare", "give more runs")
     elif result.compared < 2:
-        vacuity.warn("few runs", f"{result.unsettled:,} of {result.runs:,} runs did not settle", "give inputs after which the rules stop")
+        vacuity.doubt("few runs", f"{result.unsettled:,} of {result.runs:,} runs did not settle", "give inputs after which the rules stop")
     if result.first is None:
         return
     unknown_addresses = ", ".join(sorted({repr(item.node) for item in search.items if item.node not in search.nodes}))
@@ -233,13 +233,13 @@ def _complain_if_weak(result: Confluence, search: _ConfluenceSearch, vacuity: Va
             vacuity.fail("no inputs", "no node received a row, so there is no order to vary", "pass some rows in `inputs`")
         return
     if unknown_addresses:
-        vacuity.warn("other addresses", f"it left out the inputs addressed to {unknown_addresses}, where there is no node", address_remedy)
+        vacuity.doubt("other addresses", f"it left out the inputs addressed to {unknown_addresses}, where there is no node", address_remedy)
     outcome = result.first.outcome
     filled = {name for (_, name), rows in outcome.tables.items() if rows} - _constant_tables(search)
     if outcome.errors:
-        vacuity.warn("errors", f"every run raised {min(outcome.errors)}", "correct the rule or the input")
+        vacuity.doubt("errors", f"every run raised {min(outcome.errors)}", "correct the rule or the input")
     elif not filled and not any(outcome.sent.values()) and not is_example_of_hypothesis():
-        vacuity.warn("no results", "no run stored, sent or showed a row", "give inputs that make the rules derive rows")
+        vacuity.doubt("no results", "no run stored, sent or showed a row", "give inputs that make the rules derive rows")
 
 
 def _constant_tables(search: _ConfluenceSearch) -> set[str]:

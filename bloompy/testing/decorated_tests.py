@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import functools
 import inspect
-import sys
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
@@ -22,13 +21,12 @@ from bloompy.base.progress_line import progress_to
 from bloompy.base.signatures import signature_of
 from bloompy.errors import UsageError
 from bloompy.sim.schedule import decode_token
-from bloompy.sim.vacuity.weak_tests import warning_at
 from bloompy.testing import regression_file
-from bloompy.testing.fault_search.running import DECORATED
+from bloompy.testing.fault_search.running import DECORATED, IS_DECORATOR_RUNNING
 from bloompy.testing.passed_test_display import showing_pass
 from bloompy.testing.regression_file import Regression
 from bloompy.testing.runner_session import Session, current
-from bloompy.testing.subtest_warnings import watching_subtests
+from bloompy.testing.subtests_in_searches import refusing_subtests
 
 type Body = Callable[[Any], object]
 """A test whose other arguments are filled in. It takes only the simulation or the model."""
@@ -126,12 +124,9 @@ class DecoratedTest:
         @functools.wraps(function)
         def wrapper(*arguments: Any, **named: Any) -> None:
             __tracebackhide__ = True
-            frame = sys._getframe()
-            # Warnings about a weak test must point to the test, and not to the line of pytest that called it.
-            test_code = getattr(inspect.unwrap(function), "__code__", frame.f_code)
-            with InterruptHold(is_atomic=False), watching_subtests(arguments):
+            with InterruptHold(is_atomic=False), refusing_subtests(arguments):
                 try:
-                    with warning_at(frame, test_code), progress_to(current().progress), showing_pass(function.__name__):
+                    with IS_DECORATOR_RUNNING.set(True), progress_to(current().progress), showing_pass(function.__name__):
                         self._run_searches(arguments, named)
                 except BaseException as error:
                     if is_failure(error):

@@ -29,7 +29,7 @@ from bloompy.inspection.incidents.schema_migration import SchemaEdits
 from bloompy.program import Bloom
 from bloompy.runtime.recording.records import FailedTickRecord, Rows
 from bloompy.runtime.recording.replay import instance_of, replay_of
-from bloompy.sim.vacuity.discarded_verdicts import warn_if_discarded
+from bloompy.sim.vacuity.discarded_verdicts import raise_if_discarded
 
 _MAX_SHOWN = 8
 """A list of rows or errors in a message has at most this many entries."""
@@ -146,7 +146,7 @@ def replayed(
     if check and result.first is not None:
         raise ReplayDiffers(result) from result.first.error
     if not check:
-        warn_if_discarded("replayed", remedy="leave out check=False")
+        raise_if_discarded("replayed", remedy="leave out check=False")
     if result.unchecked:
         warnings.warn(f"{incident} is not checked wholly: {'; '.join(result.unchecked)}", stacklevel=2)
     return result

@@ -129,7 +129,7 @@ def check_monotone(
         to: the lattice of the result. By default, it comes from the function's decorator.
         values: a strategy for each argument. The lattices of bloompy do not need one.
         examples: how many examples to try.
-        allow: "no growth" accepts an argument that never grows. "constant" turns off the warning about a result that never changes.
+        allow: "no growth" accepts an argument that never grows. "constant" accepts a result that never changes.
 
     Raises:
         LawBroken: with a counterexample.
@@ -198,7 +198,7 @@ def _complain_if_weak(
     tried: dict[int, _Examples],
     vacuity: VacuityChecks,
 ) -> None:
-    """Fail or warn if the examples were too trivial to break a law.
+    """Fail if the examples were too trivial to break a law.
 
     That is the case if an argument never grew, or if the result never changed.
 
@@ -206,7 +206,7 @@ def _complain_if_weak(
         function, of, to: the function under test, the lattices of its arguments, and the lattice of its result.
         tried: the examples, by the index of the argument that grew. Each example is a tuple: first the value that was merged into that
             argument, and then all arguments.
-        vacuity: raises the errors and gives the warnings, unless the test allows them.
+        vacuity: raises the complaints, unless the test allows them.
     """
     name = _name(function)
     if not tried:
@@ -222,7 +222,7 @@ def _complain_if_weak(
         has_grown = has_grown or bool(growing)
         has_changed = has_changed or any(to.lift(function(*before)) != to.lift(function(*after)) for before, after in growing)
     if has_grown and not has_changed:
-        vacuity.warn("constant", f"the result of {name} never changed when an argument grew", "give `values` for which it changes")
+        vacuity.doubt("constant", f"the result of {name} never changed when an argument grew", "give `values` for which it changes")
 
 
 def _check_monotone_in(

@@ -414,10 +414,8 @@ def check_global(
         ViewsDiffer: a view has the wrong rows. The message names the node, the view and the rows.
         NothingChecked: the program has no view over several nodes, or all nodes were down at the end of every run.
         NoProgress: a network did not come to rest.
-        UsageError: `together` cannot evaluate this class. Also raised if all views stayed empty in all runs because a table had no rows.
-
-    You get a warning if an empty table kept only some views empty, or if all views were empty for another reason.
-    You also get one if no network had more than one node.
+        UsageError: `together` cannot evaluate this class.
+        DoubtfulTest: views stayed empty in all runs, or no network had more than one node.
     """
     # Raise UsageError before the first run if the right answer cannot be computed.
     together(program)
@@ -447,7 +445,7 @@ def check_global(
             if "empty views" not in vacuity.allow:
                 _complain_of_empty_views(program, views, filled, vacuity)
             if max(sizes) < 2:
-                vacuity.warn("one node", "no network had more than one node", "give more nodes, or more runs")
+                vacuity.doubt("one node", "no network had more than one node", "give more nodes, or more runs")
 
 
 def network_test(
@@ -487,24 +485,18 @@ def _network_at_rest(
 
 
 def _complain_of_empty_views(program: type[Bloom], views: Set[str], filled: Set[str], vacuity: VacuityChecks) -> None:
-    """Complain about views that were empty in all runs.
-
-    Raise UsageError if empty tables kept all views empty. Warn if they kept only some views empty, or if all views were empty for another
-    reason. `filled` has the names of the collections that had rows in some run.
-    """
+    """Raise DoubtfulTest if all views were empty in all runs, or if an empty table kept some empty. `filled` names those with rows."""
     finder = EmptyTableFinder(program.global_ir, filled)
     empty_table_by_view = {view: table for view in sorted(views - filled) if (table := finder.table(view))}
     if not empty_table_by_view:
         if views and views.isdisjoint(filled):
-            vacuity.warn("empty views", "all views were empty at the end of every run", "insert rows from which the rules derive some")
+            vacuity.doubt("empty views", "all views were empty at the end of every run", "insert rows from which the rules derive some")
         return
     tables = sorted(set(empty_table_by_view.values()))
     message = (
         f"check_global did not test {', '.join(empty_table_by_view)} of {program.__qualname__}: no node had a row in {' or '.join(tables)}"
     )
     hint = hint_for("empty views", f'add some in the function that changes the network: network.upsert(node, "{tables[0]}", row)')
-    if views == set(empty_table_by_view):
-        raise UsageError(message, hint=hint)
     raise DoubtfulTest(message, hint=hint)
 
 

@@ -27,7 +27,7 @@ from typing import Any
 
 from bloompy.base.markup.value_format import display_width, one_line
 from bloompy.base.stable_repr import stable_repr
-from bloompy.errors import RowError, UsageError
+from bloompy.errors import DoubtfulTest, RowError, UsageError
 from bloompy.language.declarations import Collection
 from bloompy.language.declarations.python_operations import rows_in
 from bloompy.schema import Column, Row, Schema
@@ -100,7 +100,7 @@ def assert_rows(rows: Iterable[Any], text: str) -> None:
         """)
 
     The order of the rows doesn't matter, and if the table lists only some of the columns, the others are ignored. Duplicate rows count only
-    once, but you get a warning if a row appears more often in the table than in the collection.
+    once.
 
     Args:
         rows: a collection of a program instance, or any iterable of rows with named columns.
@@ -109,6 +109,7 @@ def assert_rows(rows: Iterable[Any], text: str) -> None:
     Raises:
         AssertionError: the rows differ. The message shows a combined table, in which `-` marks missing rows and `+` marks unexpected ones.
         RowError: the table doesn't match the collection's schema.
+        DoubtfulTest: a row appears more often in the table than in the collection.
     '''
     __tracebackhide__ = True
     row_list = rows_in(rows)
@@ -134,14 +135,8 @@ def assert_rows(rows: Iterable[Any], text: str) -> None:
     if difference:
         raise AssertionError(difference)
     for row in Counter(expected) - Counter(actual):
-        _warn_of_repeated(name, row)
-
-
-def _warn_of_repeated(name: str, row: tuple[Any, ...]) -> None:
-    from bloompy.errors import DoubtfulTest
-
-    message = f"{name} has the row {_literal_text(row)} less often than the table says, but assert_rows counts equal rows once"
-    raise DoubtfulTest(message, hint="add a column in which they differ; if you intend one row, write it once")
+        message = f"{name} has the row {_literal_text(row)} less often than the table says, but assert_rows counts equal rows once"
+        raise DoubtfulTest(message, hint="add a column in which they differ; if you intend one row, write it once")
 
 
 # --- reading ----------------------------------------------------------------------------------------------------

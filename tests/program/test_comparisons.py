@@ -6,6 +6,7 @@ import enum
 import inspect
 import pickle
 import warnings
+from collections import UserList
 from contextlib import nullcontext
 from unittest import mock  # noqa: F401  # The pairs below name it.
 
@@ -172,22 +173,31 @@ VERDICTS = {pair: verdict for verdict, pairs in ((True, EQUAL), (False, UNEQUAL)
 
 
 def verdicts(left, right):
-    """Return the answers of all four ways to compare two values, each as whether they are equal, or None for False with a warning."""
+    """Return the answers of all four ways to compare two values, each as whether they are equal, or None for an error."""
     answers = set()
     for is_equal in (lambda: left == right, lambda: right == left, lambda: not left != right, lambda: not right != left):  # noqa: SIM202
-        with warnings.catch_warnings(record=True, action="always") as given:
-            answer = is_equal()
-        assert all((warning.category, warning.filename, answer) == (RuntimeWarning, __file__, False) for warning in given)
-        answers.add(None if given else answer)
+        try:
+            answers.add(is_equal())
+        except UsageError:
+            answers.add(None)
     return answers
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("own_kind", KINDS)
 @pytest.mark.parametrize("other_kind", KINDS)
-def test_collections_compare_their_rows_or_warn(nodes_by_kind, own_kind, other_kind):
+def test_collections_compare_their_rows_or_object(nodes_by_kind, own_kind, other_kind):
     names = {**globals(), "a": nodes_by_kind[own_kind][0], "b": nodes_by_kind[other_kind][1], "c": nodes_by_kind[other_kind][2]}
     assert {pair: verdicts(*eval(pair, names)) for pair in VERDICTS} == {pair: {verdict} for pair, verdict in VERDICTS.items()}
+
+
+@pytest.mark.parametrize("pair", [*REFUSED.strip().splitlines(), "a.inner, b.inner"])
+def test_a_search_or_a_library_may_compare_anything(nodes_by_kind, pair):
+    a, b, _ = nodes_by_kind["simulation"]
+    left, right = eval(pair, {**globals(), "a": a, "b": b})
+    for is_equal in (lambda: left in [right], lambda: [right].count(left), lambda: UserList([left]) == [right]):
+        with pytest.warns(RuntimeWarning):
+            assert not is_equal()
 
 
 @pytest.mark.parametrize("pair", [*REFUSED.strip().splitlines(), "a.inner, b.inner"])
@@ -296,7 +306,8 @@ def test_a_node_that_is_down_or_has_restarted_is_not_compared_by_old_rows():
     a.restart()
     a.sim.settle()
     assert (a.task == b.task, a.word == b.word) == (True, False)
-    assert verdicts(before, b.task) == {None}
+    with pytest.raises(NodeStopped):
+        before != b.task
     with pytest.raises(NodeStopped):
         a.sim.must(lambda: before == b.task, within_s=1)
 

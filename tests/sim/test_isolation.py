@@ -125,7 +125,7 @@ ALLOWED = {
     "runtime/callback_runner.py", "engine/coroutine_callbacks.py",  # start callbacks in a real loop; a simulation has its own
     "runtime/node_requests.py", "sim/coroutines/asyncio_loop.py", "sim/coroutines/unsimulated_io.py", "sim/tasks.py", "sim/coroutines/running_node.py", "sim/coroutines/insert_sites.py",  # asyncio in virtual time
     "sim/coroutines/as_completed_order.py", "sim/vacuity/audit.py", "sim/coroutines/nested_loops.py", "sim/coroutines/anyio_order.py",  # the same
-    "sim/coroutines/stdlib/datetime_and_uuid.py", "sim/coroutines/stdlib/escape_warnings.py", "sim/coroutines/stdlib/replacements.py", "sim/coroutines/stdlib/sources.py",  # stand in for the real world
+    "sim/coroutines/stdlib/datetime_and_uuid.py", "sim/coroutines/stdlib/escape_watch.py", "sim/coroutines/stdlib/replacements.py", "sim/coroutines/stdlib/sources.py",  # stand in for the real world
     "sim/machines/disk.py", "sim/machines/files.py",  # keep their bytes in real scratch files
     "sim/machines/surroundings.py",  # gives a child process its working directory
     "sim/machines/endpoints.py", "sim/machines/loops.py", "sim/machines/machine.py", "sim/machines/server_host.py",  # imitate the real world

@@ -143,7 +143,7 @@ def test_held_frames_are_delivered_by_their_destination_and_others_go_on_waiting
 def test_a_message_to_nobody_is_lost_and_told() -> None:
     sim = pinging()
     sim["a"].put.insert(("nobody", "x"))
-    with pytest.warns(DoubtfulTest, match="there is no such node"):
+    with pytest.raises(DoubtfulTest, match="there is no such node"):
         sim.settle()
     assert [event.text for event in sim.trace if event.kind == "drop"] == ["there is no such node"]
 

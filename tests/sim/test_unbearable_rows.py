@@ -11,7 +11,7 @@ import pytest
 
 from bloompy import Bloom, Node, channel, interface, invariant, row, rule, scratch, table
 from bloompy.engine.machine import Machine
-from bloompy.errors import DeadLetter, DoubtfulTest, InvariantViolation, KeyConflict, RequestFailed
+from bloompy.errors import DeadLetter, InvariantViolation, KeyConflict, RequestFailed
 from bloompy.stages import partitioned
 from bloompy.testing import replayed
 from bloompy.testing.fault_search.failure_report import report_of
@@ -155,7 +155,7 @@ def test_allowing_dead_letters_does_not_silence_an_invariant():
 
     assert isinstance(run_once(story, options={"dead_letters": "allow"}).error, InvariantViolation)
     assert not run_once(story, options=LENIENT).failed
-    with pytest.warns(DoubtfulTest, match="Office.seats_exist"):
+    with pytest.raises(InvariantViolation, match="Office.seats_exist"):
         story(simulation(dead_letters="allow"))
 
 

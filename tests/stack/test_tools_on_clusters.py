@@ -142,10 +142,10 @@ def test_a_cluster_invariant_of_the_subclass_compares_the_servers():
 
 
 @pytest.mark.slow
-def test_an_invariant_of_the_subclass_that_misses_servers_gets_a_warning():
+def test_an_invariant_of_the_subclass_that_misses_servers_is_doubtful():
     sim = Simulation()
     with (
-        pytest.warns(DoubtfulTest, match="NobodyAgrees.alone sees only"),
+        pytest.raises(DoubtfulTest, match="NobodyAgrees.alone sees only"),
         LocalCluster(1, program=NobodyAgrees, sim=sim),
         LocalCluster(1, program=Successor, sim=sim),
     ):

@@ -1,4 +1,4 @@
-"""A failed check in any kind of callback fails the test, in a simulation and on a real node."""
+"""Any error in any kind of simulated callback fails the test. So does a failed check in the callback of a real node."""
 
 import asyncio
 
@@ -104,9 +104,15 @@ def test_a_failed_check_fails_the_run(register, check):
     assert is_failed_check(error_of(lambda sim: register(sim, check)))
 
 
-def test_expect_is_a_check_but_other_errors_are_only_logged():
+@pytest.mark.slow
+@pytest.mark.parametrize("register", [register for register in CALLBACKS if register is not in_a_loop_with_a_handler])
+def test_any_other_error_fails_the_run_too(register):
+    assert isinstance(error_of(lambda sim: register(sim, lambda *arguments: {}["price"])), KeyError)
+
+
+def test_an_error_of_on_insert_fails_the_run():
     assert isinstance(error_of(lambda sim: on_insert(sim, lambda row: expect(sim, "s", "kept", ("bob", 2)))), OutcomeMissing)
-    assert error_of(lambda sim: on_insert(sim, lambda row: 1 / 0)) is None
+    assert isinstance(error_of(lambda sim: on_insert(sim, lambda row: 1 / 0)), ZeroDivisionError)
 
 
 @pytest.mark.parametrize("check", [with_assert, with_fail])

@@ -168,7 +168,7 @@ def test_a_program_that_never_rests_is_left_out():
             self.turn <~ ((t.n + 1,) for t in self.turn)
             self.last <+- self.turn
 
-    with pytest.warns(DoubtfulTest, match='4 of 4 runs did not settle.*allow="few runs"'):
+    with pytest.raises(DoubtfulTest, match='(?s)4 of 4 runs did not settle.*allow="few runs"'):
         found = check_confluence(Restless, {"start": [(1,)]}, runs=4)
     assert (found.unsettled, found.difference) == (4, None)
     assert str(found).endswith("; nothing was compared; 4 runs did not settle")

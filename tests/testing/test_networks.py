@@ -8,7 +8,7 @@ from collections.abc import Callable
 import pytest
 
 from bloompy import Bloom, interface, module, periodic, rule, scratch, table
-from bloompy.errors import NoProgress, UsageError, ViewsDiffer
+from bloompy.errors import DoubtfulTest, NoProgress, UsageError, ViewsDiffer
 from bloompy.sim import Faults, Simulation
 from bloompy.std import Mirror
 from bloompy.testing import check_global, replay, together
@@ -161,10 +161,10 @@ class Befriended(Reach):
 
 @pytest.mark.slow
 def test_a_view_that_was_always_empty_for_want_of_a_table_is_told() -> None:
-    told = r"did not test far, near of Befriended: no node had a row in friend; add some .*upsert\(node, .friend., row\)"
-    with pytest.warns(UserWarning, match=told):
+    told = r"did not test far, near of Befriended: no node had a row in friend\nhint: add some .*upsert\(node, .friend., row\)"
+    with pytest.raises(DoubtfulTest, match=told):
         check_global(Befriended, links("link", changes=1), nodes="ab", runs=2)
-    with pytest.raises(UsageError, match="did not test count, reach of Reach: no node had a row in link"):
+    with pytest.raises(DoubtfulTest, match="did not test count, reach of Reach: no node had a row in link"):
         check_global(Reach, lambda network: network.run(0.1), nodes="ab", runs=2)
 
 

@@ -287,19 +287,20 @@ def test_it(sim):
 -> 1 passed
 ! covered
 
-# a test with the fixture fails if a check never ran, and pytest shows what is doubtful: -W default
+# a test with the fixture fails if a check never ran, or if it is doubtful, even though it is expected to fail
 def test_it(sim):
     async def client():
         await sim.sleep(9)
         assert False
     sim.spawn(client)
     say(sim)
+@pytest.mark.xfail
 def test_doubtful(sim):
     say(sim)
     sim.must(lambda: sim["b"].log, within_s=1)
--> 1 failed, 1 passed, 1 warnings
+-> 2 failed
 *NothingChecked: * the client client (test_it.py:*) checked nothing: it still waited in line *
-*test_it.py:*: DoubtfulTest: the goal of sim.must * returns the rows of a collection*
+*DoubtfulTest: * the goal of sim.must * returns the rows of a collection*
 
 # the report says if the test checked while a fault went on
 @random_faults(faults=Faults(crashes=1, down_s=(1, 2)))
@@ -685,8 +686,8 @@ def test_skips_too_late(sim):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("test", "warns"), [("inside", True), ("around", False)])
-def test_subtests_inside_a_search_get_a_warning(run, test, warns):
+@pytest.mark.parametrize(("test", "fails"), [("inside", True), ("around", False)])
+def test_subtests_inside_a_search_are_refused(run, test, fails):
     tests = """
 @random_faults(runs=2, faults=Faults())
 def test_inside(sim, subtests):
@@ -698,6 +699,5 @@ def test_around(subtests):
     with subtests.test():
         random_faults(runs=2, faults=Faults())(lambda sim: say(sim, 1))()
 """
-    result = run(tests, "-k", test, "-W", "default::bloompy.errors.DoubtfulTest")
-    assert result.ret == 0
-    assert bool(re.search(r"test_it.py:\d+: DoubtfulTest: a subtest hides its failure", result.stdout.str())) == warns
+    result = run(tests, "-k", test)
+    assert (result.ret != 0, "DoubtfulTest: [BLM529] a subtest hides its failure" in result.stdout.str()) == (fails, fails)

@@ -16,9 +16,9 @@ import pytest
 
 from bloompy import Bloom, channel, interface, rule, table
 from bloompy.base.runner_signals import is_skip, is_timeout, is_verdict
-from bloompy.errors import CounterexampleFound, DoubtfulTest, NotDeterministic
+from bloompy.errors import CounterexampleFound, NotDeterministic
 from bloompy.sim import Faults
-from bloompy.testing import exhaustive, lineage_driven, random_faults
+from bloompy.testing import assert_rows, exhaustive, lineage_driven, random_faults
 from bloompy.testing.failure_pages import FailurePages
 from bloompy.testing.fault_search import campaign as campaign_module
 from bloompy.testing.fault_search.campaign import campaign
@@ -74,6 +74,7 @@ SKIPS = {
     "xfail": lambda: pytest.xfail("not here"),
     "SkipTest": raise_skip_test,
     "importorskip": lambda: pytest.importorskip("not_here"),
+    "DoubtfulTest": lambda: assert_rows([("ann",)], "name\nann\nann"),
 }
 
 
@@ -400,7 +401,7 @@ def test_a_skip_does_not_replace_the_failure_of_a_worker(in_worker):
 # --- subtests
 
 
-def test_a_subtest_of_unittest_warns_under_its_own_runner():
+def test_a_subtest_of_unittest_is_refused_under_its_own_runner():
     class Case(unittest.TestCase):
         @random_faults(runs=2, faults=Faults())
         def test_it(self, sim):
@@ -408,6 +409,6 @@ def test_a_subtest_of_unittest_warns_under_its_own_runner():
                 assert len(broadcast(sim)[1].heard) == 2
 
     case = Case("test_it")
-    with pytest.warns(DoubtfulTest, match="a subtest hides its failure"):
-        assert case.run().wasSuccessful()
+    [(_, error)] = case.run().errors
+    assert "DoubtfulTest: [BLM529] a subtest hides its failure" in error
     assert "subTest" not in vars(case)

@@ -15,8 +15,6 @@ from bloompy.testing import assert_rows, check_global, laws
 from bloompy.testing.confluence import check_confluence
 from bloompy.testing.networks import Network, links
 
-pytestmark = pytest.mark.filterwarnings("error::bloompy.errors.DoubtfulTest")
-
 
 class Keeper(Bloom):
     put = channel("@to, n")
@@ -119,7 +117,7 @@ def test_a_difference_is_false_and_must_be_looked_at():
 
     assert check_confluence(Keeper, {"put": puts(1, 2)}, runs=4)
     assert not check_confluence(Last, {"put": puts(1, 2)}, runs=4)
-    with pytest.warns(DoubtfulTest, match="nobody looks at the result of check_confluence.*confluent=True"):
+    with pytest.raises(DoubtfulTest, match="(?s)nobody looks at the result of check_confluence.*confluent=True"):
         check_confluence(Last, {"put": puts(1, 2)}, runs=4)
 
 
@@ -134,7 +132,7 @@ def test_a_table_whose_only_row_would_be_taken_for_names_is_refused():
         assert_rows([], "ann | 1")
 
 
-def test_a_line_that_is_repeated_more_often_than_the_row_gives_a_warning():
+def test_a_line_that_is_repeated_more_often_than_the_row_is_doubtful():
     assert_rows([("ann", 1), ("ann", 2)], "name\nann\nann")
-    with pytest.warns(DoubtfulTest, match="less often than the table says"):
+    with pytest.raises(DoubtfulTest, match="less often than the table says"):
         assert_rows([("ann", 1)], "name\nann\nann")

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import os
-import warnings
-from contextlib import closing
+from contextlib import closing, nullcontext
+
+import pytest
 
 from bloompy import Node, exec_source
 from bloompy.errors import DoubtfulTest
@@ -146,12 +147,10 @@ class Places:
         self._assert_rows(tables.get("by_key", ()), tables.get("by_number", ()), self.accepted)
 
     def model(self):
-        """A model keeps all values, and warns if and only if a node refuses one."""
+        """A model keeps all values, and objects if and only if a node refuses one."""
         model = Model()
         model.add(self._program, "a")
         model.input("a", "keep", *self.given.items())
         model.at_end("keeps all", lambda view: {row.no: row.value for _, row in view.all("by_key")} == self.given)
-        with warnings.catch_warnings(record=True) as caught:
-            warnings.simplefilter("always", DoubtfulTest)
+        with pytest.raises(DoubtfulTest, match="would refuse") if len(self.accepted) < len(self.given) else nullcontext():
             model.explore(progress=False).raise_if_failed()
-        assert any("would refuse" in str(warning.message) for warning in caught) == (len(self.accepted) < len(self.given))

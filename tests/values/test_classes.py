@@ -390,13 +390,13 @@ def test_a_group_commits_no_tick_with_such_a_message():
     assert set(group.ordered) == {("b", "x")}
 
 
-def test_a_model_warns_of_such_a_message():
-    model = Model()
+def test_a_model_objects_to_such_a_message():
+    model = Model(allow="no properties")
     model.add(Sender, "a")
     model.add(Sender, "b")
     model.input("a", "order", ("b", None))
-    with pytest.warns(DoubtfulTest, match='would refuse a row of .request.*Get.key is None.*allow="refused values"'):
-        model.explore(progress=False)
+    with pytest.raises(DoubtfulTest, match='(?s)would refuse a row of .request.*Get.key is None.*allow="refused values"'):
+        model.explore(progress=False).raise_if_failed()
 
 
 @pytest.mark.slow

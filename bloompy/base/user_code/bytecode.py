@@ -237,6 +237,11 @@ def _type_tests_in(operations: Sequence[_Operation]) -> Iterator[int]:
 
 
 @lru_cache(maxsize=256)
+def is_comparison(code: CodeType, offset: int) -> bool:
+    """Return whether the instruction at an offset is an operator such as `==` or `!=`. `in` and `is` have other instructions."""
+    return dis.opname[code.co_code[offset]] == "COMPARE_OP"
+
+
 def line_that_builds_set(code: CodeType, offset: int) -> str | None:
     """Return the source line of the instruction at an offset if that instruction puts values into a new set, and otherwise None.
 

@@ -1,7 +1,7 @@
 """Decides whether a user's invariant fails a simulation, or only rejects the request that would violate it, as on a real node.
 
 An invariant has two uses: it is a property that a test checks, and a constraint on what clients may write. A test that allows dead letters
-must not lose its properties by that. So it must say that its invariants are constraints. A script gets a warning instead.
+must not lose its properties by that. So it must say that its invariants are constraints.
 """
 
 from __future__ import annotations

@@ -31,7 +31,7 @@ from bloompy.sim.coroutines.anyio_order import keep_order_of_cancel_scopes
 from bloompy.sim.coroutines.as_completed_order import keep_order_of_coroutines
 from bloompy.sim.coroutines.nested_loops import allow_nested_loops
 from bloompy.sim.coroutines.stdlib.datetime_and_uuid import simulate_datetime_and_uuid
-from bloompy.sim.coroutines.stdlib.escape_warnings import EscapeWatch
+from bloompy.sim.coroutines.stdlib.escape_watch import EscapeWatch
 from bloompy.sim.coroutines.stdlib.replacements import REPLACEMENTS
 from bloompy.sim.coroutines.stdlib.sources import TaskSources
 from bloompy.sim.coroutines.unsimulated_io import LoopWithoutIO
@@ -71,7 +71,7 @@ class SimulatedLoop(LoopWithoutIO):
         on_task_created: if set, it gets each task that a coroutine starts.
         task_sources: if set, the loop's callbacks get the time and random numbers of the standard library from it.
         machine: if set, it is the `current_machine` of the loop's callbacks.
-        escape_watch: if set, it warns of tasks that get the real ones nevertheless.
+        escape_watch: if set, it reports tasks that get the real ones nevertheless.
     """
 
     def __init__(self, clock: LoopClock, fail: Callable[[BaseException], None]) -> None:

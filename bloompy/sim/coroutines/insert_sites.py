@@ -15,7 +15,7 @@ from bloompy.engine.provenance.answers import Fact, Message
 from bloompy.errors import RowError
 from bloompy.schema import PlainRow, Schema
 from bloompy.sim.coroutines.asyncio_loop import SimulatedLoop
-from bloompy.sim.vacuity.weak_tests import is_asyncio_frame
+from bloompy.sim.vacuity.failure_comparison import is_asyncio_frame
 
 
 class _Insert(NamedTuple):

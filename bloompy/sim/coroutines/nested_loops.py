@@ -17,7 +17,7 @@ from importlib import import_module
 from typing import Any
 
 from bloompy.sim.coroutines.function_wrapping import wrap_in_place, wrap_method
-from bloompy.sim.coroutines.unsimulated_io import LoopWithoutIO, warn_of_real_loop
+from bloompy.sim.coroutines.unsimulated_io import LoopWithoutIO, report_real_loop
 
 _LIBRARIES = ("anyio", "uvloop")
 """The optional libraries whose `run` looks for a running loop before it calls asyncio."""
@@ -47,7 +47,7 @@ def _call_outside_simulated_loop(function: Callable[..., Any], /, *arguments: An
     loop = asyncio._get_running_loop()
     if not isinstance(loop, LoopWithoutIO):
         return function(*arguments, **options)
-    warn_of_real_loop(loop, sys._getframe(1))
+    report_real_loop(loop, sys._getframe(1))
     task = asyncio.current_task(loop)
     if task is not None:
         asyncio._leave_task(loop, task)

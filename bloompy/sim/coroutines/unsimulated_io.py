@@ -1,7 +1,7 @@
 """Says so when a coroutine asks for something that the simulation does not have: sockets, files, databases, threads or processes.
 
 A request through the event loop fails the run, because nothing could serve it. A blocking call such as `open` or `sqlite3.connect` does
-work, but on the real machine, where no fault hits it and no crash undoes it. The `main` of a node gets a warning for such a call.
+work, but on the real machine, where no fault hits it and no crash undoes it. The test fails if a node's `main` makes such a call.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from bloompy.base.user_code.ownership import is_core_frame, is_standard_file, is
 from bloompy.errors import UsageError
 
 ALLOW = "real I/O"
-"""The name with which a test turns the warnings off: `allow="real I/O"`."""
+"""The name with which a test allows such calls: `allow="real I/O"`."""
 
 _REMEDIES = {
     "sockets": "send rows with node.call(…) or node.send(…), or give the code a stand-in for its connection",
@@ -87,7 +87,7 @@ class LoopWithoutIO(_Loop):
 
     Attributes:
         fail: makes the run fail with an error.
-        on_real_io: if set, it gets a warning and its hint when a callback of this loop makes a blocking call to the real world.
+        on_real_io: if set, it gets a message and its hint when a callback of this loop makes a blocking call to the real world.
     """
 
     fail: Callable[[BaseException], None]
@@ -99,9 +99,9 @@ class LoopWithoutIO(_Loop):
         self.fail(error)
         raise error
 
-    def watch_blocking_calls(self, warn: Callable[[str, str], None]) -> None:
-        """Call `warn` with a message and a hint for each blocking call by which a callback of this loop reaches the real world."""
-        self.on_real_io = warn
+    def watch_blocking_calls(self, report: Callable[[str, str], None]) -> None:
+        """Call `report` with a message and a hint for each blocking call by which a callback of this loop reaches the real world."""
+        self.on_real_io = report
         _install_audit_hook()
 
 
@@ -146,21 +146,21 @@ def _on_audit_event(event: str, arguments: tuple[Any, ...]) -> None:
         return
     caller = _first_frame_outside_standard_library(sys._getframe(1))
     if caller is not None and not is_core_frame(caller):  # Otherwise an import or bloompy itself has written a cache.
-        _warn(loop.on_real_io, caller, _AUDIT_EVENTS[event])
+        _report(loop.on_real_io, caller, _AUDIT_EVENTS[event])
 
 
-def warn_of_real_loop(loop: LoopWithoutIO, frame: FrameType) -> None:
-    """Warn that the code above a frame runs a real event loop, if this loop watches blocking calls. It cannot watch those in the other."""
+def report_real_loop(loop: LoopWithoutIO, frame: FrameType) -> None:
+    """Report that the code above a frame runs a real event loop, if this loop watches blocking calls. It cannot watch the other's calls."""
     if loop.on_real_io is None:
         return
     caller = _first_frame_outside_standard_library(frame)
     while caller is not None and is_core_frame(caller):
         caller = _first_frame_outside_standard_library(caller.f_back)
     if caller is not None:
-        _warn(loop.on_real_io, caller, "event loops")
+        _report(loop.on_real_io, caller, "event loops")
 
 
-def _warn(on_real_io: Callable[[str, str], None], caller: FrameType, used: str) -> None:
+def _report(on_real_io: Callable[[str, str], None], caller: FrameType, used: str) -> None:
     place = short_place(f"{caller.f_code.co_filename}:{caller.f_lineno}")
     message = f"{place} uses real {used}, which are not simulated: no fault hits them, and no crash undoes what they have done"
     on_real_io(message, _REMEDIES[used])

@@ -2,6 +2,6 @@
 
 - `audit.py` inspects the runs of a test. Begin here.
 - `evidence.py` counts how often each check has applied to something.
-- `reporting.py` and `weak_tests.py` fail or warn, unless the test says with `allow=` that it intends this.
+- `reporting.py` fails the test, unless it says with `allow=` that it intends this.
 - `verdict_line.py` has the line in which a passing search names what it has not checked.
 """

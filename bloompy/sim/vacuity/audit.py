@@ -5,14 +5,14 @@ They are not failures of the protocol, so the audit never interrupts a run. The 
 
 - A *search* (a series of runs) or the pytest fixture `sim` calls `finish`. A search then adds up the findings of all its runs
   (`evidence.py`).
-- In a script, nothing calls `finish`, so the audit gives warnings. It warns about messages whenever `run` returns.
-  It warns about everything else when Python frees the simulation.
+- In a script, nothing calls `finish`, so the audit raises what it already knows whenever `run` returns. Whether a check ever ran is
+  known only when Python frees the simulation. An error could reach nobody then, so that finding alone is a warning.
 """
 
 from __future__ import annotations
 
+import warnings
 import weakref
-from collections import Counter
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from inspect import CORO_SUSPENDED, getcoroutinestate
@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any
 
 from bloompy.base.human_readable_text import did_you_mean, printable
 from bloompy.base.user_code.ownership import is_core_frame, is_users_file
+from bloompy.errors import DoubtfulTest
 from bloompy.program import Bloom
 from bloompy.sim.argument_checks import allowed
 from bloompy.sim.checks.refusing_invariants import REFUSING_INVARIANTS
@@ -46,9 +47,6 @@ ALLOWED = (
     REFUSING_INVARIANTS,
 )
 """The names that `Simulation(allow=…)` accepts. Each turns off one kind of report."""
-
-_MAX_REJECTION_WARNINGS = 3
-"""How many rejected messages of one node get a warning. Further rejections usually have the same cause."""
 
 
 class VacuityAudit:
@@ -80,10 +78,10 @@ class VacuityAudit:
         self._test_frames: list[FrameType] = []  # the stack frames of the test; `finish` reads in which lines they returned
         self._early_links: dict[str, None] = {}  # the addresses that `sim.link` got before there was any node
         self._unknown_receivers: dict[str, tuple[str, tuple[str, ...]]] = {}  # by address, (sender, channels) of the first frame to it
-        self._doubts: dict[str, str] = {}  # the warnings to give: each warning's text, with its hint
+        self._doubts: dict[str, str] = {}  # the message of each doubt, with its hint
         self._during_runs = Ledger()  # outside a search, collects what checkers note while the simulation runs
-        self._reported: set[str] = set()  # the messages of the warnings that were given already
-        self._rejections: Counter[str] = Counter()  # how many messages each node has rejected
+        self._reported: set[str] = set()  # the messages of the doubts that were reported already
+        self._rejecting: set[str] = set()  # the nodes that have rejected a message
         self._classes: dict[type[Bloom], bool] = {}  # the program classes of all nodes, and whether a server runs each
 
     # -- what the test does
@@ -144,8 +142,8 @@ class VacuityAudit:
 
     def rejected(self, source: str, destination: str, error: Exception) -> None:
         """Record that a node has rejected a message that was not corrupted. Usually the two nodes declare the channel differently."""
-        self._rejections[destination] += 1
-        if "undeliverable" not in self._allow and self._rejections[destination] <= _MAX_REJECTION_WARNINGS:
+        if "undeliverable" not in self._allow and destination not in self._rejecting:
+            self._rejecting.add(destination)
             why = printable(str(getattr(error, "message", error))[:500])
             hint = f"declare the same channel in both classes; {_allow_hint('undeliverable')}"
             self._doubts[f"{destination} rejected a message from {source}: {why}"] = hint
@@ -155,17 +153,6 @@ class VacuityAudit:
         if unsimulated_io.ALLOW not in self._allow:
             self._doubts[message] = f"{hint}; {_allow_hint(unsimulated_io.ALLOW)}"
 
-    @property
-    def lets_invariants_refuse(self) -> bool:
-        """Whether a request that would violate an invariant counts as an ordinary dead letter. `refusing_invariants.py` says why."""
-        return REFUSING_INVARIANTS in self._allow or not self.has_end
-
-    def invariant_refused(self, place: str) -> None:
-        """Record that the invariant at this place has made a dead letter of a request, and the run has continued."""
-        if REFUSING_INVARIANTS not in self._allow:
-            hint = f"a test would fail here; {_allow_hint(REFUSING_INVARIANTS)}"
-            self._doubts[f"a request became a dead letter, because it would violate the invariant {place}"] = hint
-
     def allows(self, name: str) -> bool:
         """Return whether the test has given this name in `allow`."""
         return name in self._allow
@@ -173,14 +160,14 @@ class VacuityAudit:
     def class_started(self, program: type[Bloom], *, is_server: bool = False) -> None:
         """Record the class of a starting node.
 
-        A cluster invariant sees only the nodes of one class. So prepare a warning if an invariant seems meant to cover another class too.
+        A cluster invariant sees only the nodes of one class. So record a doubt if an invariant seems meant to cover another class too.
         For a server of a `LocalCluster`, only the user's invariants count, because the test cannot change the others.
         """
         if program in self._classes:
             return
         if "separate classes" not in self._allow:
             for other, is_other_server in self._classes.items():
-                # One warning for each pair of classes is enough.
+                # One doubt for each pair of classes is enough.
                 messages = (*blind_spots(program, other, only_users=is_server), *blind_spots(other, program, only_users=is_other_server))
                 if messages:
                     hint = f"{SHARING_HINT}, or check these nodes with sim.always; {_allow_hint('separate classes')}"
@@ -198,7 +185,7 @@ class VacuityAudit:
 
     @contextmanager
     def running(self) -> Iterator[None]:
-        """Wrap a block in which the simulation runs events. In a script, warn about messages and links afterwards.
+        """Wrap a block in which the simulation runs events. In a script, raise the doubts about the run afterwards.
 
         A client or an `always` may call a checker before there is anything to check. So we add up what the checkers examined over the whole
         test, and judge only the total. In a search, the search adds up these counts itself.
@@ -208,11 +195,13 @@ class VacuityAudit:
             return
         with gathering(self._during_runs):
             yield
-        if self._during_runs.tallies or self._during_runs.doubts:
+        if self._during_runs.tallies:
             self._ensure_final_report()
         if not self.has_end:
+            self._doubts |= self._during_runs.doubts
+            self._during_runs.doubts.clear()
             self._note_doubts()
-            self._note_links(only_warn=True)
+            self._note_links()
 
     # -- reports
 
@@ -227,7 +216,7 @@ class VacuityAudit:
             NothingChecked: a check applied to nothing. In a search, the search raises this instead, after its last run.
         """
         self._note_doubts()
-        self._note_links(only_warn=False)
+        self._note_links()
         self._note_always()
         self._during_runs.raise_if_vacuous(runs=1)
         self.note_waiting_tasks()
@@ -254,7 +243,7 @@ class VacuityAudit:
             hint = f"call sim.always before you run the simulation; {_allow_hint('no ticks')}"
             note_check(f"sim.always({name})", applied=self.ticks - ticks_before, missing="no node ticked after it was added", hint=hint)
 
-    def _note_links(self, only_warn: bool) -> None:
+    def _note_links(self) -> None:
         """Report the addresses that `sim.link` got before any node existed, and that still have no node.
 
         Each address is reported only once.
@@ -265,10 +254,10 @@ class VacuityAudit:
         for address in addresses:
             name = f"sim.link with {address!r}"
             hint = self._hint_for(address, "unknown nodes")
-            note_check(name, applied=int(address in self.addresses), missing="there is no such node", hint=hint, only_warn=only_warn)
+            note_check(name, applied=int(address in self.addresses), missing="there is no such node", hint=hint)
 
     def _note_doubts(self) -> None:
-        """Give each pending warning once, including those about messages to addresses that still have no node."""
+        """Report each pending doubt once, including those about messages to addresses that still have no node."""
         for address, (source, channels) in self._unknown_receivers.items():
             if address not in self.addresses and "undeliverable" not in self._allow:
                 message = f"{source} sent {' and '.join(channels) or 'a message'} to {address!r:.80}, but there is no such node"
@@ -295,13 +284,16 @@ class VacuityAudit:
             self._finalizer = weakref.finalize(simulation, self._warn_of_checks_that_never_ran)
 
     def _warn_of_checks_that_never_ran(self) -> None:
-        """Give the final report of a script. It runs as a finalizer, so it only warns and does not fail."""
+        """Give the final report of a script. It runs as a finalizer, whose errors Python ignores, so it can only warn."""
         # Python may have freed the tasks already, and then we do not know how far they came.
         started = [progress for progress in self._started if progress.role != "the task"]
         with gathering(self._during_runs) as ledger:
             self._note_always()
             unreached_code.note_progress(started, only_checks=True)
-        ledger.warn_if_vacuous(runs=1)
+        try:
+            ledger.raise_if_doubtful(runs=1)
+        except DoubtfulTest as doubt:
+            warnings.warn(f"{doubt.message}; {doubt.hint}", RuntimeWarning, stacklevel=1)
 
 
 def _allow_hint(name: str) -> str:

@@ -1,4 +1,4 @@
-"""Warn if a test calls a checker and throws its result away.
+"""Fail a test that calls a checker and throws its result away.
 
 Some checkers return their verdict and raise nothing. A test that forgets the `assert` before such a call passes whatever the verdict is.
 """
@@ -20,23 +20,23 @@ _RESUMABLE = inspect.CO_GENERATOR | inspect.CO_COROUTINE | inspect.CO_ASYNC_GENE
 
 
 def must_use[**P, R](checker: Callable[P, R]) -> Callable[P, R]:
-    """Decorate a checker that returns its verdict. The checker then warns if its caller drops the result."""
+    """Decorate a checker that returns its verdict. The checker then raises DoubtfulTest if its caller drops the result."""
 
     @wraps(checker)
     def checking(*arguments: P.args, **keywords: P.kwargs) -> R:
         result = checker(*arguments, **keywords)
-        warn_if_discarded(checker.__name__)
+        raise_if_discarded(checker.__name__)
         return result
 
     return checking
 
 
-def warn_if_discarded(checker: str, *, remedy: str = "write `assert` before the call") -> None:
-    """Give a `DoubtfulTest` warning if a checker's result is about to be discarded. The checker calls this function before it returns.
+def raise_if_discarded(checker: str, *, remedy: str = "write `assert` before the call") -> None:
+    """Raise DoubtfulTest if a checker's result is about to be discarded. The checker calls this function before it returns.
 
     This inspects the bytecode that runs after the checker returns. It detects a call that stands alone as a statement.
     The detection also works through wrappers that just return the result. It misses a result that is assigned to a variable and never read.
-    The interactive prompt and notebooks print the result, so there is no warning there.
+    The interactive prompt and notebooks print the result, so nothing is raised there.
 
     Args:
         checker: the name of the checker, for the message.
@@ -49,6 +49,9 @@ def warn_if_discarded(checker: str, *, remedy: str = "write `assert` before the 
     if frame is not None and _next_instruction(frame) == _POP_TOP:
         message = f"nobody looks at the result of {checker}, so the test passes whatever it finds"
         raise DoubtfulTest(message, hint=f"{remedy}; if you intend to drop the result, assign it to `_`")
+
+
+warn_if_discarded = raise_if_discarded  # MERGE: delete once the model checker uses the new name
 
 
 def _next_instruction(frame: FrameType) -> int | None:

@@ -6,8 +6,9 @@ With random faults, it is normal that a check has nothing to examine in some run
 without an answer. So a check only records how many things it applied to, with `note_check`. A *search* is a series of runs.
 It adds up these counts in a `Ledger`, inside a `with gathering()` block. It fails if a check never applied to anything in any run.
 
-The ledger also collects *doubts*: signs that a test is weaker than its author thinks. Each doubt gives one warning for the whole search.
-Finally, it collects what the runs have left unchecked, which the verdict line names without any warning.
+The ledger also collects *doubts*: signs that a test is weaker than its author thinks. A doubt fails the search too, but only
+after all runs have passed, so that it neither hides a bug nor is shrunk like one.
+Finally, it collects what the runs have left unchecked, which the verdict line names without failing the test.
 """
 
 from __future__ import annotations
@@ -16,7 +17,6 @@ import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
-from itertools import islice
 
 from attrs import define, evolve, field, frozen
 
@@ -24,12 +24,6 @@ from bloompy.base.human_readable_text import counted
 from bloompy.errors import DoubtfulTest, NothingChecked
 
 __all__ = ["Ledger", "Tally", "gathering", "is_example_of_hypothesis", "is_gathering", "note_check", "note_doubt"]
-
-_MAX_DOUBTS = 5
-"""A search warns about at most this many doubts.
-
-One mistake can cause a different message in each run, for example if the message contains a random address.
-"""
 
 
 @frozen(kw_only=True)
@@ -40,7 +34,7 @@ class Tally:
         applied: the number of things, such as answered operations.
         missing: the text that says what is missing if the total is 0.
         hint: how to correct the test in that case.
-        only_warn: whether a total of 0 gives a warning instead of an error.
+        only_warn: whether a total of 0 may be intended, so that its error is DoubtfulTest instead of NothingChecked.
     """
 
     applied: int
@@ -55,7 +49,7 @@ class Ledger:
 
     Attributes:
         tallies: how many things each check applied to, by the name of the check.
-        doubts: the message of each warning about the test, with its hint.
+        doubts: the message of each doubt about the test, with its hint.
         gaps: the checks that some run has left out, by a phrase that says when. The inner dicts serve as ordered sets.
         cases: for each case that the test could cover, whether any run has covered it.
     """
@@ -92,30 +86,29 @@ class Ledger:
         return list(dict.fromkeys([*gaps, *cases, *(name for name, tally in self.tallies.items() if not tally.applied)]))
 
     def raise_if_vacuous(self, runs: int) -> None:
-        """Fail if a check applied to nothing. For a check with `only_warn`, give a warning instead.
+        """Fail if a check applied to nothing, or if there is a doubt.
 
         Args:
             runs: how many runs the ledger covers, for the message.
 
         Raises:
             NothingChecked: the total of a check is 0.
+            DoubtfulTest: there is a doubt, or a total of 0 that may be intended.
         """
         for name, tally in self.tallies.items():
             if not tally.applied and not tally.only_warn:
                 raise NothingChecked(f"{name} checked nothing{_in_runs(runs)}: {tally.missing}", hint=tally.hint)
-        self.warn_if_vacuous(runs)
+        self.raise_if_doubtful(runs)
 
-    def warn_if_vacuous(self, runs: int) -> None:
-        """Warn about each check that applied to nothing, and about the first five doubts.
-
-        Args:
-            runs: how many runs the ledger covers, for the message.
-        """
+    def raise_if_doubtful(self, runs: int) -> None:
+        """Raise DoubtfulTest for the first check that applied to nothing in so many runs, or else for the first doubt."""
         for name, tally in self.tallies.items():
             if not tally.applied:
                 raise DoubtfulTest(f"{name} may have checked nothing{_in_runs(runs)}: {tally.missing}", hint=tally.hint)
-        for message, hint in islice(self.doubts.items(), _MAX_DOUBTS):
+        for message, hint in self.doubts.items():
             raise DoubtfulTest(message, hint=hint)
+
+    warn_if_vacuous = raise_if_doubtful  # MERGE: delete once the model checker uses the new name
 
 
 def _in_runs(runs: int) -> str:
@@ -136,7 +129,7 @@ def note_check(name: str, *, applied: int, missing: str, hint: str, only_warn: b
         applied: how many things the check applied to, such as answered operations.
         missing: the text that says what is missing if the total is 0, such as "no operation was answered".
         hint: how to correct the test in that case, and how to state that a total of 0 is intended.
-        only_warn: True if a total of 0 may be intended. It then gives a `DoubtfulTest` warning instead of an error.
+        only_warn: True if a total of 0 may be intended. Its error is then DoubtfulTest instead of NothingChecked.
 
     Raises:
         NothingChecked: `applied` is 0, and no `gathering` is active, so no other run can add to the total.
@@ -146,27 +139,22 @@ def note_check(name: str, *, applied: int, missing: str, hint: str, only_warn: b
     if ledger is not None:
         ledger.add(name, tally)
         return
-    if is_example_of_hypothesis():
-        # The `hypothesis` library runs the test with many examples, and often generates empty input.
-        # We cannot add up its examples, because hypothesis does not tell us when the last one has ended.
-        tally = evolve(tally, only_warn=True)
     Ledger({name: tally}).raise_if_vacuous(runs=1)
 
 
 def note_doubt(message: str, *, hint: str) -> None:
     """Record a sign that the test is weak.
 
-    A search gives one warning, even if many runs show the sign. Outside a search, the warning comes at once.
+    A search raises DoubtfulTest after its last run. Outside a search, this function raises it at once.
 
     Args:
-        message: the text of the warning.
+        message: why the test may check too little.
         hint: how to correct the test.
     """
     ledger = _LEDGER.get()
     if ledger is None:
         raise DoubtfulTest(message, hint=hint)
-    else:
-        ledger.doubts.setdefault(message, hint)
+    ledger.doubts.setdefault(message, hint)
 
 
 def note_gap(check: str, circumstance: str) -> None:

@@ -16,7 +16,6 @@ from bloompy.base.user_code.ownership import is_core_frame
 from bloompy.errors import ClusterViolation, DeadLetter, InvariantViolation, KeyConflict, NoProgress
 from bloompy.sim.vacuity.evidence import note_doubt
 from bloompy.sim.vacuity.predicate_validation import check_has_run
-from bloompy.sim.vacuity.weak_tests import is_asyncio_frame
 
 type Kind = tuple[str, ...]
 """The identity of a failure: the class name of its error, followed by texts that say where the error arose."""
@@ -33,7 +32,7 @@ class _EndsCoroutines(Protocol):
 
 
 def failure_of[T: _EndsCoroutines](test: Callable[[T], object], sim: T) -> BaseException | None:
-    """Run a test in a simulation. Return its error, or None if it passed. Ctrl-C, a skip and a timeout are not caught."""
+    """Run a test in a simulation. Return its error, or None if it passed. Ctrl-C, a skip, a timeout and a DoubtfulTest escape."""
     earlier_interrupt = latest_interrupt()
     with TimeoutWatch():
         error = _error_of(test, sim)
@@ -115,3 +114,8 @@ def failing_line(error: BaseException) -> tuple[FrameType, int] | None:
             innermost = traceback.tb_frame, traceback.tb_lineno
         traceback = traceback.tb_next
     return innermost
+
+
+def is_asyncio_frame(frame: FrameType) -> bool:
+    """Return whether a frame runs code of asyncio."""
+    return str(frame.f_globals.get("__name__")).startswith("asyncio.")

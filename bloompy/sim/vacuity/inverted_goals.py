@@ -1,4 +1,4 @@
-"""Warns about a goal of `must` that probably means the opposite of what its author thinks.
+"""Objects to a goal of `must` that probably means the opposite of what its author thinks.
 
 `must` runs a simulation until a *goal* is reached. A goal is a function that returns True, or the things that are still missing.
 So an empty result means "reached". But in all other conditions of a test, an empty result means false.
@@ -27,7 +27,7 @@ _MAX_CALL_DEPTH = 3
 
 
 def note_doubts_about_goal(sim: SimulationCore, goal: Callable[[], object], answer: object, *, at_once: bool) -> None:
-    """Record a warning if a goal was probably reached by mistake, only because its result is empty.
+    """Record a doubt if a goal was probably reached by mistake, only because its result is empty.
 
     Args:
         sim: the simulation.

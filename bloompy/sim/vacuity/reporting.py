@@ -1,4 +1,4 @@
-"""Fail or warn if a search or checker had little or no chance of finding a bug. A test can turn off each such complaint with `allow=`."""
+"""Fail a test whose search or checker had little or no chance of finding a bug. The test can turn off each complaint with `allow=`."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from bloompy.sim.argument_checks import allowed
 
 @frozen
 class VacuityChecks:
-    """Raises the errors and gives the warnings of one call of a checker, except those that the test allows.
+    """Raises the complaints of one call of a checker, except those that the test allows.
 
     Each complaint has a name, such as "no messages". A test allows the complaint by giving this name in `allow=`.
 
@@ -49,10 +49,10 @@ class VacuityChecks:
         if name not in self.allow:
             raise NothingChecked(f"{self.checker} checked nothing: {missing}", hint=hint_for(name, remedy))
 
-    def warn(self, name: str, doubt: str, remedy: str) -> None:
-        """Give a `DoubtfulTest` warning, unless the test allows `name`. `doubt` says what is wrong, and `remedy` how to correct it."""
+    def doubt(self, name: str, weakness: str, remedy: str) -> None:
+        """Raise DoubtfulTest, unless the test allows `name`. `weakness` says what is wrong, and `remedy` how to correct it."""
         if name not in self.allow:
-            raise DoubtfulTest(f"{self.checker} checked little: {doubt}", hint=hint_for(name, remedy))
+            raise DoubtfulTest(f"{self.checker} checked little: {weakness}", hint=hint_for(name, remedy))
 
 
 def hint_for(name: str, remedy: str) -> str:

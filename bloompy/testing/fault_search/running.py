@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, nullcontext
+from contextvars import ContextVar
 from functools import partial
 from typing import Any, cast
 
@@ -38,6 +39,9 @@ REPORT = "bloompy_report"
 
 DECORATED = "bloompy_test"
 """The name of the attribute in which a decorated test keeps its original function."""
+
+IS_DECORATOR_RUNNING: ContextVar[bool] = ContextVar("bloompy decorator is running", default=False)
+"""Whether a decorator such as `random_faults` is running a test."""
 
 
 @frozen(kw_only=True)
@@ -175,7 +179,7 @@ def run_once(test: Test, plan: Plan | None = None, **changes: Any) -> Outcome:
         plan: how to run the test. Or pass the attributes of the plan, as in `run_once(test, seed=7)`.
 
     Returns:
-        the result, even if the test failed. Only Ctrl-C, a skip, an xfail and the exception of pytest-timeout are raised.
+        the result, even if the test failed. Only Ctrl-C, a skip, an xfail, DoubtfulTest and the exception of pytest-timeout are raised.
     """
     return run_in(None, test, plan if plan is not None else Plan(**changes))
 

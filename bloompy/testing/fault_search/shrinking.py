@@ -27,8 +27,7 @@ from bloompy.base.progress_line import ProgressLine
 from bloompy.base.runner_signals import is_timeout, keeping_failure
 from bloompy.errors import NoProgress
 from bloompy.sim.schedule import Decision, is_change
-from bloompy.sim.vacuity.weak_tests import is_decorator_running
-from bloompy.testing.fault_search.running import Outcome, Test, run_in, run_once, traced
+from bloompy.testing.fault_search.running import IS_DECORATOR_RUNNING, Outcome, Test, run_in, run_once, traced
 from bloompy.testing.fault_search.shrink_candidates import candidates, complexity
 from bloompy.testing.fault_search.shrink_drafts import Draft, DrawPlace, Fault
 from bloompy.testing.fault_search.shrink_limits import FaultLimits
@@ -207,7 +206,7 @@ def stopped_by_timeout(shrunk: Shrunk, timeout: BaseException) -> Shrunk:
 
     Any other caller might go on without a time limit, or even pass. So it gets the timeout itself, with the failure as a note.
     """
-    if is_decorator_running():
+    if IS_DECORATOR_RUNNING.get():
         return evolve(shrunk, complete=False, timeout=timeout)
     note = f"It had already found a failure: {shrunk.outcome}\nIts replay token is {shrunk.outcome.word}"
     if note not in getattr(timeout, "__notes__", ()):

@@ -116,14 +116,11 @@ def replicas_notice_the_clock(ways: Sequence[Way], folder: Path) -> None:
 
 
 def a_model_proves_nothing_about_random_numbers(ways: Sequence[Way], folder: Path) -> None:
-    def explore() -> None:
-        model = Model()
+    model = Model(allow="no properties")
+    with misleading_rules_accepted(), pytest.raises(DoubtfulTest, match="proves nothing"):
         model.add(loaded(ways, "random.randint(1, 1)").Program, "a")
         model.input("a", "given", (1,))
-        model.explore(progress=False)
-
-    with misleading_rules_accepted():
-        assert "proves nothing" in warnings_of(explore, DoubtfulTest)
+        model.explore(progress=False).raise_if_failed()
 
 
 def symmetry_is_checked_if_code_names_a_node(ways: Sequence[Way], folder: Path) -> None:

@@ -55,10 +55,14 @@ def with_class(source=datetime): return source.now()
 
 
 def explored(program, row=(1,), **params):
-    model = Model()
+    model = Model(allow="no properties")
     model.add(program, "a", **params)
     model.input("a", "given", row)
-    return warnings_of(lambda: model.explore(progress=False), DoubtfulTest)
+    try:
+        model.explore(progress=False).raise_if_failed()
+    except DoubtfulTest as doubt:
+        return doubt.message
+    return ""
 
 
 @pytest.mark.parametrize("leaf", [

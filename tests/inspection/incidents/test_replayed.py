@@ -166,8 +166,8 @@ def test_a_new_table_is_a_difference(incident: Incident) -> None:
     assert replayed(incident, noting, ignore=["noted"])
 
 
-def test_a_result_that_is_neither_checked_nor_looked_at_gives_a_warning(incident: Incident) -> None:
-    with pytest.warns(DoubtfulTest, match="nobody looks at the result of replayed.*leave out check=False"):
+def test_a_result_that_is_neither_checked_nor_looked_at_is_doubtful(incident: Incident) -> None:
+    with pytest.raises(DoubtfulTest, match="(?s)nobody looks at the result of replayed.*leave out check=False"):
         replayed(incident, shop(), check=False)
 
 

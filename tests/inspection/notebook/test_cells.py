@@ -84,7 +84,7 @@ for callback in (plain, coroutine):
     program = Divide(); program.inverse.on_insert(callback)
     with Node(program) as node:
         await node.call("put", (1,), reply="inverse")
-sim = Simulation(); node = sim.add(Divide, "a"); node.inverse.on_insert(plain); node.put.insert(1); sim.settle()
+sim = Simulation()
 async def forgetful(node):
     asyncio.create_task(coroutine(None))
 sim.add(Divide, "b", main=forgetful); sim.run(for_s=1); sim.close()""",
@@ -159,7 +159,7 @@ def test_a_logged_traceback_names_the_cell(shown: dict[str, Shown]) -> None:
     logs = re.split("an on_insert callback raised|a task of the simulation has failed", shown["callbacks"].printed)[1:]
     places = [re.findall(r"cell \[\d+\], (line .*)\n +raise ValueError", log) for log in logs]
     in_function, in_coroutine = ["line 2, in plain"], ["line 4, in coroutine"]
-    assert [place for place, _ in groupby(places)] == [in_function, in_coroutine, in_function, in_coroutine]
+    assert [place for place, _ in groupby(places)] == [in_function, in_coroutine]
     assert "ipykernel_" not in shown["callbacks"].printed
 
 

@@ -8,7 +8,7 @@ from bloompy import Bloom, channel, interface, rule, table
 from bloompy.base import progress_line
 from bloompy.base.progress_line import progress_to
 from bloompy.commands.tour.fault_trial import TrialFailed, run_trial
-from bloompy.errors import DoubtfulTest, IncompleteExploration
+from bloompy.errors import IncompleteExploration
 from bloompy.sim import Faults
 from bloompy.testing import random_faults
 from bloompy.testing.confluence import check_confluence
@@ -74,13 +74,12 @@ def test_a_campaign_shows_its_runs_and_its_shrinking():
     assert texts[-1].startswith("shrinking a failing run: ")
 
 
-def test_an_interrupted_campaign_warns_and_does_not_pass():
-    with progress_to(interrupt), pytest.warns(DoubtfulTest, match="interrupted after 1 of 100 runs"):
+def test_an_interrupted_campaign_does_not_pass():
+    with progress_to(interrupt):
         result = campaign(hear, faults=Faults())
     with pytest.raises(IncompleteExploration, match="interrupted after 1 of 100 runs"):
         result.check()
-    with pytest.warns(DoubtfulTest, match="although it was interrupted"):
-        bool(result)
+    assert not result
 
 
 def test_an_interrupted_test_raises_the_interrupt_again():

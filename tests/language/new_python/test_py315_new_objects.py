@@ -166,11 +166,11 @@ def test_a_lazily_imported_clock_is_simulated(statement, call, first_use, tmp_pa
     assert read() > 2
 
 
-def test_a_today_that_was_kept_gets_the_warning_of_other_clocks():
+def test_a_today_that_was_kept_is_doubtful_like_other_clocks():
     kept = date.today
 
     async def main(node):
         return kept()
 
-    with pytest.warns(DoubtfulTest, match="reads the real clock"):
+    with pytest.raises(DoubtfulTest, match="reads the real clock"):
         simulated(main)

@@ -374,7 +374,7 @@ def test_what_is_not_simulated_fails_the_run_even_if_it_is_caught(missing, reque
     assert f"asks for {missing}, which a simulation does not have" in str(outcome_of(as_main, work).error)
 
 
-def test_a_blocking_call_to_the_real_world_gets_a_warning(tmp_path):
+def test_a_blocking_call_to_the_real_world_is_doubtful(tmp_path):
     async def main(node):
         (tmp_path / "log").write_text("written")
         with closing(sqlite3.connect(tmp_path / "db")), closing(sqlite3.connect(":memory:")):
@@ -382,9 +382,10 @@ def test_a_blocking_call_to_the_real_world_gets_a_warning(tmp_path):
 
     sim = Simulation()
     sim.add(Echo, "a", main=main)
-    with pytest.warns(DoubtfulTest) as warned:
-        sim.settle()
-    assert [str(warning.message).split(",")[0].split(" ", 1)[1] for warning in warned] == ["uses real files", "uses real databases"]
+    for used in ("files", "databases"):
+        with pytest.raises(DoubtfulTest, match=f"uses real {used}"):
+            sim.settle()
+    sim.settle()
     allowing = Simulation(allow="real I/O")
     allowing.add(Echo, "a", main=main)
     allowing.settle()

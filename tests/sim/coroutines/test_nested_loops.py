@@ -124,7 +124,7 @@ def test_a_main_gets_a_warning():
 
     with closing(Simulation()) as sim:
         sim.add(Journal, "b", main=main)
-        with pytest.warns(DoubtfulTest, match=r"test_nested_loops.py:\d+ uses real event loops"):
+        with pytest.raises(DoubtfulTest, match=r"test_nested_loops.py:\d+ uses real event loops"):
             sim.settle()
 
 

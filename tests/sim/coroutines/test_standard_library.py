@@ -177,12 +177,12 @@ def test_a_real_wait_of_the_standard_library_keeps_its_timeout():
         (random.gauss, "draws a real random number"),
     ],
 )
-def test_a_function_that_was_kept_gets_a_warning_with_its_line(kept, used):
+def test_a_function_that_was_kept_is_reported_with_its_line(kept, used):
     async def main(node):
         return kept(), kept()
 
     line = main.__code__.co_firstlineno + 1
-    with pytest.warns(DoubtfulTest, match=f"test_standard_library.py:{line} {used}"):
+    with pytest.raises(DoubtfulTest, match=f"test_standard_library.py:{line} {used}"):
         result_of(main, trace=False)
 
 
@@ -232,11 +232,11 @@ def test_anyio_cancels_the_tasks_of_a_group_in_their_order():
     assert result_of(main) == list(range(30))
 
 
-def test_a_thread_of_a_library_gets_a_warning_with_the_line_of_the_user():
+def test_a_thread_of_a_library_is_reported_with_the_line_of_the_user():
     async def main(node):
         with ThreadPoolExecutor() as threads:
             threads.submit(int)
 
     line = main.__code__.co_firstlineno + 2
-    with pytest.warns(DoubtfulTest, match=f"test_standard_library.py:{line} uses real threads"):
+    with pytest.raises(DoubtfulTest, match=f"test_standard_library.py:{line} uses real threads"):
         result_of(main)

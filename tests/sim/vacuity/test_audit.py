@@ -11,22 +11,24 @@ import pytest
 from bloompy import Bloom, channel, invariant, table
 from bloompy.errors import DoubtfulTest, NoProgress, NothingChecked, UsageError
 from bloompy.sim import Faults, Simulation
-from bloompy.sim.vacuity.evidence import note_check
+from bloompy.sim.vacuity.evidence import note_check, note_doubt
 from bloompy.testing import random_faults
 from bloompy.testing.fault_search.campaign import campaign
 from bloompy.testing.fault_search.lineage.search import expect, lineage_driven
-from bloompy.testing.model_checker import Model
 from tests.sim.programs import Beat, Ping
 
 
 def complaints(function):
-    """The messages of the `DoubtfulTest` warnings that a function gives."""
+    """The text of the `DoubtfulTest` that a function raises, in a list. Otherwise, the warnings of the simulations that it drops."""
     gc.collect()  # a simulation that an earlier test has dropped may still have something to say
     with warnings.catch_warnings(record=True) as given:
         warnings.simplefilter("always")
-        function()
+        try:
+            function()
+        except DoubtfulTest as doubt:
+            return [f"{doubt.message}; {doubt.hint}"]
         gc.collect()
-    return [str(one.message) for one in given if one.category is DoubtfulTest]
+    return [str(one.message) for one in given if "may have checked nothing" in str(one.message)]
 
 
 def search(test, faults=None, **options):
@@ -102,10 +104,15 @@ def test_a_check_that_can_only_pass_fails_a_campaign(test, message, name):
     assert complaints(lambda: search(test, allow=name)) == []
 
 
-@pytest.mark.parametrize("test", [always_after_the_run, client_still_waits, callback_after_the_end, link_of_a_misspelled_node])
-def test_a_script_gets_a_warning_instead(test):
+@pytest.mark.parametrize("test", [always_after_the_run, client_still_waits, callback_after_the_end])
+def test_a_script_has_no_end_at_which_to_fail_so_it_gets_a_warning(test):
     [message] = complaints(lambda: test(Simulation()))
     assert "may have checked nothing" in message
+
+
+def test_a_script_fails_for_a_link_without_a_node():
+    with pytest.raises(NothingChecked, match="sim.link with 'B'"):
+        link_of_a_misspelled_node(Simulation())
 
 
 def test_one_run_in_which_the_check_applies_is_enough():
@@ -252,7 +259,7 @@ DOUBTFUL = [
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("test", "words", "name"), DOUBTFUL, ids=[one[0].__name__ for one in DOUBTFUL])
-def test_a_campaign_warns_once_of_what_is_doubtful(test, words, name):
+def test_a_campaign_fails_for_what_is_doubtful(test, words, name):
     [message] = complaints(lambda: search(test))
     assert words in message
     assert f"allow={name!r}" in message
@@ -260,16 +267,17 @@ def test_a_campaign_warns_once_of_what_is_doubtful(test, words, name):
 
 
 @pytest.mark.parametrize("test", [one[0] for one in DOUBTFUL[:5]])
-def test_a_script_is_warned_once_when_the_run_returns(test):
+def test_a_script_fails_once_when_the_run_returns(test):
     sim = Simulation()
     assert len(complaints(lambda: test(sim))) == 1
     assert complaints(lambda: sim.run(for_s=1)) == []
 
 
-def test_the_warning_of_a_script_points_at_its_own_line():
-    with pytest.warns(DoubtfulTest, match="separate classes") as warned:
-        cluster_of_two_classes(Simulation())
-    assert [warning.filename for warning in warned] == [__file__]
+def test_a_script_fails_for_a_doubt_that_arises_while_it_runs():
+    sim = Simulation()
+    sim.at(1, lambda: note_doubt("it looks odd", hint="look again"))
+    with pytest.raises(DoubtfulTest, match="it looks odd"):
+        sim.run(for_s=2)
 
 
 def test_a_node_that_joins_later_may_miss_messages():
@@ -299,32 +307,11 @@ def failing_campaign():
     return campaign(lambda sim: 1 / 0, runs=1, shrink_runs=0)
 
 
-def failing_exploration():
-    model = Model()
-    model.add(Ping, "a")
-    model.always("never", lambda view: False)
-    return model.explore()
-
-
-@pytest.mark.parametrize("failing_search", [failing_campaign, failing_exploration])
-def test_a_failure_that_the_test_drops_or_takes_for_true(failing_search):
-    def drops():
-        failing_search()
-
-    def asserts():
-        assert failing_search()
-
-    def keeps():
-        _ = failing_search()
-
-    assert [len(complaints(use)) for use in (drops, asserts, keeps)] == [1, 1, 0]
-
-
-def test_the_warning_of_a_decorator_points_at_its_test():
-    test = random_faults(runs=2, faults=Faults())(to_a_missing_node)
-    with pytest.warns(DoubtfulTest) as given:
-        test()
-    assert (given[0].filename, given[0].lineno) == (__file__, to_a_missing_node.__code__.co_firstlineno)
+def test_a_failed_campaign_is_false_and_must_be_looked_at():
+    assert not failing_campaign()
+    assert campaign(talk, runs=2, faults=Faults())
+    with pytest.raises(DoubtfulTest, match="nobody looks at the result of campaign"):
+        failing_campaign()
 
 
 def test_an_unknown_name_to_allow():

@@ -63,19 +63,21 @@ def test_a_campaign_fails_for_the_check_that_never_applied():
         found.check()
 
 
-def test_what_may_be_meant_gives_one_warning_for_the_whole_campaign():
+def test_what_may_be_meant_is_doubtful_after_the_whole_campaign():
     def test(sim):
         note_check("the audit", applied=0, missing="nothing was paid", hint="pay something", only_warn=True)
 
-    with pytest.warns(DoubtfulTest) as warned:
-        campaign(test, runs=5, faults=Faults()).check()
-    assert [str(one.message) for one in warned] == ["the audit may have checked nothing in 5 runs: nothing was paid; pay something"]
+    found = campaign(test, runs=5, faults=Faults())
+    assert found.failure is None
+    for use in (found.check, lambda: bool(found)):
+        with pytest.raises(DoubtfulTest, match="the audit may have checked nothing in 5 runs: nothing was paid\nhint: pay something"):
+            use()
 
 
-def test_one_example_of_hypothesis_does_not_fail():
+def test_each_example_of_hypothesis_must_check_something():
     @given(st.integers(0, 1))
     def test(applied):
         note(applied)
 
-    with pytest.warns(DoubtfulTest, match="nothing was paid"):
+    with pytest.raises(NothingChecked, match="nothing was paid"):
         test()

@@ -202,14 +202,14 @@ def test_a_test_may_begin_to_read_its_trace_late() -> None:
 
 
 @pytest.mark.slow
-def test_a_failure_that_only_a_worker_meets_gives_a_warning() -> None:
+def test_a_failure_that_only_a_worker_meets_is_doubtful() -> None:
     parent = os.getpid()
 
     def fail_in_worker() -> None:
         assert os.getpid() == parent
 
     result = campaign(with_rare_step(fail_in_worker), runs=20, faults=FAULTS)
-    with pytest.warns(DoubtfulTest, match=f"failed in a worker process, but passed when it was repeated .seed {RARE_SEED}"):
+    with pytest.raises(DoubtfulTest, match=f"failed in a worker process, but passed when it was repeated .seed {RARE_SEED}"):
         result.check()
 
 
@@ -463,8 +463,7 @@ def test_ctrl_c_gives_the_result_so_far() -> None:
         if result.runs == RARE_SEED:
             signal.raise_signal(signal.SIGINT)
 
-    with pytest.warns(DoubtfulTest, match=f"interrupted after {RARE_SEED} of 100 runs"):
-        result = campaign(echoes, faults=FAULTS, processes=2, on_run=interrupt)
+    result = campaign(echoes, faults=FAULTS, processes=2, on_run=interrupt)
     assert (result.runs, result.interrupted, result.processes) == (RARE_SEED, True, 2)
 
 

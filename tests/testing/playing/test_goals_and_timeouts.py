@@ -222,9 +222,9 @@ def test_a_costly_timeout_does_not_excuse_a_goal_that_it_cannot_change(allow):
     assert type(error) is NoProgress
 
 
-def test_a_lasting_goal_that_a_costly_timeout_could_end_gets_a_warning():
+def test_a_lasting_goal_that_a_costly_timeout_could_end_is_doubtful():
     test = lending(lambda model: model.eventually_always("held", lambda view: bool(view["a"].lease)), lease_s=DAY_S, pulse_s=1)
-    with pytest.warns(DoubtfulTest, match=r"eventually_always\('held'\) could still become false .* 86400 s \(the ttl_s of lease\)"):
+    with pytest.raises(DoubtfulTest, match=r"eventually_always\('held'\) could still become false .* 86400 s \(the ttl_s of lease\)"):
         random_faults(**ONE_RUN)(test)()
     with warnings.catch_warnings(action="error"):
         random_faults(allow="long timeouts", **ONE_RUN)(test)()

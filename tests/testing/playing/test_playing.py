@@ -124,9 +124,9 @@ def test_when_is_true_in_the_state_before_the_input(model):
     model.always("only one", lambda view: len(view["a"].said) <= 1)
 
 
-def test_an_input_that_never_happens_gives_a_warning():
+def test_an_input_that_never_happens_is_doubtful():
     test = of_posts(lambda model: model.input("a", "say", (7,), when=lambda node: node.heard))
-    with pytest.warns(DoubtfulTest, match=r"the input say \(7,\) at a .* never true"):
+    with pytest.raises(DoubtfulTest, match=r"the input say \(7,\) at a .* never true"):
         random_faults(allow="no properties", **CALM)(test)()
     random_faults(allow=["no properties", "unused input"], **CALM)(test)()
 

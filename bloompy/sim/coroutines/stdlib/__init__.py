@@ -3,5 +3,5 @@
 - `sources.py` holds the time and the random numbers of one event loop.
 - `replacements.py` puts simulated functions in the place of those of `time` and `random`, while such a loop runs.
 - `datetime_and_uuid.py` does the same for `datetime.now` and the functions of `uuid`, which programs usually import by name.
-- `escape_warnings.py` warns of the calls that these replacements cannot reach.
+- `escape_watch.py` reports the calls that these replacements cannot reach.
 """

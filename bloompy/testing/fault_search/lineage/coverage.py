@@ -43,12 +43,12 @@ class LineageCoverage:
         return f"Checked {counted(self.rows, 'expected row')} against {faults}; without faults, the nodes send {frames}."
 
     def check(self, checks: VacuityChecks, *, complete: bool) -> None:
-        """Fail or warn if the search had little or no chance of finding a counterexample.
+        """Fail if the search had little or no chance of finding a counterexample.
 
         Call this method only if the search found no counterexample.
 
         Args:
-            checks: raises the errors and gives the warnings, except those that the test allows.
+            checks: raises the complaints, except those that the test allows.
             complete: whether the search covered all faults within its limits.
 
         Raises:
@@ -60,19 +60,18 @@ class LineageCoverage:
             remedy = "give the nodes their input, and run the simulation before `expect`"
             checks.fail("no messages", "no node sent a message to another one", remedy)
         elif bounds.end_s == 0 or (not bounds.omissions and bounds.crashes == 0):
-            # The test has asked for these limits explicitly, so this is only a warning.
-            checks.warn("no faults", "its limits allow no fault", "give an end_of_faults_s above 0, and allow omissions or crashes")
+            checks.doubt("no faults", "its limits allow no fault", "give an end_of_faults_s above 0, and allow omissions or crashes")
         elif not self._can_inject(complete):
             remedy = "give an end_of_faults_s after the first messages, and do not end the faults before them with `calm` or `must`"
             checks.fail("no faults", f"no fault could happen before {end}", remedy)
         elif bounds.omissions and not self.early_frames:
             remedy = "give a later end_of_faults_s, or omissions=False"
-            checks.warn("no messages", f"it tried only crashes, because no message was sent before {end}", remedy)
+            checks.doubt("no messages", f"it tried only crashes, because no message was sent before {end}", remedy)
         elif not self.rows_need_messages:
-            checks.warn("local rows", "no expected row came from a message", "also expect rows at the nodes that receive")
+            checks.doubt("local rows", "no expected row came from a message", "also expect rows at the nodes that receive")
         if complete:
             for name in self.never_reached:
-                checks.warn("never reached", f"the condition of sometimes({name!r}) was true in no run", "allow the faults that lead there")
+                checks.doubt("never reached", f"the condition of sometimes({name!r}) was true in no run", "allow faults that lead there")
 
     def _can_inject(self, complete: bool) -> bool:
         """Return whether any fault could happen.

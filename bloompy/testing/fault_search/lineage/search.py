@@ -263,13 +263,12 @@ def lineage_driven(
     The search first tries the faults that block the result's derivations, and then all other faults. If these are too many for
     `max_runs`, it prefers faults that change how the result is reached, and blocks the new derivations too.
 
-    The search objects in these cases, unless `allow` has their name:
+    The search fails in these cases, unless `allow` has their name:
 
-    - "no messages": no node sends a message to another one. It only warns if all messages come after the end of the faults, so that it
-      tried only crashes.
-    - "no faults": no fault could happen. It only warns if the limits themselves allow none.
-    - "local rows": no expected row came from a message. This is a warning.
-    - "never reached": the condition of a `sim.sometimes` was true in no run. This is a warning.
+    - "no messages": no node sends a message to another one before the end of the faults.
+    - "no faults": no fault could happen.
+    - "local rows": no expected row came from a message.
+    - "never reached": the condition of a `sim.sometimes` was true in no run.
 
     Args:
         test: a function of a simulation. A decorated test works too. In a run without faults, the test must call `expect` at least once.
@@ -279,13 +278,14 @@ def lineage_driven(
         max_runs: how many runs to make at most. The runs that remove needless faults from a counterexample do not count.
         seed, **options: arguments of `Simulation`.
         prove: pass False to stop after trying all faults that block the known derivations. Then the result is never `complete`.
-        allow: turns off the errors and warnings which say that the search checked little or nothing.
+        allow: turns off the errors which say that the search checked little or nothing.
             Give one or several of "no messages", "no faults", "local rows" and "never reached". You can also give the names that
             `Simulation(allow=…)` accepts.
 
     Raises:
         UsageError: the test expects nothing, or only rows of nodes that are down. Or it adds a replicated class.
         NothingChecked: the nodes send no messages, no fault could happen, or a checker in the test had nothing to check in any run.
+        DoubtfulTest: the search checked less than it appears to.
         NotDeterministic: the same faults break the test in one run, and not in another.
     """
     vacuity_checks = VacuityChecks.of("lineage_driven", allow, (*ALLOWABLE, *audit.ALLOWED))

@@ -12,8 +12,6 @@ from bloompy.testing.fault_search.lineage.search import expect, lineage_driven
 from bloompy.testing.histories import History, linearizable, models
 from tests.testing.fault_search.lineage.programs.broadcast import Redundant, Simple
 
-pytestmark = pytest.mark.filterwarnings("error::bloompy.errors.DoubtfulTest")
-
 
 def greeting(program=Redundant, *, members="ab", at_s=0.0, node="b", before=lambda sim: None, after=lambda sim: None):
     """A test in which a says hello to the members, and a node must have it if a is still up."""
@@ -43,8 +41,8 @@ def test_a_result_says_what_it_checked_and_is_true_only_for_a_pass():
     assert not lineage_driven(greeting(Simple), end_of_faults_s=0.5)
 
 
-def test_a_result_that_nobody_looks_at_gives_a_warning():
-    with pytest.warns(DoubtfulTest, match="nobody looks at the result of lineage_driven"):
+def test_a_result_that_nobody_looks_at_is_doubtful():
+    with pytest.raises(DoubtfulTest, match="nobody looks at the result of lineage_driven"):
         lineage_driven(greeting(Simple), end_of_faults_s=0.5)
 
 

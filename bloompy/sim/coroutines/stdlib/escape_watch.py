@@ -1,4 +1,4 @@
-"""Warns when a simulated task reads the real clock, or draws a real random number, although these functions are replaced.
+"""Reports when a simulated task reads the real clock, or draws a real random number, although these functions are replaced.
 
 That happens if code has kept the real function, as `def __init__(self, timer=time.monotonic)` does. Only Python's profiling hook sees such
 a call. The hook makes code several times slower, so it watches only the first callbacks of an event loop, and only in some runs.
@@ -43,11 +43,11 @@ class EscapeWatch:
     """Watches the callbacks of one event loop.
 
     Args:
-        warn: gets a message and a hint for each call of a real function.
+        report: gets a message and a hint for each call of a real function.
     """
 
-    def __init__(self, warn: Callable[[str, str], None]) -> None:
-        self._warn = warn
+    def __init__(self, report: Callable[[str, str], None]) -> None:
+        self._report = report
         self._callbacks_left = _WATCHED_CALLBACKS
 
     def run(self, callback: Callable[[], object]) -> None:
@@ -78,4 +78,4 @@ class EscapeWatch:
         if not is_core_frame(caller) and not is_standard_file(caller.f_code.co_filename):
             blamed = frame_to_blame(caller)
             place = short_place(f"{blamed.f_code.co_filename}:{blamed.f_lineno}")
-            self._warn(f"{place} {used} through a function that was kept before the task began, so the run may not repeat", _HINT)
+            self._report(f"{place} {used} through a function that was kept before the task began, so the run may not repeat", _HINT)
