@@ -12,10 +12,21 @@ from bloompy.testing.fault_search.nemesis.timeout_lengths import names_of
 
 _NETWORK_FAULTS = frozenset({"partition", "drop", "delay", "duplicate"})
 
+_NOUNS = {kind: plural for kind, (_, plural) in FAULT_NOUNS.items()} | {
+    "drop": "lost messages",
+    "delay": "late messages",
+    "duplicate": "duplicated messages",
+    "corrupt": "corrupted messages",
+    "starve": "CPU shortages",
+    "rot": "flipped bits on disks",
+    "jump": "clock jumps",
+}
+"""The noun for each kind of fault. Everybody reads the verdict line, so it avoids terms of the simulator such as "frame"."""
+
 _SPARED_FAULTS = {
     "crash": "crashes",
     "pause": "pauses",
-    "starve": "starvation",
+    "starve": "CPU shortages",
     "slow_disk": "slow disks",
     "disk": "disk errors",
     **dict.fromkeys(("skew", "drift", "jump"), "wrong clocks"),
@@ -35,7 +46,7 @@ def unchecked_faults(statistics: CampaignStatistics, counts: Mapping[str, int], 
     """
     first = statistics.first
     expected = [kind for kind in dict.fromkeys((*USUAL_FAULTS, *mix.kinds)) if first.node_count > 1 or kind not in _NETWORK_FAULTS]
-    yield from (FAULT_NOUNS[kind][1] for kind in expected if not counts.get(kind))
+    yield from (_NOUNS[kind] for kind in expected if not counts.get(kind))
     if lacks_wrong_clocks(statistics, mix.kinds):
         yield "wrong clocks"
     if counts.get("crash") and first.has_disks and not mix.power_loss:
@@ -51,7 +62,7 @@ def unchecked_faults(statistics: CampaignStatistics, counts: Mapping[str, int], 
             _, longest_s = getattr(mix, name)
             _, default_s = getattr(NO_FAULTS, name)
             if longest_s < default_s or any(longest_s < timeout.length_s <= statistics.longest_exposed_s for timeout in first.timeouts):
-                yield f"{'delays' if kind == 'delay' else FAULT_NOUNS[kind][1]} longer than {time_text(longest_s)}"
+                yield f"{'delays' if kind == 'delay' else _NOUNS[kind]} longer than {time_text(longest_s)}"
 
 
 def unchecked_timeouts(statistics: CampaignStatistics, counts: Mapping[str, int]) -> Iterator[str]:
