@@ -6,6 +6,7 @@ import attrs
 import pytest
 
 from bloompy import Bloom, channel, interface, param, periodic, rule, table
+from bloompy.errors import UsageError
 from bloompy.sim import Decision, Faults, Schedule, Simulation
 from bloompy.testing import lineage_driven, random_faults, run_once
 from bloompy.testing.fault_search import lineage
@@ -125,7 +126,7 @@ FOREVER = {"faults": mix(crashes=2, forever=1.0), "skip": "heard", "allow": "no 
 NARROWING = {
     "random_faults.runs": (lambda: played(runs=9), "sampled 9 runs"),
     "random_faults.time_limit_s": (lambda: played(runs=1000, time_limit_s=0, faults=Faults()), "sampled 1 of 1,000 runs before the time limit"),
-    "random_faults.faults": (lambda: played(faults=Faults()), "crashes, partitions, pauses, lost frames, late frames, duplicates"),
+    "random_faults.faults": (lambda: played(faults=Faults()), "crashes, partitions, pauses, lost messages, late messages, duplicated messages"),
     "random_faults.skip": (lambda: played(lambda model: model.always("false", never), skip="false"), "'false' (skip=)"),
     "random_faults.for_s": (lambda: played(for_s=4), "inputs and faults after 4 s (for_s=)"),
     "Simulation.allow": (
@@ -135,9 +136,9 @@ NARROWING = {
     "Simulation.dead_letters": (lambda: played(with_failing_node, runs=1, faults=Faults(), dead_letters="allow"), 'errors in ticks (dead_letters="allow")'),
     "Session.runs": (lambda: played(session={"runs": 2}), "sampled 2 of 8 runs because of --bloompy-runs"),
     "Session.replay": (lambda: played(session={"replay": run_once(lambda sim: None).word}), "sampled 1 run; not checked: any run but that of --bloompy-replay"),
-    "Faults.drop": (lambda: played(faults=mix(drop=0)), "lost frames"),
-    "Faults.duplicate": (lambda: played(faults=mix(duplicate=0)), "duplicates"),
-    "Faults.delay": (lambda: played(faults=Faults(crashes=1), runs=2), "late frames"),
+    "Faults.drop": (lambda: played(faults=mix(drop=0)), "lost messages"),
+    "Faults.duplicate": (lambda: played(faults=mix(duplicate=0)), "duplicated messages"),
+    "Faults.delay": (lambda: played(faults=Faults(crashes=1), runs=2), "late messages"),
     "Faults.partitions": (lambda: played(faults=mix(partitions=0)), "partitions"),
     "Faults.crashes": (lambda: played(faults=mix(crashes=0)), "crashes"),
     "Faults.pauses": (lambda: played(faults=mix(pauses=0)), "pauses"),
@@ -152,7 +153,7 @@ NARROWING = {
     "Faults.spare": (lambda: played(faults=mix(spare="b")), "crashes and pauses of b"),
     "Faults.forever": (lambda: played(**FOREVER), "a staying down"),
     "add.parameters": (lambda: played(parameters={"keep_s": 86_400}), "a possible timeout of 86400 s (the ttl_s of recent)"),
-    "add.program": (with_impatient_main, "goals if a main times out during a long fault"),
+    "add.program": (with_impatient_main, "goals if a node's main coroutine times out during a long fault"),
     "input.times": (lambda: played(lambda model: model.input("a", "say", 3, times=None)), "the input say 3 at a coming more than 5 times"),
     "input.when": (lambda: played(lambda model: model.input("a", "say", 3, when=never), allow="unused input"), "the input say 3 at a"),
     "input.optional": (
@@ -160,14 +161,14 @@ NARROWING = {
         "a run without the input say 3 at a",
     ),
     "input.rows": (
-        lambda: played(lambda model: (model.input("a", "say", 3), model.leads_to("all", has_said, lambda view: len(view["b"].heard) == 3)), runs=16),
-        "'all' if an input never comes (missed in such a run; to fail then, mark the input optional=True)",
+        lambda: played(lambda model: (model.input("a", "say", 3), model.eventually("all", lambda view: len(view["b"].heard) == 3)), runs=16),
+        "'all' if an input never comes",
     ),
     "crash.restart": (lambda: played(lambda model: model.crash("b", restart=False)), "b staying down"),
     "crash.addresses": (lambda: played(lambda model: model.crash("a", restart=False), **FOREVER), "b staying down"),
     "crash.times": (lambda: played(lambda model: model.crash(restart=False), **FOREVER), "more nodes staying down than model.crash(times=) allows"),
-    "eventually.within_s": (lambda: played(lambda model: model.eventually("soon", has_heard, within_s=1)), "'soon' being on time (within_s=)"),
-    "leads_to.within_s": (lambda: played(lambda model: model.leads_to("soon", has_said, has_heard, within_s=1)), "'soon' being on time (within_s=)"),
+    "eventually.within_s": (lambda: played(lambda model: model.eventually("soon", has_heard, within_s=4)), "'soon' being on time despite faults (within_s=)"),
+    "leads_to.within_s": (lambda: played(lambda model: model.leads_to("soon", has_said, has_heard, within_s=4)), "'soon' being on time despite faults (within_s=)"),
     "leads_to.allow": (lambda: played(lambda model: model.leads_to("p", never, never, allow="no cause")), "leads_to('p')"),
     "sometimes.predicate": (lambda: played(lambda model: model.sometimes("p", never), session={"runs": 2}), "sometimes('p')"),
     "lineage_driven.end_of_faults_s": (lambda: by_lineage(end_of_faults_s=0.7), "proved up to faults before 0.7 s and runs of 3 s; not checked: crashes"),
@@ -220,6 +221,12 @@ def test_every_argument_is_classified():
     arguments = {name if name in classified else f"{name.partition('.')[0]}.*": name for name in all_arguments()}
     assert [name for entry, name in arguments.items() if entry not in classified] == []
     assert sorted(classified) == sorted(arguments)
+
+
+@pytest.mark.parametrize(("argument", "hint"), [("seed", "first_seed="), ("schedule", "replay"), ("order", "leave it out"), ("depth", "leave it out"), ("frames", "leave it out")])
+def test_what_the_search_sets_itself_is_refused(argument, hint):
+    with pytest.raises(UsageError, match=f"sets {argument}= itself.*\n.*{hint}"):
+        random_faults(**{argument: 7})
 
 
 @pytest.mark.slow

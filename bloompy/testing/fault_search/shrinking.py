@@ -499,7 +499,7 @@ class _Shrinker:
         A correct barrier does that too, so the run would neither show the bug nor pass once it is fixed. We rule this out only if the
         same inputs reach all goals without the faults.
         """
-        if not isinstance(outcome.error, NoProgress) or not outcome.sim._lacks_required_inputs or self._original.sim._lacks_required_inputs:
+        if not isinstance(outcome.error, NoProgress) or outcome.sim._missing_input_kinds <= self._original.sim._missing_input_kinds:
             return False
         if not draft.faults:
             return True

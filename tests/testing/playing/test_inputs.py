@@ -30,7 +30,7 @@ class Locks(Bloom):
         self.lock <- (held for held in self.lock if held in self.ended or (self.expires and self.beat))
 
 
-def locking(model, expires=False, optional=False):
+def locking(model, expires=False, optional=None):
     model.add(Locks, "a", expires=expires)
     model.input("a", "begin", 1)
     model.input("a", "commit", 1, optional=optional)
@@ -45,15 +45,16 @@ def has_committed(view):
 
 
 @pytest.mark.slow
-def test_a_goal_that_needs_an_optional_input_fails_and_the_report_names_the_input():
+@pytest.mark.parametrize("optional", [None, True])
+def test_a_goal_that_an_omitted_input_breaks_fails_and_the_report_names_the_input(optional):
     @random_faults(faults=PAUSES, processes=1)
     def test(model, expires):
-        locking(model, expires, optional=True)
+        locking(model, expires, optional)
         is_freed(model)
 
     with pytest.raises(NoProgress, match="freed") as caught:
         test(expires=False)
-    assert any("commit" in note and "never came" in note and "optional=True" in note for note in caught.value.__notes__)
+    assert any("commit" in note and "never came" in note and "optional=False" in note for note in caught.value.__notes__)
     report = getattr(caught.value, REPORT)
     assert report.schedule.faults == ()
     assert replay(test, report.word, expires=False).error.name == "freed"
@@ -61,20 +62,19 @@ def test_a_goal_that_needs_an_optional_input_fails_and_the_report_names_the_inpu
 
 
 @pytest.mark.slow
-def test_the_verdict_names_each_goal_that_was_missed_without_an_unmarked_input():
+def test_the_verdict_names_each_goal_that_takes_the_inputs_for_granted():
     @random_faults
     def test(model):
-        locking(model)
+        locking(model, expires=True)
         model.eventually_always("committed", has_committed)
         is_freed(model)
-        model.leads_to("ended", lambda view: bool(view["a"].lock), has_committed)
         model.eventually("time passes", lambda view: bool(view["a"].beats))
 
     result = campaign(test, runs=30, faults=PAUSES, processes=1)
     result.check()
     verdict = str(result).splitlines()[0]
-    assert "'committed' and 'freed' and 'ended' if an input never comes" in verdict
-    assert "optional=True" in verdict
+    assert "'committed' if an input never comes" in verdict
+    assert "freed" not in verdict
     assert "time passes" not in verdict
 
 
@@ -96,17 +96,19 @@ def inputs_that_came(describe, runs=60):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("names", "optional", "expected"), [
-    ("x", "", {"x"}),
-    ("x", "x", {"x", ""}),
-    ("xy", "", {"xy", "x", "y"}),
-    ("xyz", "y", {"xyz", "xz"}),
-    ("xyz", "yz", {"xyz", "xz", "xy", "x"}),
+@pytest.mark.parametrize(("marks", "expected"), [
+    ([None], {"x"}),
+    ([True], {"x", ""}),
+    ([None, None], {"xy", "x", "y"}),
+    ([False, None], {"xy", "x"}),
+    ([False, False], {"xy"}),
+    ([None, True, False], {"xyz", "xz"}),
+    ([None, True, True], {"xyz", "xz", "xy", "x"}),
 ])
-def test_only_marked_inputs_are_left_out_if_there_are_any_and_also_all_of_them(names, optional, expected):
+def test_the_marks_decide_which_inputs_are_left_out(marks, expected):
     def describe(model):
-        for name in names:
-            model.input("a", "commit", name, optional=name in optional)
+        for name, optional in zip("xyz", marks, strict=False):
+            model.input("a", "commit", name, optional=optional)
 
     assert inputs_that_came(describe) == expected
 
@@ -138,7 +140,7 @@ def test_a_barrier_passes_and_so_does_the_shrunk_run_of_a_bug_once_that_is_fixed
     def test(model, parameters):
         for name in "abc":
             model.add(Barrier, name, **parameters)
-            model.input(name, "arrive", (True,))
+            model.input(name, "arrive", (True,), optional=False)
         model.always("nobody is early", lambda view: len(view["a"].here) == 3 or not view["a"].passed)
         model.leads_to("a passes", lambda view: "a" in view["a"].here, lambda view: bool(view["a"].passed))
 
@@ -149,6 +151,20 @@ def test_a_barrier_passes_and_so_does_the_shrunk_run_of_a_bug_once_that_is_fixed
     assert report.operations == ((3, 0) if error is NoProgress else (3, 2))
     assert isinstance(replay(test, report.word, parameters=bug).error, error)
     assert not replay(test, report.word, parameters={}).failed
+
+
+@pytest.mark.slow
+def test_shrinking_keeps_the_inputs_that_always_come():
+    @random_faults(faults=Faults(), processes=1)
+    def test(model):
+        for name in "abc":
+            model.add(Barrier, name)
+            model.input(name, "arrive", (True,), optional=None if name == "c" else False)
+        model.leads_to("a passes", lambda view: "a" in view["a"].here, lambda view: bool(view["a"].passed))
+
+    with pytest.raises(NoProgress, match=r"The input arrive \(True,\) at c never came") as caught:
+        test()
+    assert getattr(caught.value, REPORT).operations == (3, 1)  # Only the input at c is left out.
 
 
 @pytest.mark.slow

@@ -256,7 +256,7 @@ def test_a_property_that_needs_all_states_is_refused_unless_it_is_skipped(descri
 @pytest.mark.slow
 @pytest.mark.parametrize("method", ["eventually", "leads_to"])
 @pytest.mark.parametrize("is_met", [False, True])
-def test_a_goal_with_within_s_gets_that_much_more_time(method, is_met):
+def test_a_goal_with_within_s_gets_that_much_more_time_after_a_fault(method, is_met):
     def describe(model):
         cause = [lambda view: True] if method == "leads_to" else []
         model.timeouts()
@@ -266,8 +266,7 @@ def test_a_goal_with_within_s_gets_that_much_more_time(method, is_met):
     if is_met:
         test()
     else:
-        with pytest.raises(NoProgress, match="27 s"):
-            test()
+        assert "27 s" in str(run_once(test, schedule=Schedule((Decision("pause", ("a", 1), [1.0, 0.5]),))).error)
 
 
 @pytest.mark.parametrize(("describe", "why"), [
