@@ -58,6 +58,9 @@ _EARLY_OUTLASTING_GAP = 3
 _LATER_OUTLASTING_GAP = 9
 """From then on, one of so many early runs is of that kind, and one of so many later runs. The next run may hold frames past a timeout."""
 
+_FIRST_CASCADING_RUN = 35
+"""The first run that may have a cascade of crashes. Few bugs need one, so it follows only every second holding run."""
+
 _REPLANNING_GROWTH = 1.1
 """A batch gets new weights of ticks only if the number of runs has grown by this factor. The archive keeps the weights of its runs."""
 
@@ -211,6 +214,8 @@ class RunPlans:
                 fault_plan = planner.as_outlasting(fault_plan, seed)
             elif turn == 1:
                 fault_plan = planner.as_holding(fault_plan, seed)
+            elif turn == 2 and number % 2 and number >= _FIRST_CASCADING_RUN:
+                fault_plan = planner.as_cascading(fault_plan, seed)
         plan = Plan(seed=seed, faults=self._mix, options=self._options, untraced=totals.untraced, aim=fault_plan)
         # PCT makes links slow, and then hardly any input can overtake a late frame in time.
         if number % 2 == 0 and not fault_plan.overtaking_wait_s:

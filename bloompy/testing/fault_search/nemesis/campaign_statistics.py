@@ -31,6 +31,7 @@ class RunStatistics:
         programs: the signature table of each class that ran. The dict serves as an ordered set.
         ticks: the number of ticks with each signature while the run was exposed.
         ticks_by_node: the same by address and signature. Only the first run counts these.
+        broadcasts: for each channel, how many of those ticks have sent on it to several nodes. Only the first run counts these, too.
         later: the signatures of the ticks after the test ended the faults.
         frames: the number of frames on each channel while the run was exposed.
         faults: for each crash, pause, partition, disk error and jump, its kind and the number of ticks before this fault.
@@ -55,6 +56,7 @@ class RunStatistics:
     programs: dict[TickSignatureTable, None] = field(factory=dict)
     ticks: Counter[TickSignature] = field(factory=Counter)
     ticks_by_node: Counter[tuple[str, TickSignature]] = field(factory=Counter)
+    broadcasts: Counter[str] = field(factory=Counter)
     later: set[TickSignature] = field(factory=set)
     frames: Counter[str] = field(factory=Counter)
     faults: list[tuple[str, int]] = field(factory=list)

@@ -32,7 +32,7 @@ So a run can have more cutoffs than outages, as long as it keeps to the shares o
 
 OUTAGES: tuple[Kind, ...] = ("crash", "pause", "partition", "disk")
 
-type Start = Literal["alone", "together", "soon", "during", "after", "settled"]
+type Start = Literal["alone", "together", "soon", "during", "after", "settled", "broadcast", "relay"]
 """The moment from which the weights of ticks count towards a fault's threshold.
 
 - "alone": at the start of the run. The fault does not follow another fault.
@@ -41,6 +41,8 @@ type Start = Literal["alone", "together", "soon", "during", "after", "settled"]
 - "during": when the previous fault has lasted for a while.
 - "after": when the previous fault has ended.
 - "settled": never. The fault begins at the first tick that comes a little while after an input, or after the length of a usual run.
+- "broadcast": never. `threshold` counts the ticks that send on `channel` to several nodes, and the crash comes between two of the frames.
+- "relay": never. The first node that sends after it has heard the last frames of the previous victim crashes while it sends.
 """
 
 type Role = Literal["actor", "sender", "receiver", "busiest", "fed", "previous", "other", "any"]
@@ -98,6 +100,7 @@ class PlannedFault:
         end_threshold: with the end "reaction", the fault ends when the ticks during the fault weigh this much.
         followers: the faults that wait for this fault to begin.
         victim: the address of the node to crash, or None. With an address, `threshold` counts the ticks and sent frames of this node.
+        channel: for the start "broadcast", the channel of the broadcast.
     """
 
     kind: Kind
@@ -111,6 +114,7 @@ class PlannedFault:
     end_threshold: float
     followers: tuple[PlannedFault, ...] = ()
     victim: str | None = None
+    channel: str | None = None
 
 
 @frozen(kw_only=True)

@@ -205,6 +205,18 @@ class FaultPlanner:
             overtaking_wait_s=plan.exposed_s + outlasting.overtime_s,
         )
 
+    def as_cascading(self, plan: FaultPlan, seed: int) -> FaultPlan:
+        """Turn a plan into one whose only faults are a cascade of crashes, if the test has broadcasts and lets two nodes stay down.
+
+        A node that restarts can finish its broadcast, so other tests gain more from their usual runs.
+        """
+        broadcasts = self._statistics.first.broadcasts
+        if not (broadcasts and self._mix.crashes > 1 and self._mix.forever):
+            return plan
+        first_crash = self._shape_planner(f"{seed} cascading").plan_cascading(broadcasts)
+        background = evolve(plan.background, drop=0.0, duplicate=0.0, delay=0.0, corrupt=0.0)
+        return evolve(plan, faults=(first_crash,), background=background, focus={})
+
     def _outlasting(self, plan: FaultPlan, planner: ShapePlanner, timeout_s: float, kinds: dict[Kind, float]) -> FaultPlan:
         """Give a plan faults of these kinds that outlast a timeout, and the overtime that they need."""
         first = self._statistics.first

@@ -14,6 +14,7 @@ and a shape makes all steps of its pattern likely at once:
   So the node that was cut off last goes on with what the peer has confirmed, and has lost since.
 - Outlasting: a few faults last longer than a timeout for which a usual run is too short.
 - Restarting: a client restarts in the middle of its work, and meets the frames of its earlier start (`restarted_clients.py`).
+- Cascading: a node crashes in the middle of a broadcast, and a node that has heard it crashes before it has passed the news on.
 
 Most numbers in this module are probabilities, or relative shares for `pick`. Their exact values matter little: changing one by 50 % hardly
 changes how often `python -m tests.bugs` finds a bug. But reordering the random draws gives each seed a different plan.
@@ -229,6 +230,15 @@ class ShapePlanner:
             if "crash" in outages:
                 outages.remove("crash")
         return self._with_jumps([*restarts, *self._plan_scattered(outages)], "alone") if has_other_faults else restarts
+
+    def plan_cascading(self, broadcasts: Mapping[str, int]) -> PlannedFault:
+        """Plan a chain of all crashes, and return the first. `broadcasts` counts those of each channel in a run without faults."""
+        channel = pick(self._random, dict.fromkeys(broadcasts, 1))
+        followers: list[PlannedFault] = []
+        for _ in range(int(self._mix.crashes) - 1):
+            followers = [evolve(self._draw_fault("crash", "relay", followers=followers), role="actor", end="on time")]
+        first = self._draw_fault("crash", "broadcast", followers=followers)
+        return evolve(first, channel=channel, threshold=self._random.random() * broadcasts[channel], role="actor", end="on time")
 
     def plan_outlasting(self, kinds: Mapping[Kind, float], has_late_inputs: bool) -> list[PlannedFault]:
         """Plan a few faults that outlast a timeout. `kinds` has the shares of the kinds that may last so long.

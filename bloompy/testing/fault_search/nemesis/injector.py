@@ -82,6 +82,8 @@ class FaultInjector:
         """
         if planned.scale == "frame":
             return self._begin_frame_fault(planned, length_s, point)
+        if planned.start in ("broadcast", "relay"):
+            return self._crash_while_sending(point, length_s, least_frames=int(planned.start == "broadcast"))
         candidates = [host.address for host in self.sim.hosts.values() if self._can_hit(host, planned.kind)]
         if planned.victim is not None:
             candidates = [address for address in candidates if address == planned.victim]
@@ -127,6 +129,15 @@ class FaultInjector:
         crash = InjectedCrash(victim, self.decisions, self.random, down_s, None, lambda: self.happened("crash"))
         crash.hurry()
         return crash
+
+    def _crash_while_sending(self, point: InjectionPoint, down_s: float, least_frames: int) -> FaultHit | None:
+        """Crash the actor when at least so many frames of its tick have left, but not all. Return None if no crash can hit it now."""
+        victim = point.actor
+        if not self._can_hit(victim, "crash"):
+            return None
+        crash = InjectedCrash(victim, self.decisions, self.random, down_s, None, lambda: self.happened("crash"))
+        crash.after_frames(self.targets.choose(range(least_frames, len(self.targets.receivers(victim, point.tick)))))
+        return FaultHit(victim.address, crash)
 
     def _can_hit(self, host: SimHost, kind: str) -> bool:
         """Return whether a crash, pause, slowdown, disk error, partition, cutoff or jump of the clock can hit a node now."""

@@ -96,6 +96,11 @@ class InjectedCrash(InjectedFault):
         """Let the node crash at its very next crash point."""
         self._wanted_point = None
 
+    def after_frames(self, count: int) -> None:
+        """Let the node send so many frames, and crash before the next one."""
+        self._wanted_point = "send"
+        self._min_point_number = self._node.send_count + 1 + count
+
     def _decide(self, point: str, number: int) -> Any:
         """Decide whether the node crashes at a crash point. `number` counts the points of this name that the node has reached.
 

@@ -9,8 +9,9 @@ partitions do not (Alfatafta et al., "Toward a generic fault tolerance technique
 
 from __future__ import annotations
 
+import math
 from collections import Counter, deque
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from random import Random
 
 from attrs import define
@@ -95,6 +96,8 @@ class TargetChooser:
         self._peers: dict[str, dict[str, None]] = {}
         # For each node, the sender of the last frame that arrived there.
         self._last_sender: dict[str, str] = {}
+        # For each link `(sender, receiver)`, when the last frame that arrived over it was sent.
+        self._arrived_sent_s: dict[tuple[str, str], float] = {}
         # The links `(sender, receiver)` that have carried a multicast. The dict serves as an ordered set.
         self._multicast_links: dict[tuple[str, str], None] = {}
         # The nodes that have had input from the test.
@@ -124,11 +127,20 @@ class TargetChooser:
     def record_arrival(self, frame: SimFrame) -> None:
         """Record that a frame arrives at its destination."""
         self._last_sender[frame.destination] = frame.source
+        self._arrived_sent_s[frame.source, frame.destination] = frame.sent_s
 
-    def receivers(self, node: SimHost, tick: Tick) -> list[str]:
-        """Return the addresses of the other nodes to which a tick of `node` sends messages, in the order of the simulation's nodes."""
+    def has_heard(self, receiver: str, sender: str, since_s: float) -> bool:
+        """Return whether the last frame that a node has received from a sender was sent at this time or later."""
+        return self._arrived_sent_s.get((sender, receiver), -math.inf) >= since_s
+
+    def broadcast_channels(self, node: SimHost, tick: Tick) -> list[str]:
+        """Return the channels on which a tick of `node` sends to several other nodes."""
+        return [channel for channel, rows in tick.sent.items() if len(rows) > 1 and len(self.receivers(node, tick, [channel])) > 1]
+
+    def receivers(self, node: SimHost, tick: Tick, channels: Iterable[str] | None = None) -> list[str]:
+        """Return the other nodes to which a tick of `node` sends on any channel, or on these, in the order of the nodes."""
         collections = node.machine.program.by_name
-        address_columns = {channel: collections[channel].schema.address for channel in tick.sent}
+        address_columns = {channel: collections[channel].schema.address for channel in channels or tick.sent}
         addresses = {row[column] for channel, column in address_columns.items() if column is not None for row in tick.sent[channel]}
         if client_hosts := node.sim.client_hosts:
             addresses = {client_hosts.get(address, address) for address in addresses}
