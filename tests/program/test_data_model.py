@@ -325,9 +325,14 @@ def test_the_places_agree(verdicts):
 
 
 def test_no_cell_passes_by_refusing_what_must_work(verdicts):
-    needed = [(f"p.{name}", operation) for name in COLLECTIONS | LATTICES for operation in ("bool(x)", "len(x)", "sorted(x)", "x == 3")]
+    needed = [(f"p.{name}", operation) for name in COLLECTIONS | LATTICES for operation in ("bool(x)", "len(x)", "sorted(x)")]
+    needed += [(f"p.{name}", "x == 3") for name in LATTICES]
     needed += [("p.log", "list(reversed(x))"), ("p.voters", "'lamp' in x"), ("p.votes", "x['lamp']"), ("p.stock", "'lamp' in x")]
     assert not [cell for cell in needed if set(verdicts[cell].values()) != {"right"}]
+
+
+def test_a_collection_refuses_to_be_compared_with_a_number(verdicts):
+    assert {verdict for name in COLLECTIONS for verdict in verdicts[f"p.{name}", "x == 3"].values()} == {"refused"}
 
 
 def test_whatever_shows_a_lattice_still_gets_its_row():

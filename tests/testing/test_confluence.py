@@ -169,7 +169,8 @@ def test_a_program_that_never_rests_is_left_out():
             self.last <+- self.turn
 
     with pytest.raises(DoubtfulTest, match='(?s)4 of 4 runs did not settle.*allow="few runs"'):
-        found = check_confluence(Restless, {"start": [(1,)]}, runs=4)
+        check_confluence(Restless, {"start": [(1,)]}, runs=4)
+    found = check_confluence(Restless, {"start": [(1,)]}, runs=4, allow="few runs")
     assert (found.unsettled, found.difference) == (4, None)
     assert str(found).endswith("; nothing was compared; 4 runs did not settle")
 

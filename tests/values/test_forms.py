@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import logging
 import sys
-import warnings
 from collections import Counter
 from contextlib import closing
 
@@ -15,7 +14,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 
 from bloompy import exec_source
-from bloompy.errors import RowError
+from bloompy.errors import DoubtfulTest, RowError
 from bloompy.testing.model_checker import Model
 from tests.pooled_simulations import close_simulations, simulation
 from tests.values.drawn_values import appearance, drawn_columns
@@ -60,16 +59,21 @@ def seen_by_nodes(program, rows):
 
 
 def seen_in_model(program, rows):
-    """Return the same for all states of a model, and whether it warns. Its network has an order, which saves states."""
-    model = Model("fifo", allow=["batch", "row order", "no group commit"])
+    """Return the same for all states of a model, or None if it objects that a node would refuse a row. An ordered network saves states."""
+    model = Model("fifo", allow=["batch", "row order", "no group commit", "some orders", "no properties"])
     model.add(program, "a")
     model.add(program, "b")
     model.input("a", "post", *rows)
     model.input("a", "look", 0)
     model.crash("a")
-    with warnings.catch_warnings(record=True, action="always") as caught:
-        views = model.explore(progress=False).views()
-    return {row for view in views for _, row in view.all("saw")}, any("would refuse" in str(warning.message) for warning in caught)
+    try:
+        result = model.explore(progress=False)
+        result.raise_if_failed()
+    except DoubtfulTest as doubt:
+        if "would refuse" not in doubt.message:
+            raise
+        return None
+    return {row for view in result.views() for _, row in view.all("saw")}
 
 
 def compare_with_model(column):
@@ -83,10 +87,10 @@ def compare_with_model(column):
         finally:
             close_simulations()
         accepted = [row for row in rows if row[0] in {seen.no for seen in by_nodes}]
-        differing = {row[0] for row in rows if row not in accepted and not seen_in_model(program, [row])[1]}
+        differing = {row[0] for row in rows if row not in accepted and seen_in_model(program, [row]) is not None}
         if accepted:
-            in_model, warns = seen_in_model(program, accepted)
-            assert not warns
+            in_model = seen_in_model(program, accepted)
+            assert in_model is not None
             differing |= {seen.no for seen in by_nodes ^ in_model}
     changed = sum(len({seen.text for seen in by_nodes if seen.no == no}) > 1 for no, _ in accepted)
     counts = Counter(drawn=len(rows), refused=len(rows) - len(accepted), changed=changed, differing=len(differing))
