@@ -47,17 +47,17 @@ def test_searches_stand_a_press_at_any_moment(seeds):
 @pytest.mark.parametrize(
     ("name", "function", "said"),
     [
-        ("failing_campaign", "search.campaign.traced", BUG),
-        ("failing_campaign", "search.campaign._finish", BUG),
-        ("failing_random_faults", "search.failure_report.report_of", "bloompy1:"),
+        ("failing_campaign", "testing.fault_search.campaign.traced", BUG),
+        ("failing_campaign", "testing.fault_search.campaign._finish", BUG),
+        ("failing_random_faults", "testing.fault_search.failure_report.report_of", "bloompy1:"),
         ("lineage_driven", "testing.simulation_runs.run_once", BUG),
-        ("lineage_driven", "search.shrinking._Shrinker.improve", "bloompy1:"),
-        ("failing_model", "checker.exploration.build_counterexample", "bloompy1:"),
-        ("passing_model", "checker.exploration.run_second_searches", "what it leaves out had not ended"),
-        ("exhaustive", "checker.Counterexample.report", "bloompy1:"),
+        ("lineage_driven", "testing.fault_search.shrinking._Shrinker.improve", "bloompy1:"),
+        ("failing_model", "testing.model_checker.exploration.build_counterexample", "bloompy1:"),
+        ("passing_model", "testing.model_checker.exploration.run_second_searches", "what it leaves out had not ended"),
+        ("exhaustive", "testing.model_checker.Counterexample.report", "bloompy1:"),
         ("confluence", "testing.confluence._ConfluenceSearch._find_differing_runs", "already found a failure"),
-        ("history", "histories.linearizability._LinearizabilityCheck._invalid_result", "is not linearizable"),
-        ("workers", "search.parallel.worker_pool.WorkerPool._collect_replies", "of 20 runs"),
+        ("history", "testing.histories.linearizability._LinearizabilityCheck._invalid_result", "is not linearizable"),
+        ("workers", "testing.fault_search.parallel.worker_pool.WorkerPool._collect_replies", "of 20 runs"),
     ],
 )
 def test_a_late_interrupt_keeps_the_result_so_far(name, function, said, times, monkeypatch):
