@@ -17,7 +17,7 @@ from attrs import frozen
 
 from bloompy.base.human_readable_text import time_text
 from bloompy.engine.rows.tick_types import PlainRow
-from bloompy.errors import NoProgress, UsageError, ViewsDiffer
+from bloompy.errors import DoubtfulTest, NoProgress, UsageError, ViewsDiffer
 from bloompy.language.ir.nodes import Parameter
 from bloompy.language.ir.program import places_of
 from bloompy.program import Bloom, machine_of
@@ -28,7 +28,6 @@ from bloompy.sim.node import SimNode
 from bloompy.sim.simulation import Simulation
 from bloompy.sim.vacuity.evidence import note_check
 from bloompy.sim.vacuity.reporting import VacuityChecks, hint_for
-from bloompy.sim.vacuity.weak_tests import warn_doubtful
 from bloompy.testing.centralized_evaluation import global_rules, local_part_name, local_rules_by_view, together, with_local_parts
 from bloompy.testing.decorators import random_faults
 from bloompy.testing.empty_view_causes import EmptyTableFinder
@@ -415,10 +414,8 @@ def check_global(
         ViewsDiffer: a view has the wrong rows. The message names the node, the view and the rows.
         NothingChecked: the program has no view over several nodes, or all nodes were down at the end of every run.
         NoProgress: a network did not come to rest.
-        UsageError: `together` cannot evaluate this class. Also raised if all views stayed empty in all runs because a table had no rows.
-
-    You get a warning if an empty table kept only some views empty, or if all views were empty for another reason.
-    You also get one if no network had more than one node.
+        UsageError: `together` cannot evaluate this class.
+        DoubtfulTest: views stayed empty in all runs, or no network had more than one node.
     """
     # Raise UsageError before the first run if the right answer cannot be computed.
     together(program)
@@ -448,7 +445,7 @@ def check_global(
             if "empty views" not in vacuity.allow:
                 _complain_of_empty_views(program, views, filled, vacuity)
             if max(sizes) < 2:
-                vacuity.warn("one node", "no network had more than one node", "give more nodes, or more runs")
+                vacuity.doubt("one node", "no network had more than one node", "give more nodes, or more runs")
 
 
 def network_test(
@@ -488,25 +485,19 @@ def _network_at_rest(
 
 
 def _complain_of_empty_views(program: type[Bloom], views: Set[str], filled: Set[str], vacuity: VacuityChecks) -> None:
-    """Complain about views that were empty in all runs.
-
-    Raise UsageError if empty tables kept all views empty. Warn if they kept only some views empty, or if all views were empty for another
-    reason. `filled` has the names of the collections that had rows in some run.
-    """
+    """Raise DoubtfulTest if all views were empty in all runs, or if an empty table kept some empty. `filled` names those with rows."""
     finder = EmptyTableFinder(program.global_ir, filled)
     empty_table_by_view = {view: table for view in sorted(views - filled) if (table := finder.table(view))}
     if not empty_table_by_view:
         if views and views.isdisjoint(filled):
-            vacuity.warn("empty views", "all views were empty at the end of every run", "insert rows from which the rules derive some")
+            vacuity.doubt("empty views", "all views were empty at the end of every run", "insert rows from which the rules derive some")
         return
     tables = sorted(set(empty_table_by_view.values()))
     message = (
         f"check_global did not test {', '.join(empty_table_by_view)} of {program.__qualname__}: no node had a row in {' or '.join(tables)}"
     )
     hint = hint_for("empty views", f'add some in the function that changes the network: network.upsert(node, "{tables[0]}", row)')
-    if views == set(empty_table_by_view):
-        raise UsageError(message, hint=hint)
-    warn_doubtful(message, hint=hint)
+    raise DoubtfulTest(message, hint=hint)
 
 
 def _addresses(count: int) -> Iterator[str]:
