@@ -5,6 +5,8 @@ The values that transactions read show which transaction must come before which.
 - `isolation.py` has the checker. Begin here.
 - `list_append.py` and `rw_registers.py` infer the dependencies, and `dependency_graph.py` holds them.
 - `cycles.py` finds the cycles, and names their anomalies.
+- `future_reads.py` finds values that were read before they could have been written.
+- `write_order_search.py` orders the writes that the reads leave unordered, which makes the check exact.
 - `levels.py` says which isolation level forbids which anomalies.
 
 Sources: K. Kingsbury, P. Alvaro, "Elle: Inferring Isolation Anomalies from Experimental Observations", VLDB 2020; A. Adya, "Weak

@@ -16,7 +16,7 @@ Isolation", JACM 2018.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 
 from attrs import frozen
 
@@ -93,7 +93,7 @@ def cycles(graph: TransactionGraph) -> Iterator[Violation]:
             earlier_names = reported.setdefault(frozenset(edge.before for edge in cycle), [])
             if cycle and not any(_is_as_severe(name, pattern.name) for name in earlier_names):
                 earlier_names.append(pattern.name)
-                yield Violation(pattern.name, _describe(cycle), tuple(edge.before.operation for edge in cycle))
+                yield Violation(pattern.name, f"{reasons(cycle)}. {legend(cycle)}", tuple(edge.before.operation for edge in cycle))
                 count += 1
                 if count == _MAX_REPORTED:
                     break
@@ -169,9 +169,11 @@ def _from_earliest(edges: list[TransactionEdge]) -> list[TransactionEdge]:
     return edges[start:] + edges[:start]
 
 
-def _describe(edges: list[TransactionEdge]) -> str:
-    """Explain a cycle: give the reason for each edge, and then the operation behind each transaction's name."""
-    reasons = [f"{edge.before.name} comes before {edge.after.name}, since {edge.evidence} ({edge.kind})" for edge in edges]
-    transactions = dict.fromkeys(edge.before for edge in edges)
-    legend = "; ".join(f"{transaction.name} is {transaction.operation}" for transaction in transactions)
-    return f"{'; but '.join(reasons)}. {legend}"
+def reasons(cycle: Sequence[TransactionEdge]) -> str:
+    """Give the reason for each edge of a cycle."""
+    return "; but ".join(f"{edge.before.name} comes before {edge.after.name}, since {edge.evidence} ({edge.kind})" for edge in cycle)
+
+
+def legend(edges: Sequence[TransactionEdge]) -> str:
+    """Give the operation behind the name of each transaction in some cycles."""
+    return "; ".join(f"{transaction.name} is {transaction.operation}" for transaction in dict.fromkeys(edge.before for edge in edges))

@@ -16,6 +16,7 @@ from collections.abc import Collection, Iterator
 from attrs import define, field, frozen
 
 from bloompy.base.strongly_connected_components import strongly_connected
+from bloompy.errors import HistoryError
 from bloompy.testing.histories.operation import seconds
 from bloompy.testing.histories.transactions.transaction_parsing import Transaction
 
@@ -73,12 +74,19 @@ def add_orders(graph: TransactionGraph, transactions: list[Transaction]) -> None
 
 
 def _add_process_order(graph: TransactionGraph, transactions: list[Transaction]) -> None:
-    """For each transaction, add an edge from the previous committed transaction of the same process."""
+    """For each transaction, add an edge from the previous committed transaction of the same process.
+
+    Raises:
+        HistoryError: two transactions of one process overlap.
+    """
     last_committed: dict[object, Transaction] = {}
     for transaction in transactions:
         operation = transaction.operation
         previous = last_committed.get(operation.process)
-        if previous is not None and previous.operation.precedes(operation):
+        if previous is not None:
+            # Equal times count as an overlap between processes, but one process runs its transactions in turn.
+            if not previous.operation.precedes(operation) and previous.operation.end_s != operation.start_s:
+                raise HistoryError(f"{operation} began before {previous.operation} ended", hint="give each client a name of its own")
             why = f"{operation.process} did {previous.name} before {transaction.name}"
             graph.add(previous, transaction, PROCESS, why)
         if transaction.committed:

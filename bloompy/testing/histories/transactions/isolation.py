@@ -1,7 +1,7 @@
 """Defines `isolated`, which checks a history of transactions against an isolation level.
 
-The checker infers the order of each key's versions, and builds the graph of dependencies between transactions. It collects all anomalies,
-both in single reads and in cycles of the graph. The level only decides which of these anomalies count as violations.
+The checker infers what it can about the order of each key's versions, and builds the graph of dependencies between transactions. It
+collects the anomalies in single reads and in cycles of the graph. If the level allows them all, a search orders the remaining writes.
 """
 
 from __future__ import annotations
@@ -19,11 +19,17 @@ from bloompy.testing.histories.operation import literal
 from bloompy.testing.histories.result import Result, Violation
 from bloompy.testing.histories.transactions.cycles import cycles
 from bloompy.testing.histories.transactions.dependency_graph import TransactionGraph, add_orders
-from bloompy.testing.histories.transactions.levels import LEVELS
+from bloompy.testing.histories.transactions.levels import LEVELS, Level
 from bloompy.testing.histories.transactions.list_append import ListVersions
 from bloompy.testing.histories.transactions.rw_registers import RegisterVersions
 from bloompy.testing.histories.transactions.transaction_parsing import Transaction, transactions_of
+from bloompy.testing.histories.transactions.write_order_search import WriteOrderSearch
 from bloompy.testing.histories.weak_history_detection import NO_EFFECTS, CheckerCoverage, CoverageGap, coverage_of, no_effects, no_reads
+
+_UNKNOWN = (
+    "the search for an order of the writes reached its limit. Let each transaction read a register before it overwrites it, or use lists "
+    "and read them all at the end"
+)
 
 
 @frozen(repr=False)
@@ -32,11 +38,16 @@ class Isolation(Result):
 
     Attributes:
         permitted: the anomalies that were found, but that the level allows.
-        levels: the levels that allow all anomalies that were found, from the weakest to the strongest.
+        objects: the kind of objects that the transactions use.
     """
 
     permitted: tuple[Violation, ...] = field(default=())
-    levels: tuple[str, ...] = ()
+    objects: Literal["lists", "registers"] = "lists"
+
+    @property
+    def levels(self) -> tuple[str, ...]:
+        """The levels that the history is shown to satisfy, from the weakest to the strongest. This checks each of them in turn."""
+        return tuple(level for level in LEVELS if isolated(self.history, level, objects=self.objects)._valid)
 
 
 @must_use
@@ -47,9 +58,10 @@ def isolated(history: History, level: str = "serializable", *, objects: Literal[
     list, and `("w", key, value)` writes a register. Its result has the same steps, with the values that were read: a tuple for a list, and
     None for a register without a value. The test must write each element or value only once for each key.
 
-    Every reported anomaly is real. The check misses anomalies that no read shows. If the test uses lists and reads all of them after the
-    last write, the check is exact for "serializable" and "strict serializable". Otherwise `checked` counts the appends that no read shows.
-    A list that nobody reads at all gives the warning "no effects".
+    The check is exact: a history passes if and only if some execution at that level explains it. From snapshot isolation upwards, this
+    takes a search for the order of the writes that the reads leave open. The problem is NP-complete, and if the search reaches its limit,
+    the verdict is "unknown". A write that nobody reads can still be lost unnoticed, so `checked` counts the appends that no read shows,
+    and a list that nobody reads at all has the weakness "no effects".
 
     One transaction comes before another if it wrote what the other overwrote (`ww`), wrote what the other read (`wr`), or read what the
     other overwrote (`rw`). These are the anomalies:
@@ -64,38 +76,47 @@ def isolated(history: History, level: str = "serializable", *, objects: Literal[
     - "…-process", "…-realtime": the same anomaly, if you also count the order of each client, or of the clock.
     - "lost update": several transactions read the same version, and all of them changed it.
     - "dirty update": a transaction changed what a failed transaction had written.
-    - "internal": a transaction does not see its own writes, or reads the same thing twice with different results.
+    - "internal": a transaction does not see its own writes.
+    - "non-repeatable read": a transaction reads the same thing twice with different results.
+    - "future read": a transaction read a value that can only have been written after that read, such as its own later write.
     - "phantom": a transaction read a value that nobody wrote.
-    - "duplicate elements", "incompatible order", "cyclic versions": the reads do not fit any order of versions.
+    - "duplicate elements", "incompatible order": the reads of a list do not fit any order of its appends.
+    - "cyclic versions": every order of the writes leads to a cycle that the level forbids.
 
     Args:
         history: the transactions.
         level: one of `LEVELS`.
-        objects: "lists" if transactions append, or "registers" if they overwrite. Lists show far more anomalies.
+        objects: "lists" if transactions append, or "registers" if they overwrite. Lists reveal more bugs, and need less search.
 
     Raises:
-        HistoryError: if an operation is not a transaction, if its result and argument have different steps, or if the test wrote a value
-            twice.
+        HistoryError: if an operation is not a transaction, if its result and argument have different steps, if the test wrote None or
+            wrote a value twice, or if two transactions of one client overlap.
         UsageError: for an unknown level, or unknown objects.
     """
     check_choice("objects", objects, "lists", "registers")
     if level not in LEVELS:
         raise UsageError(f"there is no isolation level {level!r}", hint=f"choose one of: {', '.join(LEVELS)}")
     transactions = transactions_of(history, ("append",) if objects == "lists" else ("w", "write"))
-    versions = ListVersions(transactions) if objects == "lists" else RegisterVersions(transactions)
+    rules = Level(LEVELS[level])
+    versions = ListVersions(transactions, has_dirty_reads=rules.has_dirty_reads) if objects == "lists" else RegisterVersions(transactions)
+    happened = [transaction for transaction in transactions if transaction in versions.happened]
     graph = TransactionGraph()
     versions.add_to(graph)
-    add_orders(graph, [transaction for transaction in transactions if versions.happened(transaction)])
+    add_orders(graph, happened)
     anomalies = [*versions.violations, *cycles(graph)]
-    kinds = {violation.kind for violation in anomalies}
-    violations = tuple(anomaly for anomaly in anomalies if anomaly.kind in LEVELS[level])
-    permitted = tuple(anomaly for anomaly in anomalies if anomaly.kind not in LEVELS[level])
-    levels = tuple(name for name, forbidden in LEVELS.items() if not kinds & forbidden)
+    violations = [anomaly for anomaly in anomalies if anomaly.kind in rules.forbidden]
+    permitted = tuple(anomaly for anomaly in anomalies if anomaly.kind not in rules.forbidden)
+    valid: bool | None = not violations
+    if valid and rules.needs_search:
+        search = WriteOrderSearch(happened, graph, versions.unordered_writes(), rules)
+        valid = search.run()
+        violations = search.violations
+    unknown = _UNKNOWN if valid is None else ""
     counts = {"transactions": len(history)}
     scope = coverage_of("isolated", history, _gap(transactions))
     if isinstance(versions, ListVersions):
         scope = _with_unread_appends(scope, versions)
-    return Isolation(level, not violations, violations, "", counts, history, permitted, levels, scope=scope)
+    return Isolation(level, valid, tuple(violations), unknown, counts, history, permitted, objects, scope=scope)
 
 
 def _with_unread_appends(scope: CheckerCoverage, versions: ListVersions) -> CheckerCoverage:

@@ -1,7 +1,6 @@
 """Defines each isolation level by the anomalies that it forbids (Adya 1999; Kingsbury and Alvaro 2020).
 
-G1a is a read of an aborted write. G1b is a read of an intermediate value, which the writing transaction later overwrote.
-The other names that begin with G are cycles of dependencies, which `cycles.py` defines.
+The docstring of `isolated` explains the anomalies. The cycles among them are defined in `cycles.py`.
 """
 
 from __future__ import annotations
@@ -9,9 +8,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-_READ_UNCOMMITTED = {"G0", "phantom", "duplicate elements", "incompatible order", "cyclic versions", "dirty update"}
+from attrs import frozen
+
+from bloompy.testing.histories.transactions.dependency_graph import PROCESS, REALTIME, RW, WR, WW
+
+_READ_UNCOMMITTED = {"G0", "phantom", "internal", "future read", "duplicate elements", "incompatible order", "dirty update"}
 _READ_COMMITTED = _READ_UNCOMMITTED | {"G1a", "G1b", "G1c"}
-_SNAPSHOT = _READ_COMMITTED | {"internal", "lost update", "G-single", "G-nonadjacent"}
+_SNAPSHOT = _READ_COMMITTED | {"non-repeatable read", "lost update", "cyclic versions", "G-single", "G-nonadjacent"}
 _SERIALIZABLE = _SNAPSHOT | {"G2-item"}
 
 
@@ -24,10 +27,40 @@ LEVELS: Final[Mapping[str, frozenset[str]]] = {
     "read uncommitted": frozenset(_READ_UNCOMMITTED),
     "read committed": frozenset(_READ_COMMITTED),
     "snapshot isolation": frozenset(_SNAPSHOT),
-    "strong session snapshot isolation": _with_orders(_SNAPSHOT, "process"),
-    "strong snapshot isolation": _with_orders(_SNAPSHOT, "process", "realtime"),
+    "strong session snapshot isolation": _with_orders(_SNAPSHOT, PROCESS),
+    "strong snapshot isolation": _with_orders(_SNAPSHOT, PROCESS, REALTIME),
     "serializable": frozenset(_SERIALIZABLE),
-    "strong session serializable": _with_orders(_SERIALIZABLE, "process"),
-    "strict serializable": _with_orders(_SERIALIZABLE, "process", "realtime"),
+    "strong session serializable": _with_orders(_SERIALIZABLE, PROCESS),
+    "strict serializable": _with_orders(_SERIALIZABLE, PROCESS, REALTIME),
 }
 """The isolation levels, from the weakest to the strongest, with the anomalies that each one forbids."""
+
+
+@frozen
+class Level:
+    """What follows for the checker from the anomalies that a level forbids."""
+
+    forbidden: frozenset[str]
+
+    @property
+    def has_dirty_reads(self) -> bool:
+        """Whether a transaction may read a write that is never committed."""
+        return "G1a" not in self.forbidden
+
+    @property
+    def needs_search(self) -> bool:
+        """Whether it matters how the writes are ordered where no read shows it.
+
+        Below snapshot isolation it doesn't: rw edges are allowed, and any topological order of the other edges adds no cycle.
+        """
+        return "cyclic versions" in self.forbidden
+
+    @property
+    def has_snapshots(self) -> bool:
+        """Whether a transaction may read at an earlier point than it commits."""
+        return "G2-item" not in self.forbidden
+
+    @property
+    def dependencies(self) -> frozenset[str]:
+        """The kinds of edges that an execution must respect, for a level that needs a search."""
+        return frozenset({WW, WR, RW} | {order for order in (PROCESS, REALTIME) if f"G0-{order}" in self.forbidden})

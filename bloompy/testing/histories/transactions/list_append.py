@@ -2,6 +2,7 @@
 
 Each element is appended only once. So a read of a list shows all earlier versions of that list, and which transaction wrote each version.
 Every read of a key must be a prefix of the longest read. So the longest read gives the order of the versions.
+The exception is a *dirty tail*: the elements at the end of a read whose transactions didn't take effect, and were rolled back later.
 """
 
 from __future__ import annotations
@@ -15,22 +16,26 @@ from attrs import frozen
 
 from bloompy.testing.histories.operation import literal
 from bloompy.testing.histories.transactions.dependency_graph import RW, WR, WW, TransactionGraph
-from bloompy.testing.histories.transactions.transaction_parsing import Transaction, VersionOrder
+from bloompy.testing.histories.transactions.future_reads import future_reads
+from bloompy.testing.histories.transactions.transaction_parsing import Transaction
+from bloompy.testing.histories.transactions.version_order import VersionOrder, Write
 
 
 @frozen
 class ListRead:
-    """A read of a list, reduced to the elements that other transactions appended.
+    """A read of a list.
 
     Attributes:
         transaction: the transaction that read the list.
         key: the key of the list.
-        value: the list, without the elements that the reading transaction itself had appended before.
+        value: the list.
+        own: how many elements at its end the reading transaction itself had appended.
     """
 
     transaction: Transaction
     key: Any
     value: tuple[Any, ...]
+    own: int
 
     def __str__(self) -> str:
         return f"{self.transaction.name} read {literal(self.key)} as {literal(self.value)}"
@@ -46,36 +51,43 @@ class _Append(NamedTuple):
 class ListVersions(VersionOrder):
     """The versions of all lists of a history, as far as reads have shown them.
 
-    The constructor fills `violations` with the anomalies that are visible without the dependency graph. Then call `add_to`.
+    Args:
+        transactions: all transactions of the history.
+        has_dirty_reads: whether a transaction may have been rolled back although its elements were read.
 
     Raises:
         HistoryError: the test appended an element to the same list twice.
     """
 
-    def __init__(self, transactions: list[Transaction]) -> None:
+    def __init__(self, transactions: list[Transaction], *, has_dirty_reads: bool) -> None:
         super().__init__(transactions, "appended to")
         # The reads of committed transactions, by key.
         self._reads: dict[Any, list[ListRead]] = {}
         for transaction in transactions:
             if transaction.committed:
                 self._record_reads(transaction)
-        self._seen = {(key, element) for key, reads in self._reads.items() for read in reads for element in read.value}
+        self._infer_commits(has_dirty_reads)
+        self.violations += future_reads(transactions, self._writers, lambda value: value or ())
+        seen = {key: set[Any]().union(*(read.value for read in reads)) for key, reads in self._reads.items()}
         # The appends that took effect but that no read returned, by key.
         self._unseen: dict[Any, list[_Append]] = {}
         for (key, element), writer in self._writers.items():
-            if self.happened(writer) and (key, element) not in self._seen:
+            if writer in self.happened and element not in seen.get(key, ()):
                 self._unseen.setdefault(key, []).append(_Append(element, writer))
         # The longest version of each list, or None if its reads contradict each other.
-        self._longest_versions = {key: self._longest_version(key, reads) for key, reads in self._reads.items()}
+        self._longest_versions = {key: self._longest_version(reads) for key, reads in self._reads.items()}
         readers: dict[tuple[Any, Any], dict[Transaction, None]] = {}
         for key, reads in self._reads.items():
             for read in reads:
-                readers.setdefault((key, read.value), {})[read.transaction] = None
+                if not read.own:
+                    readers.setdefault((key, read.value), {})[read.transaction] = None
         self._report_lost_updates(readers)
 
     def add_to(self, graph: TransactionGraph) -> None:
         """Add the wr, ww and rw edges that the reads show to `graph`."""
-        for key, reads in self._reads.items():
+        for key, all_reads in self._reads.items():
+            # The edges of a read that ends with the reader's own elements would only repeat the ww edges around them.
+            reads = [read for read in all_reads if not read.own and self._clean_length(read) == len(read.value)]
             for read in reads:
                 self._add_wr_edge(graph, read)
             longest = self._longest_versions[key]
@@ -84,6 +96,13 @@ class ListVersions(VersionOrder):
                 self._add_ww_edges(graph, key, appends)
                 for read in reads:
                     self._add_rw_edges(graph, read, appends)
+
+    def unordered_writes(self) -> dict[Any, list[Write]]:
+        """Return the last append of each transaction that took effect, by key, unless a read has returned it."""
+        return {
+            key: [Write(writer, key, element) for element, writer in appends if writer.writes(key)[-1] == element]
+            for key, appends in self._unseen.items()
+        }
 
     def unread_append_count(self) -> int:
         """Return how many appends took effect, but are in no read. The checker cannot know their order, or whether they are lost."""
@@ -96,10 +115,7 @@ class ListVersions(VersionOrder):
     # -- reading
 
     def _record_reads(self, transaction: Transaction) -> None:
-        """Record the reads of a transaction.
-
-        Report the anomaly "internal" if the reads contradict each other or the transaction's own appends.
-        """
+        """Record the reads of a transaction, and report those that contradict each other or its own appends."""
         appended: dict[Any, list[Any]] = {}
         first_reads: dict[Any, tuple[Any, ...]] = {}
         for step in transaction.steps:
@@ -119,8 +135,8 @@ class ListVersions(VersionOrder):
             if first_reads.setdefault(step.key, foreign_elements) != foreign_elements:
                 first_read = first_reads[step.key]
                 text = f"{transaction.name} read {literal(step.key)} as {literal(first_read)} and then as {literal(foreign_elements)}"
-                self._report("internal", f"{text}, without its own elements: {transaction.operation}", transaction)
-            self._record_read(ListRead(transaction, step.key, foreign_elements))
+                self._report("non-repeatable read", f"{text}, without its own elements: {transaction.operation}", transaction)
+            self._record_read(ListRead(transaction, step.key, value, len(own_elements)))
 
     def _record_read(self, read: ListRead) -> None:
         """Record a read, and report the anomalies that it shows by itself.
@@ -142,54 +158,74 @@ class ListVersions(VersionOrder):
         self._reads.setdefault(read.key, []).append(read)
 
     def _check_element(self, read: ListRead, element: Any) -> None:
-        """Report an element that a read should not contain.
-
-        There are three cases: nobody appended the element, its writer aborted (G1a), or the reader itself appended it only later.
-        """
+        """Report an element that nobody appended, or whose writer aborted (G1a)."""
         writer = self._writers.get((read.key, element))
         if writer is None:
             self._report("phantom", f"{read}, but nobody appended {literal(element)}", read.transaction)
         elif writer.aborted:
             self._report("G1a", f"{read}, but {writer.name}, which appended {literal(element)}, failed", read.transaction, writer)
-        elif writer is read.transaction:
-            self._report("internal", f"{read}, but appended {literal(element)} only later: {writer.operation}", writer)
 
     # -- versions
 
-    def _longest_version(self, key: Any, reads: list[ListRead]) -> tuple[Any, ...] | None:
+    def _infer_commits(self, has_dirty_reads: bool) -> None:
+        """Add the transactions of unknown outcome that must have committed to `happened`.
+
+        Without dirty reads, these are the writers of all elements that were read. With them, only the elements before a dirty tail count.
+        Each commit can shorten other tails, so we repeat this until nothing changes.
+        """
+        unknown = {version: writer for version, writer in self._writers.items() if writer.operation.unknown}
+        while unknown:
+            kept: dict[Any, set[Any]] = {key: set() for key in self._reads}
+            for key, reads in self._reads.items():
+                kept[key].update(*(read.value[: self._clean_length(read)] if has_dirty_reads else read.value for read in reads))
+            committed = [unknown.pop((key, element)) for key, element in list(unknown) if element in kept.get(key, ())]
+            if not committed:
+                return
+            self.happened.update(committed)
+
+    def _clean_length(self, read: ListRead) -> int:
+        """Return the length of a read without its dirty tail."""
+        length = len(read.value)
+        while length and self._writers.get((read.key, read.value[length - 1])) not in self.happened:
+            length -= 1
+        return length
+
+    def _longest_version(self, reads: list[ListRead]) -> tuple[Any, ...] | None:
         """Return the longest version of a list that was read. If another read is not a prefix of it, report that and return None."""
-        longest = max(reads, key=lambda read: len(read.value))
+        longest = max(reads, key=self._clean_length)
         for read in reads:
-            if longest.value[: len(read.value)] != read.value:
+            length = self._clean_length(read)
+            if longest.value[:length] != read.value[:length]:
                 self._report("incompatible order", f"{longest}, but {read}", longest.transaction, read.transaction)
                 return None
-        self._check_append_order(longest)
+            if read is longest or length < len(read.value):
+                self._check_append_order(read)
         self._check_dirty_update(longest)
-        return longest.value
+        return longest.value[: self._clean_length(longest)]
 
-    def _check_append_order(self, longest: ListRead) -> None:
-        """Check that `longest` shows each writer's elements in the order of their appends, and skips none."""
+    def _check_append_order(self, read: ListRead) -> None:
+        """Check that a read shows each writer's elements in the order of their appends, and skips none."""
         elements_by_writer: dict[Transaction, list[Any]] = {}
-        for element in longest.value:
-            writer = self._writers.get((longest.key, element))
-            if writer is not None and not writer.aborted:
+        for element in read.value:
+            writer = self._writers.get((read.key, element))
+            if writer is not None:
                 elements_by_writer.setdefault(writer, []).append(element)
         for writer, elements in elements_by_writer.items():
-            if writer.writes(longest.key)[: len(elements)] != elements:
-                text = f"{longest}, but {writer.name} appended {literal(tuple(elements))} in another order, or with others in between"
-                self._report("incompatible order", f"{text}: {writer.operation}", longest.transaction, writer)
+            if writer.writes(read.key)[: len(elements)] != elements:
+                text = f"{read}, but {writer.name} appended {literal(tuple(elements))} in another order, or with others in between"
+                self._report("incompatible order", f"{text}: {writer.operation}", read.transaction, writer)
 
     def _check_dirty_update(self, longest: ListRead) -> None:
-        """Report a dirty update: an element of an aborted transaction is followed by an element of a transaction that did not abort."""
+        """Report a dirty update: an element of an aborted transaction is followed by an element of one that took effect."""
         key = longest.key
         aborted = [element for element in longest.value if self._is_aborted(key, element)]
         for element in aborted[:1]:
             later_elements = longest.value[longest.value.index(element) + 1 :]
-            not_aborted = [later for later in later_elements if (key, later) in self._writers and not self._is_aborted(key, later)]
-            if not_aborted:
+            committed = [later for later in later_elements if self._writers.get((key, later)) in self.happened]
+            if committed:
                 writer = self._writers[key, element]
-                other = self._writers[key, not_aborted[0]]
-                dirty_append = f"{other.name} appended {literal(not_aborted[0])} after {literal(element)}"
+                other = self._writers[key, committed[0]]
+                dirty_append = f"{other.name} appended {literal(committed[0])} after {literal(element)}"
                 text = f"{longest}: {dirty_append}, but {writer.name}, which had appended {literal(element)}, failed"
                 self._report("dirty update", text, other, writer)
 

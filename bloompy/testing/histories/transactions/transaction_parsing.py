@@ -1,4 +1,4 @@
-"""Parses the operations of a history into transactions. It also holds the code that `list_append.py` and `rw_registers.py` share.
+"""Parses the operations of a history into transactions.
 
 The argument of each operation is a tuple of steps, each a read or a write. The result repeats the steps, with the values that were read:
 
@@ -7,7 +7,6 @@ Operation("c1", "txn", (("append", "x", 1), ("r", "y", None)), (("append", "x", 
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
 from typing import Any
 
 from attrs import frozen
@@ -15,7 +14,6 @@ from attrs import frozen
 from bloompy.errors import HistoryError
 from bloompy.testing.histories.history import History
 from bloompy.testing.histories.operation import Operation, literal, with_answer
-from bloompy.testing.histories.result import Violation
 
 _READS = ("r", "read")
 """The names that a read step may have."""
@@ -74,7 +72,7 @@ def transactions_of(history: History, writes: tuple[str, ...]) -> list[Transacti
         writes: the names that a write step may have.
 
     Raises:
-        HistoryError: an operation does not have this form, or its result and argument have different steps.
+        HistoryError: an operation does not have this form, writes None, or has different steps in its result and its argument.
     """
     return [Transaction(f"T{i}", operation, _parse_steps(operation, writes)) for i, operation in enumerate(history, 1)]
 
@@ -99,7 +97,12 @@ def _parse_steps(operation: Operation, writes: tuple[str, ...]) -> tuple[MicroOp
     if operation.ok and not _matches_argument(parsed, operation.argument):
         hint = "the result must repeat the steps of the argument; if the server chooses the steps, give None as the argument"
         raise HistoryError(f"{with_answer(operation)}: the result does not have the steps that the client asked for", hint=hint)
-    return parsed
+    # None stands for an empty register, and in an argument for a value that the server chooses. So a read can't be traced to such a write.
+    known = tuple(step for step in parsed if step.reads or step.value is not None)
+    if len(known) < len(parsed) and operation.status != "fail":
+        hint = "write values other than None, and put them into the argument if the outcome can be unknown"
+        raise HistoryError(f"{operation} does not say which value it writes", hint=hint)
+    return known
 
 
 def _matches_argument(steps: tuple[MicroOperation, ...], argument: Any) -> bool:
@@ -140,55 +143,3 @@ def writers_of(transactions: list[Transaction]) -> dict[tuple[Any, Any], Transac
                     )
                 writers[step.key, step.value] = transaction
     return writers
-
-
-class VersionOrder:
-    """The base class of `ListVersions` and `RegisterVersions`, which infer the order of each key's versions from the reads.
-
-    The constructor of a subclass analyses the transactions, and reports the anomalies that are visible without the dependency graph.
-    Its method `add_to` then adds the dependencies to a graph.
-
-    Args:
-        transactions: all transactions of the history.
-        written: the verb for a write in reports, such as "appended to".
-
-    Attributes:
-        violations: the anomalies that exist no matter how the transactions are ordered.
-
-    Raises:
-        HistoryError: the test wrote a value to the same key twice.
-    """
-
-    def __init__(self, transactions: list[Transaction], written: str) -> None:
-        self.violations: list[Violation] = []
-        self._written = written
-        self._writers = writers_of(transactions)
-        self._seen: Collection[tuple[Any, Any]] = ()  # The (key, value) pairs that some read returned. The subclass sets this.
-
-    def happened(self, transaction: Transaction) -> bool:
-        """Return whether a transaction took effect. A transaction of unknown outcome took effect if one of its writes was read."""
-        if transaction.committed or transaction.aborted:
-            return transaction.committed
-        return any((step.key, step.value) in self._seen for step in transaction.steps)
-
-    def _report(self, kind: str, text: str, *transactions: Transaction) -> None:
-        self.violations.append(Violation(kind, text, tuple(transaction.operation for transaction in transactions)))
-
-    def _report_lost_updates(self, readers: Mapping[tuple[Any, Any], Collection[Transaction]]) -> None:
-        """Report a lost update wherever several transactions read the same version of a key, and then all wrote that key.
-
-        `readers` has the transactions that read each version, by (key, value).
-        """
-        for (key, value), version_readers in readers.items():
-            updaters = [transaction for transaction in version_readers if _reads_then_writes(transaction, key)]
-            if len(updaters) > 1:
-                names = " and ".join(transaction.name for transaction in updaters[:3])
-                legend = "; ".join(f"{transaction.name} is {transaction.operation}" for transaction in updaters[:3])
-                text = f"{names} each read {literal(key)} as {literal(value)}, and then {self._written} it: {legend}"
-                self._report("lost update", text, *updaters)
-
-
-def _reads_then_writes(transaction: Transaction, key: Any) -> bool:
-    """Return whether the first step of a transaction on `key` is a read, and a later step writes `key`."""
-    is_read = [step.reads for step in transaction.steps if step.key == key]
-    return is_read[:1] == [True] and False in is_read
