@@ -39,6 +39,9 @@ def check_broadcast(
     - "duplicated": a process delivered a message twice.
     - "fifo", "causal" and "total": the deliveries break that order.
 
+    Broadcasts and deliveries are steps of their own process, so one of unknown outcome happened in its place or not at all. If only a
+    delivery of unknown outcome could make the history correct, the verdict is "unknown".
+
     Args:
         history: a history with the operations `broadcast m` and `deliver m`. Each message must be broadcast only once.
         correct: the processes that did not fail permanently. By default, all processes in the history are correct.
@@ -66,7 +69,9 @@ class _BroadcastLog:
         given: the correct processes that the caller named, or None for all processes.
         sent: the `broadcast` operation of each message, unless it failed.
         delivered: for each process, its first `deliver` operation of each message, in order.
+        doubtful: the deliveries of unknown outcome, by process and message. The message is None if it wasn't recorded.
         violations: the mistakes found so far.
+        unknown: why the checker can't decide, or "".
     """
 
     history: History
@@ -74,7 +79,9 @@ class _BroadcastLog:
     uniform: bool
     sent: dict[Any, Operation] = field(factory=dict)
     delivered: dict[Process, dict[Any, Operation]] = field(factory=dict)
+    doubtful: dict[tuple[Process, Any], Operation] = field(factory=dict)
     violations: list[Violation] = field(factory=list)
+    unknown: str = ""
 
     def check(self, orders: Collection[Order]) -> Result:
         """Check reliability and the requested orders, and return the result."""
@@ -89,7 +96,7 @@ class _BroadcastLog:
             self._check_total_order()
         counts = {"messages": len(self.sent), "deliveries": sum(map(len, self.delivered.values()))}
         scope = coverage_of("check_broadcast", self.history, self._gap(correct), functions=["broadcast", "deliver"])
-        return result_of(" ".join(["correct as a", *orders, "broadcast"]), self.violations, self.history, counts, scope)
+        return result_of(" ".join(["correct as a", *orders, "broadcast"]), self.violations, self.history, counts, scope, self.unknown)
 
     def _gap(self, correct: list[Process]) -> CoverageGap | None:
         """Return the reason why this history could not reveal a bug, or None if it could."""
@@ -110,6 +117,14 @@ class _BroadcastLog:
     def _report(self, kind: str, text: str, *operations: Operation) -> None:
         self.violations.append(Violation(kind, text, operations))
 
+    def _report_missing(self, process: Process, message: Any, kind: str, text: str, *operations: Operation) -> None:
+        """Report a violation that consists in a missing delivery, unless a delivery of unknown outcome may have been that one."""
+        doubtful = self.doubtful.get((process, message)) or self.doubtful.get((process, None))
+        if doubtful is None or message in self.delivered[process]:
+            self._report(kind, text, *operations)
+        else:
+            self.unknown = f"{text}, unless it did in {doubtful}. Record each delivery as ok or fail"
+
     def _index_history(self) -> None:
         """Fill `sent` and `delivered` from the history, and report phantom and duplicated deliveries."""
         for operation in self.history:
@@ -119,7 +134,9 @@ class _BroadcastLog:
                     raise HistoryError(f"{literal(operation.argument)} was broadcast twice", hint="broadcast each message only once")
                 self.sent[operation.argument] = operation
         for operation in self.history:
-            if operation.function == "deliver" and operation.ok:
+            if operation.function == "deliver" and operation.unknown:
+                self.doubtful[operation.process, operation.argument] = operation
+            elif operation.function == "deliver" and operation.ok:
                 # A test may record the message as the argument or as the result of `deliver`.
                 message = operation.result if operation.argument is None else operation.argument
                 broadcast = self.sent.get(message)
@@ -136,14 +153,16 @@ class _BroadcastLog:
         """
         for message, broadcast in self.sent.items():
             if broadcast.ok and broadcast.process in correct and message not in self.delivered.get(broadcast.process, {}):
-                self._report("validity", f"{broadcast.process} broadcast {literal(message)}, but did not deliver it itself", broadcast)
+                text = f"{broadcast.process} broadcast {literal(message)}, but did not deliver it itself"
+                self._report_missing(broadcast.process, message, "validity", text, broadcast)
         # Under uniform agreement, the deliveries of failed processes count too.
         deliverers = list(self.delivered) if self.uniform else [process for process in correct if process in self.delivered]
         required = {message: delivery for process in deliverers for message, delivery in self.delivered[process].items()}
         for process in correct:
             for message, delivery in required.items():
                 if message not in self.delivered.get(process, {}):
-                    self._report("agreement", f"{delivery.process} delivered {literal(message)}, but {process} did not", delivery)
+                    text = f"{delivery.process} delivered {literal(message)}, but {process} did not"
+                    self._report_missing(process, message, "agreement", text, delivery)
 
     # -- orders
 
@@ -164,9 +183,10 @@ class _BroadcastLog:
     def _causal_predecessors(self) -> dict[Any, list[Any]]:
         """For each message, return the messages that its sender had broadcast or delivered before."""
         predecessors = {}
-        for broadcast in self._certain_broadcasts():
+        broadcasts = self._certain_broadcasts()
+        for broadcast in broadcasts:
             sender = broadcast.process
-            own = [other.argument for other in self._certain_broadcasts() if other.process == sender and other.invoked < broadcast.invoked]
+            own = [other.argument for other in broadcasts if other.process == sender and other.invoked < broadcast.invoked]
             received = [message for message, delivery in self.delivered[sender].items() if (delivery.completed or 0) < broadcast.invoked]
             # Phantom messages are left out, and so is the message itself.
             genuine = [message for message in received if message in self.sent and message != broadcast.argument]
@@ -178,11 +198,10 @@ class _BroadcastLog:
         for process, deliveries in self.delivered.items():
             already_delivered: set[Any] = set()
             for message, delivery in deliveries.items():
-                missing = [other for other in predecessors.get(message, ()) if other not in already_delivered]
-                if missing:
-                    other = self.sent[missing[0]]
-                    text = f"{process} delivered {literal(message)}, but not {literal(missing[0])} before it ({other})"
-                    self._report(kind, text, other, self.sent[message], delivery)
+                for missing in [other for other in predecessors.get(message, ()) if other not in already_delivered][:1]:
+                    other = self.sent[missing]
+                    text = f"{process} delivered {literal(message)}, but not {literal(missing)} before it ({other})"
+                    self._report_missing(process, missing, kind, text, other, self.sent[message], delivery)
                 already_delivered.add(message)
 
     def _check_total_order(self) -> None:

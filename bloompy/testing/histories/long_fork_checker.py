@@ -1,18 +1,17 @@
-"""Finds long forks: two reads that saw two independent writes in different orders. Snapshot isolation forbids long forks.
+"""Finds long forks: reads that saw independent writes in incompatible orders. Snapshot isolation forbids long forks.
 
-In a long fork, one read sees the write to x but not the write to y, and another read sees y but not x. The operation `read` returns
-`(key, value)` pairs, with None for a key that was not written yet. Each key is written only once.
+In the simplest long fork, one read sees the write to x but not the write to y, and another read sees y but not x. The operation `read`
+returns `(key, value)` pairs, with None for a key that was not written yet. Each key is written only once.
 
 Source: A. Cerone, A. Gotsman, "Analysing Snapshot Isolation", JACM 2018.
 """
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Iterator
-from itertools import combinations, pairwise
+from collections.abc import Collection
 from typing import Any
 
+from bloompy.base.strongly_connected_components import strongly_connected
 from bloompy.errors import HistoryError
 from bloompy.sim.vacuity.discarded_verdicts import must_use
 from bloompy.testing.histories.history import History
@@ -20,17 +19,13 @@ from bloompy.testing.histories.operation import Operation, literal
 from bloompy.testing.histories.result import Result, Violation, result_of
 from bloompy.testing.histories.weak_history_detection import CoverageGap, coverage_of, no_effects, no_reads
 
-type _Groups = dict[frozenset[Any], list[tuple[frozenset[Any], Operation]]]
-"""The reads, grouped by the set of keys that they asked for.
-
-Each entry of a group is a pair `(seen, read)`, where `seen` holds the keys for which the read got a value.
-Within a group, the reads that saw the fewest keys come first.
-"""
+type _Node = int | tuple[Any]
+"""The index of a read, or the write to a key. The key is wrapped in a tuple, because it may be an integer too."""
 
 
 @must_use
 def check_long_fork(history: History) -> Result:
-    """Check that no two reads saw two writes in different orders.
+    """Check that the writes have a single order that fits all reads.
 
     Args:
         history: a history whose `read` operations return pairs of keys and values. None stands for a key that was not written yet.
@@ -39,78 +34,61 @@ def check_long_fork(history: History) -> Result:
         HistoryError: if a key had two values. The test must write each key only once.
     """
     reads = [operation for operation in history if operation.function == "read" and operation.ok]
-    groups: _Groups = {}
+    snapshots = [dict(read.result) for read in reads]
     values: dict[Any, Any] = {}
-    for read in reads:
-        pairs = dict(read.result)
-        for key, value in pairs.items():
-            if value is not None and values.setdefault(key, value) != value:
-                raise HistoryError(
-                    f"{literal(key)} was read as {literal(values[key])} and as {literal(value)}", hint="write each key only once"
-                )
-        seen = frozenset(key for key, value in pairs.items() if value is not None)
-        groups.setdefault(frozenset(pairs), []).append((seen, read))
-    for group in groups.values():
-        group.sort(key=lambda entry: len(entry[0]))
-    violations = list(_forks_within_groups(groups)) or list(_forks_between_groups(groups))
-    scope = coverage_of("check_long_fork", history, _gap(groups), functions=["read"], any_writes=True)
+    # A read comes after the writes that it saw, and before those that it missed. An order exists unless this graph has a cycle.
+    successors: dict[_Node, list[_Node]] = {}
+    for index, snapshot in enumerate(snapshots):
+        for key, value in snapshot.items():
+            if value is None:
+                successors.setdefault(index, []).append((key,))
+            elif values.setdefault(key, value) == value:
+                successors.setdefault((key,), []).append(index)
+            else:
+                message = f"{literal(key)} was read as {literal(values[key])} and as {literal(value)}"
+                raise HistoryError(message, hint="write each key only once")
+    violations = [_fork(_cycle_in(component, successors), reads) for component in strongly_connected(successors) if len(component) > 1]
+    scope = coverage_of("check_long_fork", history, _gap(snapshots), functions=["read"], any_writes=True)
     return result_of("free of long forks", violations, history, {"reads": len(reads)}, scope)
 
 
-def _forks_within_groups(groups: _Groups) -> Iterator[Violation]:
-    """Yield the forks between reads of the same keys.
-
-    If two reads ask for the same keys, one of them must see every write that the other sees.
-    """
-    for group in groups.values():
-        for (first_saw, first), (second_saw, second) in pairwise(group):
-            if not first_saw <= second_saw:
-                yield _fork(first, min(first_saw - second_saw, key=literal), second, min(second_saw - first_saw, key=literal))
-
-
-def _forks_between_groups(groups: _Groups) -> Iterator[Violation]:
-    """Yield the forks between reads of different sets of keys. Such reads must agree on the order of the writes to their shared keys.
-
-    Call this only if there are no forks within the groups.
-    """
-    shared = _shared_keys(groups)
-    saw_without: dict[tuple[Any, Any], Operation] = {}  # For (a, b): a read that saw the write to a, but not the write to b.
-    for keys, group in groups.items():
-        # A group is sorted, so each read saw every write that the reads before it saw. For each key, we only check the first read that saw
-        # it. Later reads miss fewer writes, so they cannot reveal another fork.
-        unseen = shared[keys]
-        for seen, read in group:
-            newly_seen = [key for key in unseen if key in seen]
-            unseen = [key for key in unseen if key not in seen]
-            for key in newly_seen:
-                for other in unseen:
-                    if (other, key) in saw_without and (key, other) not in saw_without:
-                        yield _fork(saw_without[other, key], other, read, key)
-                    saw_without.setdefault((key, other), read)
+def _cycle_in(component: Collection[_Node], successors: dict[_Node, list[_Node]]) -> list[Any]:
+    """Return the shortest cycle through the first read of a strongly connected component, starting with that read."""
+    members = set(component)
+    start = min(node for node in members if isinstance(node, int))
+    previous: dict[_Node, _Node] = {}
+    queue: list[_Node] = [start]
+    for node in queue:  # The queue grows during the loop.
+        for successor in successors[node]:
+            if successor in members and successor not in previous:
+                previous[successor] = node
+                queue.append(successor)
+    cycle = [previous[start]]
+    while cycle[-1] != start:
+        cycle.append(previous[cycle[-1]])
+    return cycle[::-1]
 
 
-def _shared_keys(groups: _Groups) -> dict[frozenset[Any], list[Any]]:
-    """For each group, return the keys that it shares with another group."""
-    counts = Counter(key for keys in groups for key in keys)
-    return {keys: sorted((key for key in keys if counts[key] > 1), key=literal) for keys in groups}
+def _fork(cycle: list[Any], reads: list[Operation]) -> Violation:
+    """Build the violation for a cycle in which reads and writes alternate."""
+    clauses = [f"{reads[cycle[i]]} saw {literal(*cycle[i - 1])} without {literal(*cycle[i + 1])}" for i in range(0, len(cycle), 2)]
+    return Violation("long fork", ", but ".join(clauses), tuple(reads[index] for index in cycle[::2]))
 
 
-def _fork(first: Operation, first_key: Any, second: Operation, second_key: Any) -> Violation:
-    """Build the violation for a read `first` that saw only `first_key`, and a read `second` that saw only `second_key`."""
-    a = literal(first_key)
-    b = literal(second_key)
-    return Violation("long fork", f"{first} saw {a} without {b}, but {second} saw {b} without {a}", (first, second))
-
-
-def _gap(groups: _Groups) -> CoverageGap | None:
+def _gap(snapshots: list[dict[Any, Any]]) -> CoverageGap | None:
     """Return the reason why these reads could not reveal a fork, or None if they could.
 
-    A fork is visible only in two reads that have two keys in common.
+    A fork needs a ring of reads, each of which shares a key with the next. So there must be a read whose keys earlier reads have already
+    connected.
     """
-    same_keys = any(len(keys) > 1 and len(group) > 1 for keys, group in groups.items())
-    overlapping = [keys for keys, shared in _shared_keys(groups).items() if len(shared) > 1]
-    if not same_keys and not any(len(keys & others) > 1 for keys, others in combinations(overlapping, 2)):
-        return no_reads("no two reads have two keys in common", "read several keys at once, and return None for a key without a value")
-    if not any(seen for group in groups.values() for seen, _ in group):
-        return no_effects()
-    return None
+    groups: dict[Any, set[Any]] = {}
+    for snapshot in snapshots:
+        connected = [groups.setdefault(key, {key}) for key in snapshot]
+        if len(set(map(id, connected))) < len(connected):
+            return None if any(value is not None for each in snapshots for value in each.values()) else no_effects()
+        # Moving the smaller groups into the largest keeps this fast.
+        connected.sort(key=len, reverse=True)
+        for group in connected[1:]:
+            connected[0] |= group
+            groups.update(dict.fromkeys(group, connected[0]))
+    return no_reads("no two reads have two keys in common", "read several keys at once, and return None for a key without a value")

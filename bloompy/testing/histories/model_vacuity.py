@@ -42,7 +42,7 @@ def gap_of(parts: Collection[Sequence[Operation]], model: Model) -> CoverageGap 
         NO_READS,
         f"the model {model.name!r} accepts the answered operations in any order, and with any result",
         "let the clients read, too, and see that a model of your own returns INCONSISTENT for a wrong result",
-        only_warn=True,  # Probing a model proves nothing, and a test may check a single write on purpose.
+        is_guess=True,  # Probing a model proves nothing, and a test may check a single write on purpose.
     )
 
 

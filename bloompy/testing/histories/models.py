@@ -13,6 +13,7 @@ result. If the result is unknown, `operation.returned(value)` is true for any va
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Collection, Hashable
 from enum import Enum
 from typing import Any, Final
@@ -341,7 +342,7 @@ def elements() -> Model:
             case "contains":
                 return state if operation.returned(operation.argument in state) else INCONSISTENT
             case "read":
-                return state if operation.unknown or frozenset(operation.result) == state else INCONSISTENT
+                return state if operation.unknown or Counter(iter(operation.result)) == Counter(state) else INCONSISTENT
         raise _unknown_operation("set", operation, "add, remove, contains, read")
 
     def key(operation: Operation) -> Any:

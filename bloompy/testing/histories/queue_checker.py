@@ -1,14 +1,17 @@
 """Checks a queue: each element comes out once, and in order. Operations: `enqueue x`, and `dequeue`, which gets None from an empty queue.
 
-The checker needs no search, because it looks for a few patterns that a correct queue never shows. Suppose that all elements are distinct
-and all operations are `ok`. Then a history shows one of these patterns if and only if it is not linearizable.
-Checking the order takes O(n log n) time.
+The checker needs no search, because it looks for a few patterns that a correct queue never shows. If all elements are distinct, a history
+shows one of these patterns if and only if it is not linearizable.
+
+A dequeue of unknown outcome may have removed an element that never came out. Every pattern needs such an element to stay for long, and an
+older element fits at least as many patterns as a newer one. So we assume that the earliest of these dequeues took the oldest elements.
 
 Source: T. Henzinger, A. Sezgin, V. Vafeiadis, "Aspect-Oriented Linearizability Proofs", CONCUR 2013.
 """
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from typing import Any
 
@@ -37,7 +40,7 @@ def check_queue(history: History, *, fifo: bool = True, drained: bool = False) -
 
     Args:
         history: a history with the operations `enqueue x` and `dequeue`.
-        fifo: whether the order matters. If so, each element may be enqueued only once.
+        fifo: whether the order matters. If so, each element may be enqueued only once. If not, a dequeue may return any element, or none.
         drained: whether the queue must be empty at the end.
 
     Raises:
@@ -56,6 +59,7 @@ class _QueueLog:
         dequeued: the dequeues that returned each element.
         unknown: the dequeues of unknown outcome. Each may have removed any one element.
         empty: the dequeues that found the queue empty.
+        removals: for each element, the first dequeue that returned it, or else the one of unknown outcome that we assume took it.
         violations: the mistakes found so far.
     """
 
@@ -64,6 +68,7 @@ class _QueueLog:
     dequeued: dict[Any, list[Operation]] = field(factory=dict)
     unknown: list[Operation] = field(factory=list)
     empty: list[Operation] = field(factory=list)
+    removals: dict[Any, Operation] = field(factory=dict)
     violations: list[Violation] = field(factory=list)
 
     def check(self, fifo: bool, drained: bool) -> Result:
@@ -73,6 +78,7 @@ class _QueueLog:
         if drained:
             self._check_losses()
         if fifo:
+            self._find_removals()
             self._check_order()
             self._check_empty_dequeues()
         counts = {"enqueued": sum(map(len, self.enqueued.values())), "dequeued": sum(map(len, self.dequeued.values()))}
@@ -120,7 +126,12 @@ class _QueueLog:
         """Report elements that went in and never came out, unless the dequeues of unknown outcome can account for them."""
         remaining: Counter[Any] = Counter()
         for element, enqueues in self.enqueued.items():
-            remaining[element] = sum(enqueue.ok for enqueue in enqueues) - len(self.dequeued.get(element, []))
+            certain = [enqueue for enqueue in enqueues if enqueue.ok]
+            ends = sorted(map(end_of, self.dequeued.get(element, [])))
+            # Enqueues of unknown outcome must have supplied the dequeues that ended before enough certain ones had begun.
+            shortfalls = (count - sum(enqueue.invoked < end for enqueue in certain) for count, end in enumerate(ends, 1))
+            supplied = min(max([0, *shortfalls]), len(enqueues) - len(certain))
+            remaining[element] = len(certain) + supplied - len(ends)
         lost = [element for element, count in remaining.items() if count > 0]
         lost_count = sum(remaining[element] for element in lost)  # Without `fifo`, an element may have gone in several times.
         if lost_count > len(self.unknown):  # Each dequeue of unknown outcome may have removed one element.
@@ -129,73 +140,58 @@ class _QueueLog:
             text = f"{counted(lost_count, 'element')} went in, but never came out{perhaps}: {shown}"
             self._report("lost", text, *(self.enqueued[element][0] for element in lost))
 
+    def _find_removals(self) -> None:
+        """Fill `removals`."""
+        for element, enqueues in self.enqueued.items():
+            if len(enqueues) > 1:
+                raise HistoryError(f"{literal(element)} was enqueued twice", hint="enqueue each element once, or check with fifo=False")
+        self.removals = {element: dequeues[0] for element, dequeues in self.dequeued.items()}
+        missing = (enqueue.argument for enqueue in self._certain_enqueues() if enqueue.argument not in self.dequeued)
+        self.removals.update(zip(missing, self.unknown, strict=False))
+
+    def _certain_enqueues(self) -> list[Operation]:
+        """Return the `ok` enqueues, in the order in which they ended."""
+        return sorted((enqueue for (enqueue,) in self.enqueued.values() if enqueue.ok), key=end_of)
+
+    def _stays_until(self, enqueue: Operation) -> float:
+        """Return the position up to which the element of `enqueue` was certainly not removed."""
+        removal = self.removals.get(enqueue.argument)
+        return math.inf if removal is None else removal.invoked
+
     def _check_order(self) -> None:
         """Report each element that came out while an older element was certainly still in the queue.
 
         An element is older if its enqueue ended before the other enqueue began. We visit the dequeued elements in the order of their
         enqueues, so the set of older elements only grows.
         """
-        for element, enqueues in self.enqueued.items():
-            if len(enqueues) > 1:
-                raise HistoryError(f"{literal(element)} was enqueued twice", hint="enqueue each element once, or check with fifo=False")
         dequeued_elements = [element for element in self.dequeued if element in self.enqueued]
         dequeued_elements.sort(key=lambda element: self.enqueued[element][0].invoked)
-        enqueues_by_end = sorted((enqueue for (enqueue,) in self.enqueued.values() if enqueue.ok), key=end_of)
+        enqueues_by_end = self._certain_enqueues()
         older_count = 0  # How many of `enqueues_by_end` are older than the current element.
-        last_to_leave: Operation | None = None  # The enqueue of the older element that was dequeued last.
-        never_left: list[Operation] = []  # The older enqueues whose elements never came out.
+        last_to_leave: Operation | None = None  # The enqueue of the older element that stayed longest.
         for element in dequeued_elements:
             (enqueue,) = self.enqueued[element]
             dequeue = min(self.dequeued[element], key=end_of)
             while older_count < len(enqueues_by_end) and enqueues_by_end[older_count].precedes(enqueue):
                 older = enqueues_by_end[older_count]
-                if older.argument not in self.dequeued:
-                    never_left.append(older)
-                elif last_to_leave is None or self._first_dequeue_start(older) > self._first_dequeue_start(last_to_leave):
+                if last_to_leave is None or self._stays_until(older) > self._stays_until(last_to_leave):
                     last_to_leave = older
                 older_count += 1
-            if last_to_leave is not None and self._first_dequeue_start(last_to_leave) > end_of(dequeue):
-                later = min(self.dequeued[last_to_leave.argument], key=end_of)
-                text = (
-                    f"{literal(last_to_leave.argument)} went in before {literal(element)}, but came out after it: {dequeue}, then {later}"
-                )
-                self._report("order", text, last_to_leave, enqueue, dequeue, later)
-            # Each dequeue of unknown outcome that had begun by then may have removed one of the older elements.
-            unknown_count = sum(unknown.invoked < end_of(dequeue) for unknown in self.unknown)
-            if len(never_left) > unknown_count:
-                text = f"{literal(never_left[0].argument)} went in before {literal(element)}, but never came out: {dequeue}"
-                self._report("order", text, never_left[0], enqueue, dequeue)
-
-    def _first_dequeue_start(self, enqueue: Operation) -> int:
-        """Find the earliest dequeue that returned the element of `enqueue`, and return the position at which it began."""
-        return min(dequeue.invoked for dequeue in self.dequeued[enqueue.argument])
+            if last_to_leave is not None and self._stays_until(last_to_leave) > end_of(dequeue):
+                later = self.dequeued.get(last_to_leave.argument, [])[:1]
+                fate = f"came out after it: {dequeue}, then {later[0]}" if later else f"never came out: {dequeue}"
+                text = f"{literal(last_to_leave.argument)} went in before {literal(element)}, but {fate}"
+                self._report("order", text, last_to_leave, enqueue, dequeue, *later)
 
     def _check_empty_dequeues(self) -> None:
         """Report each dequeue that found nothing, although the queue was certainly never empty while the dequeue ran."""
-        stays = sorted(self._stays())
+        # A stay is an interval in which one element was certainly in the queue.
+        stays = [(end_of(enqueue), self._stays_until(enqueue)) for enqueue in self._certain_enqueues()]
         for dequeue in self.empty:
-            # A dequeue of unknown outcome may have emptied the queue.
-            if any(unknown.invoked < end_of(dequeue) for unknown in self.unknown):
-                continue
-            # A stay is an interval in which one element was certainly in the queue. Starting where the dequeue began, follow overlapping
-            # stays to find the first moment at which the queue may be empty.
-            occupied_until = dequeue.invoked
+            # Starting where the dequeue began, follow overlapping stays to find the first moment at which the queue may be empty.
+            occupied_until: float = dequeue.invoked
             for begin, end in stays:
                 if begin <= occupied_until < end:
                     occupied_until = end
             if occupied_until >= end_of(dequeue):
                 self._report("not empty", f"{dequeue}, but the queue was never empty in that time", dequeue)
-
-    def _stays(self) -> list[tuple[int, int]]:
-        """For each element, return the positions between which it was certainly in the queue.
-
-        The interval runs from the end of the element's enqueue to the beginning of its first dequeue.
-        If the element was never dequeued, it runs to the end of the history.
-        """
-        history_end = 2 * len(self.history)  # An operation has at most two events.
-        stays = []
-        for element, (enqueue, *_) in self.enqueued.items():
-            if enqueue.ok:
-                end = min((dequeue.invoked for dequeue in self.dequeued.get(element, ())), default=history_end)
-                stays.append((end_of(enqueue), end))
-        return stays

@@ -1,7 +1,7 @@
 """Defines what a checker returns: a `Result`, with a `Violation` for each mistake in the history.
 
 A history is *weak* if it passes only because it could not reveal any mistake, for example because it has no reads.
-Reading the verdict of a weak history raises an error or gives a warning. `weak_history_detection.py` decides which histories are weak.
+Reading the verdict of a weak history raises an error. `weak_history_detection.py` decides which histories are weak.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ class Result:
     """The verdict of a checker. It is true only if the history is correct, so you can write `assert checker(history)`.
 
     A history without answers is trivially correct, and proves nothing. So both `assert result` and `result.require()` raise
-    `NothingChecked` for such a history.
+    `NothingChecked` for such a history. If the checker could not decide, `assert result` and `assert not result` both fail.
 
     Attributes:
         checker: the property that was checked, such as "linearizable".
@@ -86,9 +86,9 @@ class Result:
     def valid(self) -> bool | None:
         """True, False, or None if the checker could not decide.
 
-        Reading this property gives a warning if the history passed only because it could not reveal any mistake.
+        If the history passed only because it could not reveal any mistake, reading this property raises the same error as `require`.
         """
-        self._record_use(only_warn=True)
+        self._record_use()
         return self._valid
 
     @property
@@ -112,9 +112,9 @@ class Result:
         - "no effects": no answer shows the effect of a write. For example, the clients read other keys than they write.
         - "other operations": the checker skipped operations whose names no checker knows.
 
-        A weakness that does not raise `NothingChecked` gives a warning, and so do all of them in an example of hypothesis. Under faults,
-        one run may rightly get no answer, so a search objects to the first three only if all its runs have the same. For a loop of your
-        own, use `bloompy.sim.vacuity.evidence.gathering`.
+        A weakness fails the test unless you allow it. Under faults, one run may rightly get no answer, so a search objects only after
+        all its runs have passed, and to the first three weaknesses only if every run has them. For a loop of your own, use
+        `bloompy.sim.vacuity.evidence.gathering`.
 
         Args:
             allow: the weaknesses of the history that you accept. Pass one or several of "no answers",
@@ -123,7 +123,7 @@ class Result:
         Raises:
             HistoryViolation: if the history is wrong, or the checker could not decide.
             NothingChecked: if no operation was answered, or if the history has no read and the checker does not use a model.
-                A search such as `random_faults` runs the test many times, and fails only if every run has this problem.
+            DoubtfulTest: for any other weakness.
             UsageError: for an unknown name in `allow`.
         """
         intended = allowed("require", allow, ALLOWABLE)
@@ -136,22 +136,27 @@ class Result:
         return result
 
     def __bool__(self) -> bool:
-        """Return whether the history is correct. Return False if the checker could not decide."""
-        self._record_use()
+        """Return whether the history is correct.
+
+        Raises:
+            HistoryViolation: if the checker could not decide. False would let a test pass that expects a violation.
+        """
+        if self.valid is None:
+            raise HistoryViolation(self)
         return self._valid is True
 
-    def _record_use(self, *, only_warn: bool = False) -> None:
+    def _record_use(self) -> None:
         """Record that a test relies on the verdict, and complain if the history is too weak to support it.
 
-        A weak history matters only if it passed, so there is no complaint for other verdicts. With `only_warn`, a complaint never raises.
+        A weak history matters only if it passed, so there is no complaint for other verdicts.
         """
         if self.scope is not None:
             scope = self.scope if self._valid else evolve(self.scope, allow=frozenset(ALLOWABLE))
-            scope.note(only_warn=only_warn)
+            scope.note()
 
     @property
     def verdict(self) -> str:
-        """The result in a few words, such as "not linearizable". Like `valid`, this property warns about a weak history."""
+        """The result in a few words, such as "not linearizable". Like `valid`, this property raises for a weak history."""
         return self._verdict_text(self.valid)
 
     def _verdict_text(self, valid: bool | None) -> str:
@@ -204,6 +209,9 @@ def result_of(
     history: History,
     counts: Mapping[str, int] | None = None,
     scope: CheckerCoverage | None = None,
+    unknown: str = "",
 ) -> Result:
-    """Build the result of a checker that always decides. The history is valid if there are no violations."""
+    """Build the result of a checker. `unknown` says what it could not decide, which matters only if it has found no violation."""
+    if unknown and not violations:
+        return Result(checker, None, (), unknown, counts or {}, history, scope=scope)
     return Result(checker, not violations, tuple(violations), "", counts or {}, history, scope=scope)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable
+from itertools import groupby
 from typing import Any
 
 from attrs import define, field
@@ -51,13 +52,14 @@ def check_set(history: History, *, linearizable: bool = False) -> Result:
     - "stale": an element is missing from a read, but a later read has it.
     - "phantom": a read contains an element that nobody had added.
     - "duplicated": a read contains an element more than once.
+    - "order": no single order of the additions fits all reads.
 
     The result also counts the elements that were added after the last read began ("never read").
 
     Args:
         history: a history with the operations `add x` and `read`.
-        linearizable: whether a stale read is a violation. With False, an element may appear late. The check does not compare overlapping
-            reads. `linearizable(history, models.elements())` compares them too, but takes longer.
+        linearizable: whether the history must be linearizable, which rules out "stale" and "order". With False, an element may appear
+            late.
     """
     elements, violations = _index_elements(history)
     reads = [operation for operation in history if operation.function == "read" and operation.ok]
@@ -85,6 +87,8 @@ def check_set(history: History, *, linearizable: bool = False) -> Result:
                 read_text = f"the read of {missing_from[0].process} at {time_text(missing_from[0].start_s)}"
                 text = f"{_evidence_of_presence(element, record, present_since)}, but is missing from {read_text}"
                 violations.append(Violation("stale", text, (*record.adds[:1], missing_from[0])))
+    if linearizable and not violations:
+        violations += _order_violations(elements, reads)
     counts = {"elements": len(elements), "reads": len(reads), "never read": never_read, "stale": stale}
     scope = coverage_of("check_set", history, _gap(reads), functions=["add", "read"])
     return result_of("correct as a set", violations, history, counts, scope)
@@ -117,6 +121,39 @@ def check_final_set(history: History) -> Result:
     recovered = sum(bool(record.reads) and not any(add.ok for add in record.adds) for record in elements.values())
     counts = {"elements": len(elements), "read": len(list(_members(final.result))), "unknown and read": recovered}
     return result_of("correct as a set", violations, history, counts, scope)
+
+
+def _order_violations(elements: dict[Any, _SetElement], reads: list[Operation]) -> list[Violation]:
+    """Return a violation unless the history is linearizable. Call this only if it has no phantom, lost or stale element.
+
+    The set only grows, so the sizes of the reads fix a sequence of stages: the elements that are new in a read are added, and then come
+    all reads of that size. The history is linearizable if no operation ends before one of an earlier stage has begun.
+    """
+    # Each stage has the operations that must happen in it, and those that can't happen earlier. Of several additions of one element,
+    # only one must happen in the stage, and the one that began first is the best choice.
+    stages: list[tuple[list[Operation], list[Operation]]] = []
+    present: set[Any] = set()
+    previous: Operation | None = None
+    contents = sorted(((list(_members(read.result)), read) for read in reads), key=lambda content: len(content[0]))
+    for _, group in groupby(contents, key=lambda content: len(content[0])):
+        same_size = list(group)
+        new = [elements[element].adds for element in same_size[0][0] if element not in present]
+        for members, read in same_size:
+            if previous is not None and not present.issubset(members):
+                return [Violation("order", f"{previous} and {read} each have an element that the other lacks", (previous, read))]
+            present, previous = set(members), read
+        stages.append(([adds[0] for adds in new], [add for adds in new for add in adds]))
+        group_reads = [read for _, read in same_size]
+        stages.append((group_reads, group_reads))
+    stages.append(([], [add for element, record in elements.items() if element not in present for add in record.adds]))
+    newest: Operation | None = None  # Of the operations in the earlier stages, the one that began last.
+    for required, not_earlier in stages:
+        for operation in not_earlier:
+            if newest is not None and operation.precedes(newest):
+                text = f"{operation} ended before {newest} began, but the reads show them in the opposite order"
+                return [Violation("order", text, (operation, newest))]
+        newest = max([*required, *([newest] if newest else [])], key=lambda operation: operation.invoked, default=None)
+    return []
 
 
 def _gap(reads: list[Operation]) -> CoverageGap | None:

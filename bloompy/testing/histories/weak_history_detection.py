@@ -1,7 +1,7 @@
 """Records what a checker looked at in a history, and whether that is enough for a meaningful verdict.
 
 A history in which no client got an answer is correct by every definition, but a test must not pass because of that. So each checker
-reports what its history lacks, as a `CoverageGap`. When a test relies on the verdict, `CheckerCoverage.note` raises or warns about the gap.
+reports what its history lacks, as a `CoverageGap`. When a test relies on the verdict, `CheckerCoverage.note` raises an error for the gap.
 A *search* runs one test many times with different faults, as `random_faults` does.
 """
 
@@ -17,8 +17,7 @@ from attrs import frozen
 
 from bloompy.base.human_readable_text import counted, printable, short_place
 from bloompy.base.user_code.ownership import is_core_frame
-from bloompy.errors import DoubtfulTest
-from bloompy.sim.vacuity.evidence import note_check
+from bloompy.sim.vacuity.evidence import note_check, note_doubt
 from bloompy.testing.histories.history import History
 from bloompy.testing.histories.operation import Operation
 
@@ -33,7 +32,7 @@ ALLOWABLE: Final = (NO_ANSWERS, NO_READS, NO_EFFECTS, OTHER_OPERATIONS)
 _KNOWN_FUNCTIONS = frozenset({"add", "read", "enqueue", "dequeue", "broadcast", "deliver", "generate", "txn"})
 """The names of operations that some checker reads.
 
-One history may serve several checkers, so a checker does not warn when it skips an operation with one of these names.
+One history may serve several checkers, so a checker does not object when it skips an operation with one of these names.
 """
 
 _SHOWN_FUNCTIONS = 8
@@ -48,13 +47,13 @@ class CoverageGap:
         name: the name with which a test allows the gap: `NO_ANSWERS`, `NO_READS` or `NO_EFFECTS`.
         missing: what the history lacks, as a sentence.
         remedy: how to correct the test.
-        only_warn: True if the gap only causes a warning. A gap named `NO_EFFECTS` always causes only a warning.
+        is_guess: True if the gap is only suspected. Its error is then `DoubtfulTest`, as it always is for `NO_EFFECTS`.
     """
 
     name: str
     missing: str
     remedy: str
-    only_warn: bool = False
+    is_guess: bool = False
 
 
 def no_reads(missing: str = "no read was answered", remedy: str = "let the clients read, too") -> CoverageGap:
@@ -86,23 +85,21 @@ class CheckerCoverage:
     unexpected: tuple[str, ...]
     allow: frozenset[str] = frozenset()
 
-    def note(self, *, only_warn: bool) -> None:
+    def note(self) -> None:
         """Record that a test relies on the verdict, and complain about a gap or about unexpected operations.
 
-        During a search with many runs, the complaint about a gap comes at the end, and only if every run had a gap.
-
-        Args:
-            only_warn: True to give a warning where a gap would make the test fail.
+        During a search with many runs, a complaint comes at the end, so that it can't hide a violation in a later check or run.
+        A gap then counts only if every run had it.
 
         Raises:
             NothingChecked: the history has no answers or no reads, and this is not one of the many runs of a search.
+            DoubtfulTest: the same for any other complaint.
         """
         gap = self.gap if self.gap is not None and self.gap.name not in self.allow else None
         missing = gap.missing if gap else ""
         hint = _hint(gap.remedy, gap.name) if gap else ""
         has_reads = gap is None or gap.name == NO_EFFECTS
-        gap_only_warns = gap is not None and gap.only_warn
-        note_check(self.call, applied=int(has_reads), missing=missing, hint=hint, only_warn=only_warn or gap_only_warns)
+        note_check(self.call, applied=int(has_reads), missing=missing, hint=hint, only_warn=gap is not None and gap.is_guess)
         if not has_reads:
             return
         # Record the check for effects under a separate name. A search may have reads in every run, and yet never see the effect of a write.
@@ -110,7 +107,7 @@ class CheckerCoverage:
         if self.unexpected and OTHER_OPERATIONS not in self.allow:
             skipped = ", ".join(map(repr, self.unexpected))
             remedy = "rename them with history.map(…), or leave them out with history.where(…)"
-            raise DoubtfulTest(f"{self.call} skipped the operations named {skipped}", hint=_hint(remedy, OTHER_OPERATIONS))
+            note_doubt(f"{self.call} skipped the operations named {skipped}", hint=_hint(remedy, OTHER_OPERATIONS))
 
 
 def coverage_of(
