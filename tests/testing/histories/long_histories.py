@@ -9,6 +9,7 @@ from typing import Any
 from attrs import evolve
 
 from bloompy.testing.histories import Event, History, Operation
+from tests.testing.histories.brute_force_isolation import run
 
 
 def sample(
@@ -80,3 +81,31 @@ def stale(history: History, place: int) -> tuple[History, Operation]:
                     operations[i] = evolve(read, result=old.argument[1])
                     return History(operations), operations[i]
     raise AssertionError("there is no read to make stale")
+
+
+def of_database(transactions: int, objects: str, *, keys: int, seed: int, snapshots: bool = False, lag: int = 0) -> History:
+    """Transactions of ten clients on a correct database, which is strict serializable by default. Some fail, and some get no reply.
+
+    Args:
+        transactions, keys: how many.
+        objects: "lists" or "registers".
+        snapshots: whether to provide only snapshot isolation.
+        lag: by how many commits a read-only transaction may lag behind, which leaves the history serializable.
+    """
+    chance, states = random.Random(seed), [dict[int, Any]()]
+    write = "append" if objects == "lists" else "w"
+
+    def perform(_: Any, client: str, function: str, steps: Any) -> tuple[Any, Any]:
+        written = {key for function, key, _ in steps if function != "r"}
+        snapshot = chance.choice(states[-1 - (5 if snapshots else 0 if written else lag) :])
+        # A transaction that would lose against an earlier committer is retried with the latest snapshot.
+        has_conflict = any(snapshot.get(key) != states[-1].get(key) for key in written)
+        _, result = run(states[-1] if has_conflict else snapshot, steps)
+        states[:] = [*states[-lag - 5 :], run(states[-1], steps)[0]]
+        return None, result
+
+    def draw(chance: random.Random, number: int) -> tuple[str, Any]:
+        steps = [("r", chance.randrange(keys), None) if chance.random() < 0.5 else (write, chance.randrange(keys), 4 * number + i) for i in range(4)]
+        return "txn", tuple(steps[: chance.randint(1, 4)])
+
+    return sample(None, perform, draw, operations=transactions, clients=10, seed=seed, unknown=0.03, failing=0.03)

@@ -22,9 +22,8 @@ from bloompy.testing.histories import (
 )
 from tests.inspection.pictures.geometry import faults, labels
 from tests.testing.histories import small_histories
+from tests.testing.histories.test_sweep import OBJECTS
 from tests.texts import any_text
-
-ALL = {**small_histories.KEY_VALUE, **small_histories.LOCK, **small_histories.COUNTER, **small_histories.APPEND_LIST, **small_histories.WHOLE_SET}
 
 values = st.recursive(
     st.none() | st.booleans() | st.integers() | any_text() | st.floats(allow_nan=False, allow_infinity=False) | st.binary(),
@@ -33,8 +32,11 @@ values = st.recursive(
 )
 
 
-@given(small_histories.histories(ALL, operations=6))
-def test_events_and_operations_are_the_same_history(history):
+@given(st.sampled_from(list(OBJECTS)), st.randoms(use_true_random=True))
+def test_events_and_operations_are_the_same_history(name, random):
+    events = small_histories.of_object(random, *OBJECTS[name][1:]).events
+    history = History.of_events(events)
+    assert history.events == events
     assert History.of_events(history.events) == history
     assert History(reversed(history.operations)) == history
 

@@ -1,11 +1,11 @@
-"""Linearizability: as brute force has it on small histories of every model, right and wrong, and on long ones by construction."""
+"""Linearizability of long histories, its limits and its explanations. `test_sweep.py` compares it with brute force."""
 
 from __future__ import annotations
 
+import operator
+
 import pytest
 from attrs import evolve
-from hypothesis import given
-from hypothesis import strategies as st
 
 from bloompy.errors import UsageError
 from bloompy.testing.histories import (
@@ -20,56 +20,8 @@ from bloompy.testing.histories import (
     models,
     sequentially_consistent,
 )
-from tests.testing.histories import brute_force, small_histories
+from tests.testing.histories import brute_force
 from tests.testing.histories.long_histories import of_map, stale
-
-MODELS = {
-    "register": (models.register(), small_histories.REGISTER),
-    "register at 1": (models.register(1), small_histories.REGISTER),
-    "cas-register": (models.cas_register(), small_histories.CAS_REGISTER),
-    "key-value": (models.key_value(), small_histories.KEY_VALUE),
-    "counter": (models.counter(), small_histories.COUNTER),
-    "queue": (models.queue(), small_histories.QUEUE),
-    "set": (models.elements(), small_histories.ELEMENTS),
-    "set read whole": (models.elements(), small_histories.WHOLE_SET),
-    "lock": (models.lock(), small_histories.LOCK),
-    "list": (models.append_list(), small_histories.APPEND_LIST),
-}
-
-
-def independent(kinds: small_histories.Kinds) -> small_histories.Kinds:
-    return {name: tuple(st.tuples(small_histories.KEYS, each) for each in pair) for name, pair in kinds.items()}
-
-
-MODELS["independent registers"] = (models.independent(models.cas_register()), independent(small_histories.CAS_REGISTER))
-
-
-def check(history: History, model: Model) -> None:
-    """The verdict, the witness and the explanation are as brute force has them."""
-    found = linearizable(history, model)
-    assert found.valid == brute_force.linearizable(history, model)
-    assert found.valid == linearizable(history, model, partition=False).valid
-    if found.valid:
-        for order in found.orders.values():
-            assert brute_force.in_real_time(order)
-            assert brute_force.explains(order, model)
-        placed = {each.invoked for order in found.orders.values() for each in order}
-        assert placed >= {each.invoked for each in history if each.ok}
-    else:
-        assert not brute_force.linearizable(found.prefix, model)
-        assert found.operation in found.prefix
-        shorter = history.until(found.operation.completed - 1)
-        assert brute_force.linearizable(shorter, model)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("name", MODELS)
-@small_histories.HALF
-@small_histories.ANY_HISTORY
-@given(data=st.data(), statuses=st.sampled_from(["ok ok ok ok info fail", "ok ok info info"]), operations=st.integers(5, 6))
-def test_small_histories_are_judged_as_by_brute_force(name, data, statuses, operations):
-    model, kinds = MODELS[name]
-    check(data.draw(small_histories.histories(kinds, operations=operations, statuses=statuses, processes=operations - 2)), model)
 
 
 @pytest.mark.campaign(size=2)
@@ -79,8 +31,8 @@ def test_long_histories_of_a_right_map_pass(keys, seeds):
         found = linearizable(of_map(200, keys, seed=seed, unknown=0.06 + 0.03 * (seed % 2), failing=0.02), models.key_value())
         assert found.valid
         for order in found.orders.values():
-            assert brute_force.in_real_time(order)
-            assert brute_force.explains(order, models.key_value())
+            assert brute_force.respects(order, brute_force.in_real_time)
+            assert brute_force.explains(order, {}, brute_force.key_value)
 
 
 @pytest.mark.slow
@@ -113,7 +65,7 @@ def test_of_unknown_operations_any_may_have_led_to_a_state(second, right):
     lost = [Event("invoke", f"lost{i}", "add", i) for i in (1, 4, 2, 3)]
     reads = [event for value in (5, second) for event in (Event("invoke", "r", "read"), Event("ok", "r", "read", value))]
     history = History.of_events([*lost, *reads])
-    assert brute_force.linearizable(history, models.counter()) == right
+    assert brute_force.linearizable(history, 0, brute_force.counter) == right
     assert linearizable(history, models.counter()).valid == right
 
 
@@ -127,11 +79,11 @@ def hard():
 def test_a_spent_budget_is_unknown_and_says_so():
     found = linearizable(hard(), models.counter(), configurations=500)
     assert found.valid is None
-    assert not found
     assert "unknown whether linearizable: the search reached its limit after 5" in str(found)
     assert "It found an order for the first 0 of 1 completed operation. Raise" in str(found)
-    with pytest.raises(HistoryViolation, match="unknown whether linearizable"):
-        found.require()
+    for rely_on in (bool, operator.not_, type(found).require):
+        with pytest.raises(HistoryViolation, match="unknown whether linearizable"):
+            rely_on(found)
     assert linearizable(hard(), models.counter(), limit_s=0.0).valid is None
 
 

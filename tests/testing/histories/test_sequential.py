@@ -1,36 +1,13 @@
-"""Sequential consistency, as brute force has it, and in known cases."""
+"""Sequential consistency in known cases. `test_sweep.py` compares it with brute force."""
 
 from __future__ import annotations
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 
 from bloompy.testing.histories import History, HistoryError, Operation, linearizable, models, sequentially_consistent
-from tests.testing.histories import brute_force, small_histories
+from tests.testing.histories import brute_force
 from tests.testing.histories.long_histories import of_map
-from tests.testing.histories.test_linearizability import MODELS, hard
-
-
-def check(history, model):
-    found = sequentially_consistent(history, model)
-    assert found.valid == brute_force.sequentially_consistent(history, model)
-    if found.valid:
-        assert brute_force.in_process_order(found.order)
-        assert brute_force.explains(found.order, model)
-        assert {each.invoked for each in found.order} >= {each.invoked for each in history if each.ok}
-    else:
-        assert not linearizable(history, model)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("name", ["register", "cas-register", "key-value", "queue", "lock", "counter"])
-@small_histories.HALF
-@small_histories.ANY_HISTORY
-@given(data=st.data(), operations=st.integers(5, 6))
-def test_small_histories_are_judged_as_by_brute_force(name, data, operations):
-    model, kinds = MODELS[name]
-    check(data.draw(small_histories.histories(kinds, operations=operations, statuses="ok ok ok info fail")), model)
+from tests.testing.histories.test_linearizability import hard
 
 
 def test_a_late_read_of_an_old_value_is_sequentially_consistent_and_not_linearizable():
@@ -61,8 +38,8 @@ def test_a_long_history_of_a_right_map_passes():
     history = of_map(100, 3, clients=5, seed=1, unknown=0.03)
     found = sequentially_consistent(history, models.key_value())
     assert found.valid
-    assert brute_force.in_process_order(found.order)
-    assert brute_force.explains(found.order, models.key_value())
+    assert brute_force.respects(found.order, brute_force.in_session)
+    assert brute_force.explains(found.order, {}, brute_force.key_value)
 
 
 def test_a_spent_budget_is_unknown_and_says_so():

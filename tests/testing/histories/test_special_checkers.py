@@ -1,11 +1,9 @@
-"""Checkers of sets, counters, queues, identifiers, banks and long forks: beside brute force, and each violation by its name."""
+"""Checkers of sets, counters, queues, identifiers, banks and long forks: long histories, and each violation by its name."""
 
 from __future__ import annotations
 
 import pytest
 from attrs import evolve
-from hypothesis import given
-from hypothesis import strategies as st
 
 from bloompy.testing.histories import (
     History,
@@ -18,10 +16,8 @@ from bloompy.testing.histories import (
     check_queue,
     check_set,
     check_unique_ids,
-    linearizable,
-    models,
+    counter_checker,
 )
-from tests.testing.histories import brute_force, small_histories
 from tests.testing.histories.long_histories import sample
 
 
@@ -31,25 +27,6 @@ def one_by_one(*operations):
 
 
 # -- sets
-
-ONE_ELEMENT: small_histories.Kinds = {"add": (st.just(1), st.none()), "read": (st.none(), st.sampled_from([(), (1,)]))}
-TWO_ELEMENTS: small_histories.Kinds = {"add": (st.sampled_from([1, 2]), st.none()), "read": (st.none(), st.sampled_from([(), (1,), (2,), (1, 2)]))}
-
-
-@small_histories.ANY_HISTORY
-@given(small_histories.histories(ONE_ELEMENT))
-def test_a_set_of_one_element_is_right_exactly_if_it_is_linearizable(history):
-    assert check_set(history, linearizable=True).valid == brute_force.linearizable(history, models.elements())
-
-
-@small_histories.ANY_HISTORY
-@given(small_histories.histories(TWO_ELEMENTS))
-def test_a_linearizable_set_is_right(history):
-    if brute_force.linearizable(history, models.elements()):
-        assert check_set(history, linearizable=True)
-        assert check_final_set(history).valid is not False
-    if check_set(history, linearizable=True):
-        assert check_set(history)
 
 
 def add_to_set(state, process, function, argument):
@@ -89,6 +66,14 @@ def test_what_is_wrong_with_a_set(kind):
     assert check_set(history).kinds == ((kind,) if always else ())
 
 
+@pytest.mark.parametrize("reads", [[(1,), (2,)], [(2,)]])
+def test_overlapping_reads_of_a_linearizable_set_fit_one_order(reads):
+    adds = one_by_one(("add", 1), ("add", 2))
+    history = History([*adds, *(Operation(f"r{i}", "read", None, read, start_s=0, end_s=9) for i, read in enumerate(reads))])
+    assert check_set(history)
+    assert check_set(history, linearizable=True).kinds == ("order",)
+
+
 def test_an_element_that_no_read_could_have_seen_is_counted():
     found = check_set(one_by_one(("read", None, ()), ("add", 1)))
     assert found.require(allow="no effects")
@@ -99,24 +84,18 @@ def test_an_element_that_no_read_could_have_seen_is_counted():
 
 # -- counters
 
-INCREMENTS: small_histories.Kinds = {"add": (st.just(1), st.none()), "read": (st.none(), st.integers(0, 4))}
-CHANGES: small_histories.Kinds = {"add": (st.integers(-2, 2), st.none()), "read": (st.none(), st.integers(-3, 3))}
+
+@pytest.mark.parametrize(("read", "valid"), [(2**39 + 2**20 + 2, True), (2**39 + 1, False)])
+def test_a_sum_of_many_unknown_additions(read, valid):
+    history = one_by_one(*(("add", 2**i, None, "info") for i in range(1, 40)), ("read", None, read))
+    assert check_counter(history).kinds == (() if valid else ("impossible sum",))
 
 
-@small_histories.ANY_HISTORY
-@given(small_histories.histories(INCREMENTS))
-def test_each_read_of_increments_alone_is_in_bounds_exactly_if_it_is_linearizable(history):
-    reads = [each for each in history if each.function == "read"]
-    for read in reads:
-        alone = history.where(lambda each, read=read: each.function == "add" or each is read)
-        assert check_counter(alone).valid == brute_force.linearizable(alone, models.counter())
-
-
-@small_histories.ANY_HISTORY
-@given(small_histories.histories(CHANGES))
-def test_a_linearizable_counter_is_in_bounds(history):
-    if brute_force.linearizable(history, models.counter()):
-        assert check_counter(history)
+def test_a_sum_that_is_too_hard_to_find_is_unknown_but_hides_no_violation(monkeypatch):
+    monkeypatch.setattr(counter_checker, "_MAX_PARTIAL_SUMS", 20)
+    hard = [*(("add", 100 + 2 * i, None, "info") for i in range(10)), ("read", None, 551)]
+    assert check_counter(one_by_one(*hard)).valid is None
+    assert check_counter(one_by_one(*hard, ("read", None, -1))).kinds == ("out of bounds",)
 
 
 def test_what_is_wrong_with_a_counter():
@@ -128,37 +107,6 @@ def test_what_is_wrong_with_a_counter():
 
 
 # -- queues
-
-
-@st.composite
-def queue_histories(draw):
-    """Small histories of `ok` operations with unique elements; what comes out is anything."""
-    history = draw(small_histories.histories({"enqueue": (st.just(0), st.none()), "dequeue": (st.none(), st.none() | st.integers(0, 3))}, statuses="ok", operations=6))
-    ends = all(each.ok for each in history)
-    numbers = {each.invoked: i for i, each in enumerate([each for each in history if each.function == "enqueue"])}
-    return ends, history.map(lambda each: evolve(each, argument=numbers.get(each.invoked)))
-
-
-@pytest.mark.slow
-@small_histories.ANY_HISTORY
-@given(queue_histories())
-def test_a_queue_is_right_exactly_if_it_is_linearizable(drawn):
-    complete, history = drawn
-    right = linearizable(history, models.queue()).valid  # itself held against brute force
-    if complete:
-        assert check_queue(history).valid == right
-    elif right:
-        assert check_queue(history)
-
-
-@pytest.mark.slow
-@small_histories.ANY_HISTORY
-@given(small_histories.histories({"enqueue": (st.just(0), st.none()), "dequeue": (st.none(), st.none() | st.integers(0, 2))}, statuses="ok ok info fail"))
-def test_no_false_alarm_about_queues_with_unknown_operations(history):
-    numbers = {each.invoked: i for i, each in enumerate([each for each in history if each.function == "enqueue"])}
-    history = history.map(lambda each: evolve(each, argument=numbers.get(each.invoked)))
-    if linearizable(history, models.queue()):
-        assert check_queue(history)
 
 
 QUEUES = {
@@ -225,15 +173,6 @@ def test_identifiers():
     assert check_unique_ids(beside, increasing=True)
 
 
-@small_histories.ANY_HISTORY
-@given(st.lists(st.integers(0, 30), max_size=30))
-def test_identifiers_are_unique_as_sets_have_it(identifiers):
-    history = one_by_one(*(("generate", None, each) for each in identifiers))
-    assert check_unique_ids(history).valid == (len(set(identifiers)) == len(identifiers))
-    rising = all(a < b for i, b in enumerate(identifiers) for a in identifiers[:i])
-    assert check_unique_ids(history, increasing=True).valid == rising
-
-
 def test_banks():
     assert check_bank(one_by_one(("read", None, (("a", 3), ("b", 7))), ("read", None, {"a": 0, "b": 10})), total=10)
     assert check_bank(one_by_one(("read", None, (("a", 3), ("b", 8)))), total=10).kinds == ("total",)
@@ -242,22 +181,10 @@ def test_banks():
     assert check_bank(overdrawn, total=10, negative=True)
 
 
-def forked(reads):
-    """Brute force: two reads of which each saw a write that the other missed."""
-    seen = [{key for key, value in read if value is not None} for read in reads]
-    unseen = [{key for key, value in read if value is None} for read in reads]
-    return any(seen[a] & unseen[b] and seen[b] & unseen[a] for a in range(len(reads)) for b in range(a))
-
-
-@pytest.mark.slow
-@small_histories.ANY_HISTORY
-@pytest.mark.parametrize("fewest_keys", [3, 1])
-@given(data=st.data())
-def test_long_forks(fewest_keys, data):
-    values = st.dictionaries(st.sampled_from("xyz"), st.sampled_from([None, 1]), min_size=fewest_keys)
-    reads = [tuple(read.items()) for read in data.draw(st.lists(values, max_size=6))]
-    found = check_long_fork(one_by_one(*(("read", None, read) for read in reads)))
-    assert found.valid == (not forked(reads))
+def test_a_ring_of_reads_can_reveal_a_fork_although_no_two_share_two_keys():
+    ring = [("read", None, ((seen, 1), (missed, None))) for seen, missed in ("xy", "yz")]
+    assert check_long_fork(one_by_one(*ring, ("read", None, (("z", 1), ("x", None))))).kinds == ("long fork",)
+    assert check_long_fork(one_by_one(*ring, ("read", None, (("z", None), ("x", 1)))))
 
 
 def test_a_long_fork_in_words():

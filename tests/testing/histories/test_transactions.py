@@ -1,165 +1,17 @@
-"""Isolation of transactions: no false alarm and nothing missed beside brute force, and each anomaly by its name."""
+"""Isolation of transactions: each anomaly by its name, and long histories. `test_sweep.py` compares the checker with brute force."""
 
 from __future__ import annotations
 
-from itertools import permutations
+from random import Random
 
 import pytest
 from attrs import evolve
-from hypothesis import given
-from hypothesis import strategies as st
 
 from bloompy.errors import DoubtfulTest, UsageError
-from bloompy.testing.histories import Event, History, HistoryError, Operation
-from bloompy.testing.histories.transactions import LEVELS, isolated
-from tests.testing.histories.brute_force import in_real_time, orders
-from tests.testing.histories.long_histories import sample
-from tests.testing.histories.small_histories import ANY_HISTORY, HALF
-
-
-def run(state, steps):
-    """A transaction on a state: the state after it, and its steps with what was read."""
-    state, done = dict(state), []
-    for function, key, value in steps:
-        if function == "append":
-            state[key] = (*state.get(key, ()), value)
-        elif function == "w":
-            state[key] = value
-        done.append((function, key, state.get(key) if function == "r" else value))
-    return state, tuple(done)
-
-
-def normal(steps):
-    """Nothing and an empty list are the same."""
-    return tuple((function, key, None if value == () else value) for function, key, value in steps)
-
-
-def explains(order):
-    state = {}
-    for each in order:
-        state, done = run(state, each.argument)
-        if each.ok and normal(done) != normal(each.result):
-            return False
-    return True
-
-
-def serializable(history):
-    return any(explains(order) for order in orders(history))
-
-
-def strict_serializable(history):
-    return any(in_real_time(order) and explains(order) for order in orders(history))
-
-
-def snapshot_isolated(history):
-    """Brute force: every interleaving of beginnings and commits, snapshots, the first committer wins. Of committed ones only."""
-    committed = list(history)
-    marks = [(each.invoked, end) for each in committed for end in (False, True)]
-    for order in set(permutations(marks)):
-        if all(order.index((each.invoked, False)) < order.index((each.invoked, True)) for each in committed) and snapshots(order, committed):
-            return True
-    return False
-
-
-def snapshots(order, committed):
-    by_place = {each.invoked: each for each in committed}
-    state, begun, written = {}, {}, {}
-    for at, (place, end) in enumerate(order):
-        each = by_place[place]
-        if not end:
-            begun[place] = (at, state)
-            continue
-        start, snapshot = begun[place]
-        _, done = run(snapshot, each.argument)
-        keys = {key for function, key, _ in each.argument if function != "r"}
-        if normal(done) != normal(each.result) or any(written.get(key, -1) > start for key in keys):
-            return False
-        state, _ = run(state, each.argument)
-        written.update(dict.fromkeys(keys, at))
-    return True
-
-
-@st.composite
-def transactions(draw, *, most=3, write="append", statuses="ok ok ok ok info fail", final=True):
-    """Any small history of transactions on two objects; reads are of any subset of what was written."""
-    number, events, under_way = 0, [], {}
-    left, values = draw(st.integers(1, most)), {"x": [], "y": []}
-    any_process = st.integers(0, 2)
-    any_key = st.sampled_from("xy")
-    any_status = st.sampled_from(statuses.split())
-    while left or under_way:
-        process = draw(any_process)
-        if process in under_way:
-            steps = under_way.pop(process)
-            status = draw(any_status)
-            read = [(f, k, drawn_read(draw, write, values[k]) if f == "r" else v) for f, k, v in steps]
-            events.append(Event(status, process, "txn", tuple(own_reads(read)) if status == "ok" else None))
-        elif left:
-            left -= 1
-            steps = []
-            for _ in range(draw(st.integers(1, 3))):
-                key = draw(any_key)
-                if draw(st.booleans()):
-                    steps.append(("r", key, None))
-                else:
-                    number += 1
-                    values[key].append(number)
-                    steps.append((write, key, number))
-            under_way[process] = tuple(steps)
-            events.append(Event("invoke", process, "txn", tuple(steps)))
-    if final:
-        read = [("r", key, drawn_read(draw, write, values[key])) for key in "xy"]
-        events += [Event("invoke", 9, "txn", tuple(("r", key, None) for key in "xy")), Event("ok", 9, "txn", tuple(read))]
-    return History.of_events(events)
-
-
-def drawn_read(draw, write, values):
-    if write == "w":
-        return draw(st.sampled_from([None, *values]))
-    return tuple(draw(st.permutations(values)))[: draw(st.integers(0, len(values)))] if draw(st.booleans()) else tuple(values)[: draw(st.integers(0, len(values)))]
-
-
-def own_reads(steps):
-    """Mostly let a transaction see its own writes, as else nothing is ever right."""
-    own = {}
-    for function, key, value in steps:
-        if function == "append":
-            own[key] = (*own.get(key, ()), value)
-        elif function == "w":
-            own[key] = value
-        elif key in own:
-            value = own[key] if isinstance(own[key], int) else (*(each for each in value if each not in own[key]), *own[key])
-        yield function, key, value
-
-
-@HALF
-@ANY_HISTORY
-@given(transactions())
-def test_lists_that_are_read_at_the_end_are_judged_exactly(history):
-    assert isolated(history, "serializable").valid == serializable(history)
-    assert isolated(history, "strict serializable").valid == strict_serializable(history)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("write", ["append", "w"])
-@pytest.mark.parametrize(
-    ("level", "right", "statuses"),
-    [
-        ("serializable", serializable, "ok ok ok ok info fail"),
-        ("strict serializable", strict_serializable, "ok ok ok ok info fail"),
-        ("snapshot isolation", snapshot_isolated, "ok"),
-    ],
-)
-@HALF
-@ANY_HISTORY
-@given(data=st.data())
-def test_there_is_no_false_alarm(write, level, right, statuses, data):
-    history = data.draw(transactions(write=write, statuses=statuses, final=False))
-    if right(history):
-        assert isolated(history, level, objects=OBJECTS[write])
-
-
-OBJECTS = {"append": "lists", "w": "registers"}
+from bloompy.testing.histories import History, HistoryError, Operation
+from bloompy.testing.histories.transactions import LEVELS, isolated, write_order_search
+from tests.testing.histories.brute_force_isolation import DEFINITIONS
+from tests.testing.histories.long_histories import of_database
 
 
 def history(*transactions, concurrent=True):
@@ -190,7 +42,9 @@ ANOMALIES = {
     "phantom": (history("ax1", "rx17"), "read uncommitted"),
     "duplicate elements": (history("ax1", "rx11"), "read uncommitted"),
     "incompatible order": (history("ax1", "ax2", "rx12", "rx21"), "read uncommitted"),
-    "internal": (history("ax1 rx"), "snapshot isolation"),
+    "internal": (history("ax1 rx"), "read uncommitted"),
+    "future read": (history("rx1 ax1"), "read uncommitted"),
+    "non-repeatable read": (history("ax1", "rx rx1"), "snapshot isolation"),
     "lost update": (history("rx ax1", "rx ax2", "rx12"), "snapshot isolation"),
     "G-single": (history("ax1 ay1", "rx1 ry", "ry1"), "snapshot isolation"),
     "G-nonadjacent": (history("ax1", "ay1", "rx1 ry", "rx ry1"), "snapshot isolation"),
@@ -219,8 +73,8 @@ def test_what_one_transaction_appended_is_read_together_and_in_its_order(read, k
     assert isolated(history("ax1 ax2", "ax3", "rx123"), "serializable")
 
 
-@pytest.mark.slow
 def test_write_skew_is_snapshot_isolated_and_not_serializable():
+    snapshot_isolated = DEFINITIONS["snapshot isolation"]
     assert not snapshot_isolated(ANOMALIES["G-nonadjacent"][0])
     skew, _ = ANOMALIES["G2-item"]
     assert snapshot_isolated(skew)
@@ -270,7 +124,8 @@ def test_a_cycle_is_told_in_words():
         ("G-single", "serializable", ["wx1 wy1", "rx1 ry"]),
         ("G2-item", "serializable", ["rx ry wx1", "rx ry wy1"]),
         ("lost update", "snapshot isolation", ["rx wx1", "rx wx2"]),
-        ("cyclic versions", "read committed", ["rx2 wx1", "rx1 wx2"]),
+        ("future read", "read uncommitted", ["rx2 wx1", "rx1 wx2"]),
+        ("cyclic versions", "snapshot isolation", ["wx1 wy1", "wx2 wy2", "rx1 ry2"]),
     ],
 )
 def test_anomalies_of_registers(kind, level, transactions):
@@ -278,16 +133,57 @@ def test_anomalies_of_registers(kind, level, transactions):
     assert isolated(history("rx ry wx1", "rx ry wy1"), "snapshot isolation", objects="registers").require(allow="no effects")
 
 
+def test_a_stale_read_of_a_register_is_explained_for_both_orders_of_the_writes():
+    found = isolated(history("wx1", "wx2", "rx1", concurrent=False), "strict serializable", objects="registers")
+    assert str(found).startswith(
+        "not strict serializable (3 transactions)\n"
+        "- cyclic versions: neither order of the writes of 1 and 2 to 'x' is possible. If T1 wrote first, then T3 comes before T2, since "
+        "T3 read 'x' as 1 before T2 wrote 2 (rw); but T2 comes before T3, since T2 ended at 15 s, before T3 began at 20.02 s (realtime). "
+        "If T2 wrote first, then T2 comes before T1, since T2 wrote 2 to 'x' before T1 wrote 1 (ww); but T1 comes before T2, since "
+    )
+    assert set(LEVELS) - set(found.levels) == {"strong snapshot isolation", "strict serializable"}
+
+
+def test_a_search_that_reaches_its_limit_is_unknown(monkeypatch):
+    monkeypatch.setattr(write_order_search, "_BASE_STEPS", 0)
+    monkeypatch.setattr(write_order_search, "_STEPS_PER_TRANSACTION", 0)
+    found = isolated(history("wx1", "wx2", "rx1", concurrent=False), objects="registers")
+    assert found.verdict == "unknown whether serializable"
+    assert found.levels == ("read uncommitted", "read committed")
+
+
+@pytest.mark.parametrize("outcome", "!?")
+def test_an_append_that_was_read_and_rolled_back_is_only_a_dirty_read(outcome):
+    assert isolated(history(f"{outcome}ax1", "rx1", "ax2", "rx2")).levels == ("read uncommitted",)
+
+
+def test_a_client_that_begins_at_the_time_of_its_last_reply_keeps_its_order():
+    write, read = history("ax1", "rx")
+    touching = History([evolve(write, invoked=-1), evolve(read, process=write.process, start_s=write.end_s, end_s=9)])
+    assert isolated(touching, "strong session serializable").kinds == ("G-single-process",)
+
+
+DATABASES = {"strict serializable": {}, "serializable": {"lag": 20}, "snapshot isolation": {"snapshots": True}}
+
+
 @pytest.mark.slow
 @pytest.mark.campaign(size=2)
-def test_long_histories_of_a_right_database_pass(seeds):
-    def draw(chance, number):
-        steps = [("r", chance.randrange(6), None) if chance.random() < 0.5 else ("append", chance.randrange(6), (number, i)) for i in range(3)]
-        return "txn", tuple(steps)
-
+@pytest.mark.parametrize("objects", ["lists", "registers"])
+@pytest.mark.parametrize("level", DATABASES)
+def test_long_histories_of_a_right_database_pass(level, objects, seeds):
     for seed in seeds:
-        found = sample({}, lambda state, process, function, steps: run(state, steps), draw, operations=300, clients=8, seed=seed, unknown=0.05, failing=0.05)
-        assert isolated(found, "strict serializable")
+        assert isolated(of_database(1000, objects, keys=[60, 15][seed % 2], seed=seed, **DATABASES[level]), level, objects=objects)
+
+
+@pytest.mark.slow
+@pytest.mark.campaign(size=10)
+@pytest.mark.parametrize("level", ["serializable", "snapshot isolation"])
+def test_the_search_recovers_from_wrong_guesses(level, seeds):
+    """These levels ignore real time, but the guesses rely on it. So a shuffled history is still right, and needs much backtracking."""
+    for seed in seeds:
+        operations = list(of_database(60, "registers", keys=6, seed=seed, **DATABASES[level]))
+        Random(seed).shuffle(operations)
+        assert isolated(History(evolve(each, invoked=2 * i, completed=2 * i + 1) for i, each in enumerate(operations)), level, objects="registers")
 
 
 def test_what_is_no_transaction_is_refused():
@@ -297,13 +193,18 @@ def test_what_is_no_transaction_is_refused():
         isolated(history("wx1"))
     with pytest.raises(HistoryError, match="1 was written to 'x' twice"):
         isolated(history("ax1", "ax1"))
+    for unknown_value in ("wx", "?wx"):
+        with pytest.raises(HistoryError, match="does not say which value it writes"):
+            isolated(history(unknown_value), objects="registers")
+    with pytest.raises(HistoryError, match="began before c: txn"):
+        isolated(history("ax1", "rx1").map(lambda each: evolve(each, process="c")))
     with pytest.raises(UsageError, match="there is no isolation level 'serialisable'"):
         isolated(History(), "serialisable")
 
 
-def test_appends_that_no_read_shows_are_counted_and_a_list_without_a_read_warns():
+def test_appends_that_no_read_shows_are_counted_and_a_list_without_a_read_fails():
     assert isolated(history("ax1", "rx1", "ax2")).require().checked.endswith("; no read shows 1 of the appends.")
     unread = isolated(history("ax1 ay1", "ax2 ay2", "rx12"))
-    with pytest.warns(DoubtfulTest, match="no transaction read the list 'y'"):
+    with pytest.raises(DoubtfulTest, match="no transaction read the list 'y'"):
         assert unread
     assert unread.require(allow="no effects")

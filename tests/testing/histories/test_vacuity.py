@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import re
 from functools import partial
+from operator import attrgetter
+from random import Random
 
 import pytest
 from attrs import evolve
-from hypothesis import given
-from hypothesis import strategies as st
 
 from bloompy import Bloom, channel
 from bloompy.errors import DoubtfulTest, NothingChecked, UsageError
@@ -18,9 +18,7 @@ from bloompy.testing.fault_search.campaign import campaign
 from bloompy.testing.fault_search.random_clients import Ask, Clients
 from bloompy.testing.histories import INCONSISTENT, History, HistoryError, Model, Operation, isolated, linearizable, models
 from tests.testing.histories import small_histories
-from tests.testing.histories.test_linearizability import MODELS
-
-pytestmark = pytest.mark.filterwarnings("error::bloompy.errors.DoubtfulTest")
+from tests.testing.histories.test_sweep import OBJECTS
 
 
 def one_by_one(*operations):
@@ -68,22 +66,13 @@ def checker(name):
     return partial(getattr(histories, name), **CHECKERS[name][0])
 
 
-def assert_fails_unless_allowed(result, allow):
-    for rely_on in (bool, type(result).require):
-        with pytest.raises(NothingChecked) as raised:
+def assert_fails_unless_allowed(result, allow, error=NothingChecked):
+    for rely_on in (bool, type(result).require, attrgetter("valid"), attrgetter("verdict")):
+        with pytest.raises(error) as raised:
             rely_on(result)
         assert f'.require(allow="{allow}")' in raised.value.hint
-    for attribute in ("valid", "verdict"):
-        with pytest.warns(DoubtfulTest, match=allow):
-            getattr(result, attribute)
-    assert "This shows little" in str(result)
-    assert result.require(allow=[allow, "other operations"])
-
-
-def assert_warns_unless_allowed(result, allow):
-    with pytest.warns(DoubtfulTest, match=re.escape(f'.require(allow="{allow}")')):
-        assert result
-    assert result.require(allow=[allow]).valid is True
+    assert ("This shows little" in str(result)) == (allow != "other operations")
+    assert result.require(allow=[allow] if error is DoubtfulTest else [allow, "other operations"]).valid is True
 
 
 def test_every_checker_is_in_the_table():
@@ -112,7 +101,7 @@ def test_a_history_without_answers_fails(name, status):
     history = CHECKERS[name][1].map(lambda each: evolve(each, status=status, result=None)) if status else History()
     result = checker(name)(history)
     if name == "check_final_set":
-        assert (result.valid, bool(result)) == (None, False)
+        assert result.valid is None
     else:
         assert_fails_unless_allowed(result, "no answers")
 
@@ -125,7 +114,7 @@ def test_a_history_with_other_names_fails(name):
 
 
 @pytest.mark.parametrize("name", BY_NAME)
-def test_skipped_operations_give_a_warning_unless_they_are_for_another_checker(name):
+def test_skipped_operations_fail_unless_they_are_for_another_checker(name):
     def with_one(function):
         return checker(name)(History([*CHECKERS[name][1], Operation("a", function, start_s=9, end_s=10)]))
 
@@ -133,12 +122,12 @@ def test_skipped_operations_give_a_warning_unless_they_are_for_another_checker(n
     if name in ("check_bank", "check_long_fork"):  # they say nothing about the names of writes
         assert with_one("transfer")
     else:
-        assert_warns_unless_allowed(with_one("transfer"), "other operations")
+        assert_fails_unless_allowed(with_one("transfer"), "other operations", DoubtfulTest)
 
 
 @pytest.mark.parametrize("name", [name for name in CHECKERS if CHECKERS[name][2] is not None])
-def test_answers_that_show_no_write_give_a_warning(name):
-    assert_warns_unless_allowed(checker(name)(CHECKERS[name][2]), "no effects")
+def test_answers_that_show_no_write_fail(name):
+    assert_fails_unless_allowed(checker(name)(CHECKERS[name][2]), "no effects", DoubtfulTest)
 
 
 ALWAYS_ACCEPTED = {
@@ -164,20 +153,21 @@ def test_a_history_in_which_no_answer_can_be_wrong_fails(name):
 
 
 @pytest.mark.parametrize("name", ALWAYS_ACCEPTED)
-def test_a_history_that_a_model_accepts_with_any_results_gives_a_warning(name):
-    assert_warns_unless_allowed(ALWAYS_ACCEPTED[name](), "no reads")
+def test_a_history_that_a_model_accepts_with_any_results_fails(name):
+    assert_fails_unless_allowed(ALWAYS_ACCEPTED[name](), "no reads", DoubtfulTest)
 
 
 def test_one_identifier_is_too_few():
     assert_fails_unless_allowed(histories.check_unique_ids(one_by_one(("generate", None, 1))), "no answers")
 
 
-@small_histories.HALF
-@given(data=st.data())
-def test_a_history_that_a_model_rejects_never_counts_as_one_without_reads(data):
-    model, kinds = MODELS[data.draw(st.sampled_from(sorted(MODELS)))]
-    result = linearizable(data.draw(small_histories.histories(kinds)), model)
-    assert not (result.violations and result.scope.gap and result.scope.gap.name != "no effects")
+@pytest.mark.campaign(size=100)
+def test_a_history_that_a_model_rejects_never_counts_as_one_without_reads(seeds):
+    for seed in seeds:
+        random = Random(seed)
+        model, *definition = OBJECTS[random.choice(list(OBJECTS))]
+        result = linearizable(small_histories.of_object(random, *definition), model)
+        assert not (result.violations and result.scope.gap and result.scope.gap.name != "no effects"), seed
 
 
 def test_operations_without_results_count_if_their_order_can_be_wrong():
@@ -198,8 +188,8 @@ def test_allow_takes_only_known_names_and_excuses_only_what_it_names():
 
 
 @pytest.mark.parametrize("name", CHECKERS)
-def test_a_result_that_nobody_looks_at_gives_a_warning(name):
-    with pytest.warns(DoubtfulTest, match=f"nobody looks at the result of {name}"):
+def test_a_result_that_nobody_looks_at_fails(name):
+    with pytest.raises(DoubtfulTest, match=f"nobody looks at the result of {name}"):
         checker(name)(CHECKERS[name][1])
 
 
@@ -250,7 +240,22 @@ def test_one_run_with_answers_is_enough_but_each_call_needs_its_own():
         assert linearizable(History(), models.register())
 
     campaign(lucky, runs=3, faults=Faults()).check()
-    with pytest.warns(DoubtfulTest, match="no answer shows the effect of a write"):
+    with pytest.raises(DoubtfulTest, match="no answer shows the effect of a write"):
         campaign(lucky, runs=2, faults=Faults()).check()
     with pytest.raises(NothingChecked, match="the history is empty"):
         campaign(twice, runs=3, faults=Faults()).check()
+
+
+def test_a_doubt_about_one_check_does_not_hide_a_violation_in_a_later_one():
+    def test(sim):
+        assert histories.check_set(History([*SET, Operation("a", "remove", 1, start_s=9, end_s=10)]))
+        assert linearizable(one_by_one(("write", 1), ("read", None, 2 if sim.seed == 2 else 1)), models.register())
+
+    with pytest.raises(DoubtfulTest, match="skipped the operations named 'remove'"):
+        campaign(test, runs=2, faults=Faults()).check()
+    with pytest.raises(AssertionError, match="not linearizable"):
+        campaign(test, runs=3, faults=Faults()).check()
+
+
+def test_a_wrong_history_is_false_however_weak_it_is():
+    assert not histories.check_set(one_by_one(("add", 1), ("remove", 2), ("read", None, ())))
