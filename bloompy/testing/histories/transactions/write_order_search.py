@@ -96,7 +96,7 @@ class WriteOrderSearch:
     def __init__(self, transactions: list[Transaction], graph: TransactionGraph, writes: Mapping[Any, list[Write]], level: Level) -> None:
         self.violations: list[Violation] = []
         self._writes = writes
-        self._steps_left = _BASE_STEPS + _STEPS_PER_TRANSACTION * len(transactions)
+        self._allowed_visits = _BASE_STEPS + _STEPS_PER_TRANSACTION * len(transactions)
         # Most databases commit in roughly the order of their replies. A transaction without a reply goes just before its first reader.
         by_end = sorted(transactions, key=_end)
         width = 2 if level.has_snapshots else 1
@@ -114,7 +114,7 @@ class WriteOrderSearch:
         while True:
             is_explained = True
             for writes in self._writes.values():
-                self._steps_left -= len(writes)
+                self._allowed_visits -= len(writes)
                 for first, second in pairwise(sorted(writes, key=self._position)):
                     # An earlier choice of this round may have swapped the two. Then there will be another round anyway.
                     if self._position(first) < self._position(second) and not self._fits(first, second):
@@ -147,7 +147,7 @@ class WriteOrderSearch:
         self._dependents[guess] = []
         pending = deque([_Choice(first, second, frozenset({guess}))])
         while pending:
-            if self._schedule.visits > self._steps_left:
+            if self._schedule.visits > self._allowed_visits:
                 return None
             choice = pending[0]
             cycle = self._apply(choice) if choice.guesses <= self._dependents.keys() else []
@@ -208,7 +208,10 @@ def _end(transaction: Transaction) -> float:
 
 
 def _violation(choice: _Choice, cycle: Sequence[TransactionEdge]) -> Violation:
-    """Explain that a choice leads to `cycle`, although the opposite order has led to a cycle too."""
+    """Explain that a choice leads to `cycle`, although the opposite order has led to a cycle too.
+
+    The cycles may use the order of other writes that the search has proved in the same way. We leave those proofs out.
+    """
     first, second = choice.first, choice.second
     edges = [*choice.refutation, *cycle]
     text = (
