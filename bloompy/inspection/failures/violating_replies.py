@@ -21,7 +21,7 @@ def questions_for_history(sim: SimulationCore, error: BaseException) -> Iterator
     `node.call`.
     """
     result = _checker_result(error)
-    for violation in result.violations if result is not None else ():
+    for violation in result._violations if result is not None else ():
         for operation in violation.operations:
             if (question := _question_about_reply(sim, operation)) is not None:
                 yield question
@@ -41,7 +41,7 @@ def _checker_result(error: BaseException) -> Result | None:
         return None
     frame, _ = frame_and_line
     values = list(frame.f_locals.values())
-    return next((value for value in reversed(values) if isinstance(value, Result) and value.violations), None)
+    return next((value for value in reversed(values) if isinstance(value, Result) and value._violations), None)
 
 
 def _question_about_reply(sim: SimulationCore, operation: Operation) -> RowQuestion | None:

@@ -230,7 +230,7 @@ class VacuityAudit:
             for address in sorted(spare):
                 name = f"Faults(spare={address!r})"
                 hint = self._hint_for(address, "unknown nodes")
-                note_check(name, applied=int(address in self.addresses), missing="there is no such node", hint=hint, only_warn=True)
+                note_check(name, applied=int(address in self.addresses), missing="there is no such node", hint=hint, may_be_intended=True)
         if is_gathering() and any_node_is_up and "no ticks" not in self._allow:
             hint = f"call sim.run(…) or sim.settle(); {_allow_hint('no ticks')}"
             note_check("the test", applied=self.ticks, missing="no node ever ticked", hint=hint)

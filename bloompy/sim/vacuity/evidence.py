@@ -34,13 +34,13 @@ class Tally:
         applied: the number of things, such as answered operations.
         missing: the text that says what is missing if the total is 0.
         hint: how to correct the test in that case.
-        only_warn: whether a total of 0 may be intended, so that its error is DoubtfulTest instead of NothingChecked.
+        may_be_intended: whether a total of 0 may be intended, so that its error is DoubtfulTest instead of NothingChecked.
     """
 
     applied: int
     missing: str
     hint: str
-    only_warn: bool = False
+    may_be_intended: bool = False
 
 
 @define
@@ -66,7 +66,7 @@ class Ledger:
         """
         total = self.tallies.get(name)
         if total is not None:
-            tally = evolve(total, applied=total.applied + tally.applied, only_warn=total.only_warn and tally.only_warn)
+            tally = evolve(total, applied=total.applied + tally.applied, may_be_intended=total.may_be_intended and tally.may_be_intended)
         self.tallies[name] = tally
 
     def update(self, other: Ledger) -> None:
@@ -96,7 +96,7 @@ class Ledger:
             DoubtfulTest: there is a doubt, or a total of 0 that may be intended.
         """
         for name, tally in self.tallies.items():
-            if not tally.applied and not tally.only_warn:
+            if not tally.applied and not tally.may_be_intended:
                 raise NothingChecked(f"{name} checked nothing{_in_runs(runs)}: {tally.missing}", hint=tally.hint)
         self.raise_if_doubtful(runs)
 
@@ -119,7 +119,7 @@ _LEDGER: ContextVar[Ledger | None] = ContextVar("bloompy ledger of checks", defa
 """The ledger of the innermost active `gathering`, or None."""
 
 
-def note_check(name: str, *, applied: int, missing: str, hint: str, only_warn: bool = False) -> None:
+def note_check(name: str, *, applied: int, missing: str, hint: str, may_be_intended: bool = False) -> None:
     """Record how many things a check applied to.
 
     A count of 0 raises an error, unless a `gathering` is adding up the counts of several runs.
@@ -129,12 +129,12 @@ def note_check(name: str, *, applied: int, missing: str, hint: str, only_warn: b
         applied: how many things the check applied to, such as answered operations.
         missing: the text that says what is missing if the total is 0, such as "no operation was answered".
         hint: how to correct the test in that case, and how to state that a total of 0 is intended.
-        only_warn: True if a total of 0 may be intended. Its error is then DoubtfulTest instead of NothingChecked.
+        may_be_intended: True if a total of 0 may be intended. Its error is then DoubtfulTest instead of NothingChecked.
 
     Raises:
         NothingChecked: `applied` is 0, and no `gathering` is active, so no other run can add to the total.
     """
-    tally = Tally(applied=applied, missing=missing, hint=hint, only_warn=only_warn)
+    tally = Tally(applied=applied, missing=missing, hint=hint, may_be_intended=may_be_intended)
     ledger = _LEDGER.get()
     if ledger is not None:
         ledger.add(name, tally)

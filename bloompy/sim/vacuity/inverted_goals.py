@@ -54,7 +54,7 @@ def note_doubts_about_goal(sim: SimulationCore, goal: Callable[[], object], answ
         # opposite of what its author intended. The condition above exempts a goal that uses `assert`, because such a goal rightly returns
         # None.
         missing = f"it only ever returned {answer!r:.40}, which counts as reached"
-        note_check(name, applied=int(not at_once), missing=missing, hint=_HINT, only_warn=True)
+        note_check(name, applied=int(not at_once), missing=missing, hint=_HINT, may_be_intended=True)
 
 
 def _call_chain(function: FunctionType | None, max_depth: int) -> Iterator[FunctionType]:

@@ -88,7 +88,7 @@ def note_progress(started: list[CodeProgress], *, only_checks: bool) -> None:
         missing = calls[0].missing() + (f", so the check in line {check_line} never ran" if check_line is not None else "")
         wait = "sim.join()" if calls[0].role == "the main" else "sim.settle()"  # `settle` does not wait for the sleeps of a node.
         hint = f"run the simulation longer, for example with {wait}; {_ALLOW_HINT}"
-        note_check(name, applied=0, missing=missing, hint=hint, only_warn=check_line is None)
+        note_check(name, applied=0, missing=missing, hint=hint, may_be_intended=check_line is None)
 
 
 def note_return(code: CodeType, line: int) -> None:
@@ -97,7 +97,7 @@ def note_return(code: CodeType, line: int) -> None:
     check_line = first_check(statements_after(body_of(function), line)) if function is not None else None
     missing = f"it returned in line {line}, so the check in line {check_line} never ran"
     hint = f"correct the condition of the `return`; if you intend that, give allow={ALLOW!r} to the decorator"
-    note_check(_describe_function("the function", code), applied=int(check_line is None), missing=missing, hint=hint, only_warn=True)
+    note_check(_describe_function("the function", code), applied=int(check_line is None), missing=missing, hint=hint, may_be_intended=True)
 
 
 def _describe_function(role: str, code: CodeType) -> str:

@@ -67,7 +67,6 @@ class Result:
 
     Attributes:
         checker: the property that was checked, such as "linearizable".
-        violations: the mistakes in the history.
         unknown: why the checker could not decide, or "".
         counts: statistics of the check, such as the number of elements added.
         history: the history that was checked.
@@ -76,7 +75,7 @@ class Result:
 
     checker: str
     _valid: bool | None
-    violations: tuple[Violation, ...] = ()
+    _violations: tuple[Violation, ...] = ()
     unknown: str = ""
     counts: Mapping[str, int] = field(factory=dict)
     history: History = field(factory=History)
@@ -97,8 +96,15 @@ class Result:
         return "" if self.scope is None else self.scope.summary
 
     @property
+    def violations(self) -> tuple[Violation, ...]:
+        """The mistakes in the history. If the checker could not decide, this raises `HistoryViolation`, since there may be some."""
+        if self._valid is None:
+            raise HistoryViolation(self)
+        return self._violations
+
+    @property
     def kinds(self) -> tuple[str, ...]:
-        """The kinds of violations that were found, each once."""
+        """The kinds of the `violations`, each once."""
         return tuple(dict.fromkeys(violation.kind for violation in self.violations))
 
     def require(self, *, allow: str | Iterable[str] = ()) -> Self:
@@ -174,11 +180,11 @@ class Result:
 
     def _detail_lines(self) -> list[str]:
         """Return the lines below the headline: the first violations, or else what the checker looked at."""
-        if not self.violations and self.scope is not None:
+        if not self._violations and self.scope is not None:
             gap = self.scope.gap if self._valid else None
             return [self.checked, f"This shows little: {gap.missing}."] if gap else [self.checked]
-        lines = [f"- {violation}" for violation in self.violations[:SHOWN]]
-        omitted = len(self.violations) - len(lines)
+        lines = [f"- {violation}" for violation in self._violations[:SHOWN]]
+        omitted = len(self._violations) - len(lines)
         return [*lines, f"- and {omitted:,} more"] if omitted > 0 else lines
 
     def __repr__(self) -> str:
@@ -187,14 +193,14 @@ class Result:
     def _repr_html_(self) -> str:
         from bloompy.base.markup import html_markup  # Imported here, because only notebooks need it.
 
-        css_class = " class='wrong'" if self.violations else ""
+        css_class = " class='wrong'" if self._violations else ""
         paragraphs = "".join(f"<p{css_class}>{html_markup.safe(line.removeprefix('- '))}</p>" for line in self._detail_lines())
-        picture = html_markup.scrollable(self.timeline().svg()) if self.violations else ""
+        picture = html_markup.scrollable(self.timeline().svg()) if self._violations else ""
         return html_markup.framed(html_markup.bold_paragraph(self._headline()), paragraphs, picture)
 
     def timeline(self) -> Timeline:
         """Draw the operations that matter for the violations, and mark the offending ones. Without violations, draw all operations."""
-        marked = [operation for violation in self.violations for operation in violation.operations]
+        marked = [operation for violation in self._violations for operation in violation.operations]
         return self.history.timeline(marked).around(marked)
 
 

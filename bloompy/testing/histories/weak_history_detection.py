@@ -99,11 +99,11 @@ class CheckerCoverage:
         missing = gap.missing if gap else ""
         hint = _hint(gap.remedy, gap.name) if gap else ""
         has_reads = gap is None or gap.name == NO_EFFECTS
-        note_check(self.call, applied=int(has_reads), missing=missing, hint=hint, only_warn=gap is not None and gap.is_guess)
+        note_check(self.call, applied=int(has_reads), missing=missing, hint=hint, may_be_intended=gap is not None and gap.is_guess)
         if not has_reads:
             return
         # Record the check for effects under a separate name. A search may have reads in every run, and yet never see the effect of a write.
-        note_check(f"the call of {self.call}", applied=int(gap is None), missing=missing, hint=hint, only_warn=True)
+        note_check(f"the call of {self.call}", applied=int(gap is None), missing=missing, hint=hint, may_be_intended=True)
         if self.unexpected and OTHER_OPERATIONS not in self.allow:
             skipped = ", ".join(map(repr, self.unexpected))
             remedy = "rename them with history.map(…), or leave them out with history.where(…)"

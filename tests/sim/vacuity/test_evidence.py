@@ -65,7 +65,7 @@ def test_a_campaign_fails_for_the_check_that_never_applied():
 
 def test_what_may_be_meant_is_doubtful_after_the_whole_campaign():
     def test(sim):
-        note_check("the audit", applied=0, missing="nothing was paid", hint="pay something", only_warn=True)
+        note_check("the audit", applied=0, missing="nothing was paid", hint="pay something", may_be_intended=True)
 
     found = campaign(test, runs=5, faults=Faults())
     assert found.failure is None

@@ -81,7 +81,7 @@ def test_a_spent_budget_is_unknown_and_says_so():
     assert found.valid is None
     assert "unknown whether linearizable: the search reached its limit after 5" in str(found)
     assert "It found an order for the first 0 of 1 completed operation. Raise" in str(found)
-    for rely_on in (bool, operator.not_, type(found).require):
+    for rely_on in (bool, operator.not_, type(found).require, operator.attrgetter("violations"), operator.attrgetter("kinds")):
         with pytest.raises(HistoryViolation, match="unknown whether linearizable"):
             rely_on(found)
     assert linearizable(hard(), models.counter(), limit_s=0.0).valid is None

@@ -119,7 +119,7 @@ class RunExplanation:
     def _explain_history(self, prop: Property) -> Iterator[Why | WhyNot]:
         """Explain the replies to the operations that the checker blames, the latest first. If it blames none, explain the last reply."""
         result = None if self._has_raised else failed_check(prop, history_of_run(self._space, self._run))
-        ends = {operation.end_s for violation in (result.violations if result is not None else ()) for operation in violation.operations}
+        ends = {operation.end_s for violation in (result._violations if result is not None else ()) for operation in violation.operations}
         replies = self._traced.replies
         steps = [step for step in reversed(replies) if step in ends] or list(replies)[-1:]
         yield from self._explain_present(replies[step] for step in steps)
