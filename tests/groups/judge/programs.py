@@ -7,6 +7,8 @@ import warnings
 from random import Random
 
 from bloompy import Bloom, agg, channel, expired, interface, invariant, loopback, migration, module, periodic, row, rule, scratch, table
+from bloompy.errors import UsageError
+from bloompy.program.input_rules import input_rules_of
 from tests.groups.keyed_programs import ClassGenerator, Generator
 from tests.misleading import misleading_rules_accepted
 from tests.random.campaign import case
@@ -173,7 +175,25 @@ def random_versions(seed, with_classes=False):
         other = _class_or_error(text.replace(random.choice(methods or [""]), "").replace("param(3)", "param(2)"))
         bases = [whole, other if isinstance(other, type) else whole]
         random.shuffle(bases)
+        if any(map(joins_inputs, bases)):
+            bases = [with_batches(base) for base in bases]
         return text, [with_probe(bases[0], First), with_probe(bases[1], Second), with_probe(bases[1], Third)], steps
+
+
+def joins_inputs(program):
+    """Return whether a node refuses a class, because one of its rules needs two inputs in a tick."""
+    try:
+        input_rules_of(program).check_can_fire()
+    except UsageError:
+        return True
+    return False
+
+
+def with_batches(base):
+    class Batched(base):
+        __batch__ = "all"
+
+    return Batched
 
 
 def with_probe(base, probe_class):
