@@ -62,7 +62,7 @@ class PlainGraph:
                 duties |= {("timer", node, no) for (no,) in automaton.enabled_inputs(local) if isinstance(automaton.inputs[-1 - no], TimerFiring)}
             if local.accepts:
                 duties |= {("mail", *key) for key in self.mail(state) if key[0] == node}
-            if local.unheard:
+            if local.group is not None:
                 duties.add(("go down", node))
             if automaton.timers is not None:
                 duties.add(("clock", node))

@@ -160,6 +160,8 @@ class CachedPredicate:
         self._prop = prop
         self._reader = StateReader(space)
         self._excuse = within_atomic_step if ATOMIC in space.model.relaxed else None
+        # A group commit only differs from ordinary ticks in the messages that wait for its fsync, which are not lost until its crash.
+        self._skips_group_commits = bool(space.group_committers) and prop.kind in ("always", "every_step")
         self.reads = self._reader.reads
         self.reads.pending_work = self._excuse is not None
         self._forget()
@@ -175,6 +177,8 @@ class CachedPredicate:
 
     def __call__(self, *states: State) -> bool:
         """Return the function's answer. It is called only if these states differ from all earlier ones in something that it has read."""
+        if self._skips_group_commits and any(map(self._space.is_within_group_commit, states)):
+            return True
         key = tuple(map(self._visible_parts, states))
         if key in self._answers:
             return self._answers[key]

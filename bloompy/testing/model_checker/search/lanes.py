@@ -4,7 +4,8 @@ With `batch=1`, a step takes at most one message, and does not depend on the oth
 for each *source*: a "fifo" link, or all copies of one message. One more lane has the steps that take no message. A lane depends on only a
 few fields of a code, so it has about as many keys as it has ticks. A node as a whole has a key for each combination of waiting messages.
 
-With larger batches, a node has a single lane. So has time. `StateSpace` remains the only place that knows what a step means.
+With larger batches or group commits, a step depends on all waiting messages, so a node has a single lane. So has time.
+`StateSpace` remains the only place that knows what a step means.
 """
 
 from __future__ import annotations
@@ -55,7 +56,7 @@ class Lanes:
         self._packing = packing
         self._space = space = packing.space
         self.edits = Edits(packing)
-        self.are_split = space.model.batch == 1
+        self.are_split = space.model.batch == 1 and not space.group_committers
         self.steps: list[Memo[int, tuple[LaneStep, ...]]] = [Memo(partial(self._of_node, node)) for node in range(space.node_count)]
         if space.timing is not None:
             self.steps.append(Memo(self._of_time))

@@ -11,6 +11,7 @@ from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.testing.model_checker.description.network_models import Sent
 from bloompy.testing.model_checker.description.stimuli import Stimuli
 from bloompy.testing.model_checker.semantics.client_operations import ClientProgress
+from bloompy.testing.model_checker.semantics.group_commits import GroupCommit
 from bloompy.testing.model_checker.semantics.node_timers import NodeTime
 from bloompy.testing.model_checker.semantics.program_states import ProgramState
 from bloompy.testing.model_checker.semantics.row_timeouts import Endings, Wait
@@ -80,7 +81,7 @@ class LocalState:
         left: how often each input and timer with a limit may still happen.
         time: the timers and soft rows, in a model in which time passes.
         progress: how far the node is with its operations, if it is a client.
-        unheard: the addresses that get no more messages from the node, because it will crash before these leave. See `NonTickStep`.
+        group: the group commit that the node is in, and at whose end it will crash, or None. See `group_commits.py`.
         up: whether the node is running.
         busy: whether the node will tick without a stimulus: for its inbox, its pending changes, a due timer or an expiring row.
         rows: the rows of every collection that is visible between ticks.
@@ -97,7 +98,7 @@ class LocalState:
     left: tuple[int, ...]
     time: NodeTime
     progress: ClientProgress
-    unheard: frozenset[str]
+    group: GroupCommit | None
     up: bool
     busy: bool
     rows: Mapping[str, frozenset[PlainRow]]
@@ -108,4 +109,4 @@ class LocalState:
 
     def beside_tables(self) -> Hashable:
         """Return everything that identifies this state, except the rows of its tables."""
-        return self.program_state.beside_tables, self.accepts, self.inbox_key, self.left, self.time, self.progress, self.unheard
+        return self.program_state.beside_tables, self.accepts, self.inbox_key, self.left, self.time, self.progress, self.group

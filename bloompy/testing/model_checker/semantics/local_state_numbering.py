@@ -6,6 +6,7 @@ from collections.abc import Hashable
 
 from bloompy.runtime.transports.value_forms import form_of
 from bloompy.testing.model_checker.semantics.client_operations import ClientProgress
+from bloompy.testing.model_checker.semantics.group_commits import GroupCommit
 from bloompy.testing.model_checker.semantics.local_state import Event, LocalState
 from bloompy.testing.model_checker.semantics.node_timers import NodeTime
 from bloompy.testing.model_checker.semantics.program_states import ProgramState
@@ -36,19 +37,19 @@ class LocalStateNumbering:
         time: NodeTime,
         progress: ClientProgress,
         accepts: bool = True,
-        unheard: frozenset[str] = frozenset(),
+        group: GroupCommit | None = None,
     ) -> int:
         """Return the number of the local state with these attributes. Add the state if it is new."""
         inbox_key: Hashable = inbox if self._takes_one_input else frozenset(inbox)
         if inbox and (form := form_of(inbox_key)):
             inbox_key = inbox_key, form
-        key = program_state, inbox_key, left, time, progress, accepts, unheard
+        key = program_state, inbox_key, left, time, progress, accepts, group
         local_no = self._numbers_by_key.setdefault(key, len(self.states))
         if local_no == len(self.states):
             up = program_state.origin is not None
             busy = bool(inbox) or program_state.has_pending or time.is_due
             self.states.append(
-                LocalState(local_no, program_state, accepts, inbox, inbox_key, left, time, progress, unheard, up, busy, program_state.rows)
+                LocalState(local_no, program_state, accepts, inbox, inbox_key, left, time, progress, group, up, busy, program_state.rows)
             )
         return local_no
 

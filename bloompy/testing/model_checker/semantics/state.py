@@ -64,7 +64,7 @@ class NonTickStep:
 
     A model that `assumptions.relaxed` has made can have three more:
 
-    - "withhold": like a "crash" after a tick, but the node runs further ticks first. Their messages do not reach these receivers either.
+    - "withhold": like a "crash" after a tick, but the node first runs the other ticks of a group commit (`group_commits.py`).
     - "halt": the crash that follows. It is no further fault.
     - "elapse": a timer or a soft row becomes due between two steps of time.
 

@@ -9,6 +9,7 @@ The *stimuli* of a tick are the numbers of the messages, inputs and timers that 
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from functools import reduce
 from itertools import combinations
@@ -22,6 +23,7 @@ from bloompy.testing.model_checker.description.network_models import MergingBagN
 from bloompy.testing.model_checker.description.properties import LIVENESS_KINDS
 from bloompy.testing.model_checker.description.stimuli import Stimuli
 from bloompy.testing.model_checker.semantics.client_operations import HistoryEvent, HistoryTable
+from bloompy.testing.model_checker.semantics.group_commits import GroupCommit
 from bloompy.testing.model_checker.semantics.intakes import Intake, first_tick_intakes, further_intakes, in_all_orders, single_intakes
 from bloompy.testing.model_checker.semantics.local_state import Event, LocalState, TickTransition
 from bloompy.testing.model_checker.semantics.message_delays import DelayedNetwork, DelayedSetNetwork
@@ -62,6 +64,7 @@ class StateSpace:
         channels_read: the channels whose messages a property has read so far.
         initial_budget: how many losses, duplications and crashes may happen in a whole run.
         before_start: the state in which no node has started yet.
+        group_committers: the numbers of the nodes that may lose the messages of several ticks in one crash. See `group_commits.py`.
         spent_counters: the indexes of those counters in a budget that some step has decreased so far.
 
     Raises:
@@ -115,8 +118,7 @@ class StateSpace:
         # A "fifo" link forces a message to arrive before those that its sender sends after a restart.
         forces_arrivals = model.delay_s is not None or (model.network == "fifo" and any(member.restarts for member in model.members))
         self.skips_partial_sends = skips_partial_sends and bool(model.crashes) and not self._checks_progress and not forces_arrivals
-        # These nodes may lose the messages of several ticks in one crash, because those ticks wait for the same fsync.
-        self._group_committers = {
+        self.group_committers = {
             automaton.number for automaton in self.automata if NO_GROUP_COMMIT in model.relaxed and self.may_commit_in_groups(automaton)
         }
 
@@ -127,7 +129,7 @@ class StateSpace:
     def may_commit_in_groups(self, automaton: NodeAutomaton) -> bool:
         """Return whether it can matter that several ticks of a node share an fsync: the node may crash, and has a durable table."""
         may_lose_messages = bool(self._crash_indexes[automaton.number]) and not self.skips_partial_sends
-        return may_lose_messages and any(collection.durable for collection in automaton.program.collections)
+        return may_lose_messages and bool(automaton.synced_tables)
 
     def may_lose_requests(self, automaton: NodeAutomaton) -> bool:
         """Return whether a client asks its own node, and a crash or a dead letter can lose such a request."""
@@ -260,6 +262,8 @@ class StateSpace:
             further = further_intakes(self.network, net, automaton, local, self.model.batch, state.budget[DUPLICATION])
             self._computed_steps += len(further)
             intakes += further
+        if local.group is not None:
+            intakes = [intake for intake in intakes if local.group.may_take(self.messages[no] for no in set(intake.stimuli) if no >= 0)]
         if intakes and choose is not None:
             intakes = choose(intakes)
         if intakes and self.model.batch > 1:
@@ -274,12 +278,14 @@ class StateSpace:
             steps += self._losses(state, node)
         if state.budget[DUPLICATION]:
             steps += self._duplicates(state, automaton, local, intakes)
-        if local.unheard or self._crash_indexes[node]:
+        if self._crash_indexes[node]:
             steps += self._crashes(state, automaton, local, intakes)
         if (given_up := automaton.timed_out(local)) is not None:
             steps.append((NonTickStep("timeout", node), state.with_node(node, given_up, net)))
         for text, local_no in automaton.elapses(local):
             steps.append((NonTickStep("elapse", node, elapsed=text), state.with_node(node, local_no, net)))
+        if local.group is not None:
+            return [step if step[0].kind == "halt" else self._within_group(local.group, *step) for step in steps]
         return steps
 
     def _add_ticks(self, steps: list[Step], state: State, automaton: NodeAutomaton, local: LocalState, stimuli: Stimuli, net: Net) -> None:
@@ -376,9 +382,9 @@ class StateSpace:
     def _crashes(self, state: State, automaton: NodeAutomaton, local: LocalState, intakes: Sequence[Intake]) -> Iterator[Step]:
         """Yield the crashes of a running node: one between two ticks, and those after each possible tick."""
         node = automaton.number
-        kind = "halt" if local.unheard else "crash"
-        # A node that withholds messages has paid for its crash already.
-        for spent in [state] if local.unheard else self._with_crash_spent(state, node):
+        kind = "crash" if local.group is None else "halt"
+        # A node in a group commit has paid for its crash already.
+        for spent in self._with_crash_spent(state, node) if local.group is None else [state]:
             yield NonTickStep(kind, node), spent.with_node(node, automaton.crashed(local), state.net)
             # Inputs come first. The order of the steps decides how many states a search has found when it stops, and tests assert that.
             for intake in sorted(intakes, key=lambda intake: len(intake.stimuli) != 1 or intake.stimuli[0] >= 0):
@@ -401,22 +407,45 @@ class StateSpace:
         """
         node = automaton.number
         for outcome in automaton.outcomes(local, intake.stimuli):
+            committed = automaton.local_states[outcome.local]
+            begins_group = node in self.group_committers and local.group is None and automaton.needs_fsync(local, committed)
             receivers = sorted({self.messages[no].node for no in outcome.messages})
-            if not receivers:
+            if local.group is not None:
+                receivers = [receiver for receiver in receivers if self.address_of(receiver) not in local.group.heard]
+            if not receivers and not begins_group:
                 continue
             spent = self._spend(state, DUPLICATION, len(intake.copies)) if intake.copies else state
-            committed = automaton.local_states[outcome.local]
-            crashed = automaton.crashed(committed)
-            sizes = [len(receivers)] if self.skips_partial_sends else range(len(receivers), 0, -1)
+            # The first tick of a group need not lose anything itself.
+            sizes = [len(receivers)] if self.skips_partial_sends else range(len(receivers), -1 if begins_group else 0, -1)
             for unreached in (chosen for size in sizes for chosen in combinations(receivers, size)):
                 sent = self.network.encode(node, [no for no in outcome.messages if self.messages[no].node not in unreached])
                 net = self.network.add(intake.in_flight, sent)
                 action = NonTickStep("crash", node, intake.stimuli, outcome, copies=intake.copies, unreached=unreached)
-                if not local.unheard:
-                    yield action, spent.with_node(node, crashed, net)
-                if node in self._group_committers:
-                    withholding = automaton.withholding(committed, frozenset(map(self.address_of, unreached)))
-                    yield evolve(action, kind="withhold"), spent.with_node(node, withholding, net)
+                if local.group is None and unreached:
+                    yield action, spent.with_node(node, automaton.crashed(committed), net)
+                if begins_group or local.group is not None:
+                    step = evolve(action, kind="withhold"), spent.with_node(node, outcome.local, net)
+                    yield self._within_group(GroupCommit(), *step) if begins_group else step
+
+    def _within_group(self, group: GroupCommit, action: Action, after: State | None) -> Step:
+        """Return a step of a node as a part of a group commit. `after` is the state after the step, but without the group."""
+        if after is None:
+            return action, None
+        node = action.node
+        messages = self.messages
+        taken = () if self.network.keeps_delivered else (Counter(action.stimuli) - Counter(action.copies)).elements()
+        receivers = set() if action.outcome is None else {messages[no].node for no in action.outcome.messages}
+        group = group.after(
+            taken=(messages[no] for no in taken if no >= 0),
+            reached=map(self.address_of, receivers.difference(action.unreached)),
+            unreached=map(self.address_of, action.unreached),
+            waiting=(messages[no] for no in self.network.in_flight(after.net) if messages[no].node == node),
+        )
+        return action, after.with_node(node, self.automata[node].in_group(after.locals[node], group), after.net)
+
+    def is_within_group_commit(self, state: State) -> bool:
+        """Return whether some node is in the middle of a group commit. Nobody can read a real node at that time."""
+        return any(self.local(state, node).group is not None for node in self.group_committers)
 
     def _spend(self, state: State, index: int, count: int = 1) -> State:
         """Return a copy of a state in which the counter at `index` of the fault budget is less by `count`."""
@@ -425,8 +454,8 @@ class StateSpace:
         return state._replace(budget=(*budget[:index], budget[index] - count, *budget[index + 1 :]))
 
     def may_crash(self, node: int, budget: tuple[int, ...]) -> bool:
-        """Return whether a fault budget still allows a crash of the node. A node that withholds messages crashes without the budget."""
-        return node in self._group_committers or any(budget[index] for index in self._crash_indexes[node])
+        """Return whether a fault budget still allows a crash of the node. A node in a group commit crashes without the budget."""
+        return node in self.group_committers or any(budget[index] for index in self._crash_indexes[node])
 
     # -- time
 
@@ -470,7 +499,7 @@ class StateSpace:
         """
         automaton = self.automata[node]
         local = automaton.local_states[local_no]
-        if local.busy or local.unheard or automaton.elapses(local):
+        if local.busy or local.group is not None or automaton.elapses(local):
             return None
         return local_no if automaton.timers is None else automaton.later(local)
 

@@ -83,7 +83,6 @@ class StepEvaluator:
         self._losable_requests = losable_requests
         self._has_ordered_links = model.network == "fifo"
         self._is_late = model.members[node.number].late
-        self._receiver_numbers = address_book.numbers
         self._messages = address_book.messages
         self._network = network
         self._is_atomic = model.atomic
@@ -225,10 +224,7 @@ class StepEvaluator:
         program_state = self._node.program_states.state_after(
             machine, before.program_state, batches, inbox, self._numbering.variant(inbox, left)
         )
-        local_no = self._numbering.intern(program_state, inbox, left, time, progress, unheard=before.unheard)
-        if before.unheard:
-            unreached = {self._receiver_numbers[address] for address in before.unheard}
-            messages = [no for no in messages if self._messages[no].node not in unreached]
+        local_no = self._numbering.intern(program_state, inbox, left, time, progress)
         transition = self._transition(stimuli, local_no, messages, draw, choices.made)
         if ended or touched:
             transition.ended = ended
