@@ -57,8 +57,8 @@ def with_accuracy_tried(
 
     space_and_failure = None if search.failure is None else (search.space, search.failure)
     if space_and_failure is None and search.complete:
-        second = run_second_searches(search, evolve(options.remaining(started_at), walks=None)).failure
-        space_and_failure = None if second is None else (second.space, second.explained_failure)
+        second = run_second_searches(search, evolve(options.remaining(started_at), walks=None)).finding
+        space_and_failure = None if second is None else (second.space, second.failure)
     if space_and_failure is not None:
         return space_and_failure
     if not search.complete or search.unchecked:

@@ -19,13 +19,9 @@ class ExplorationStatus:
     def __init__(self) -> None:
         self.own_states: int | None = None
         self._search: ModelSearch | None = None
-        self._earlier_failure: tuple[StateSpace, Failure] | None = None
 
     def follow(self, search: ModelSearch) -> None:
         """Note that a further search begins."""
-        # The model itself is searched again only if the earlier result is void. But a second search goes on after a true failure.
-        if self.own_states is not None:
-            self._earlier_failure = self._failure()
         self._search = search
 
     def close(self) -> None:
@@ -54,9 +50,9 @@ class ExplorationStatus:
     def _failure(self) -> tuple[StateSpace, Failure] | None:
         search = self._search
         if search is None or not hasattr(search, "breadth_first"):
-            return self._earlier_failure
+            return None
         failure = search.failure or search.breadth_first.failure or search.walker.failure
         # A predicate need not expect the states of a second search, so its error there is no failure.
         if failure is None or not (self.own_states is None or failure.error is None or is_failed_check(failure.error)):
-            return self._earlier_failure
+            return None
         return search.space, failure

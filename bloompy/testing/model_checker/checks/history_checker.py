@@ -51,7 +51,7 @@ class HistoryChecker:
         self._answered: set[int] = set()
         self._replies_in_block = Memo[int, int](lambda no: sum(event.kind in ("ok", "fail") for event in space.histories.blocks[no]))
         self._has_answered_history = False
-        self._has_evidence = False  # Whether no further history can change the warnings of the ledger.
+        self._has_evidence = False  # Whether no further history can change the doubts of the ledger.
         self._monitor_from = 0 if space.model.relaxed else MONITOR_FROM_HISTORIES  # A first search has preceded a second one.
         self._monitors: Memo[int, MonitoredHistories | None] = Memo(self._monitor_for)  # By the position of the property.
 

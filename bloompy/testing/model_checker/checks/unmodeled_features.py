@@ -27,11 +27,11 @@ class UnmodeledFeature:
     """A feature that the programs use, but that the model leaves out.
 
     Attributes:
-        name: the name for `Model(allow=…)`, which turns off the warning.
+        name: the name for `Model(allow=…)`, which accepts that the feature is left out.
         summary: the text that the first line of the result shows.
         remedy: advice on how to test the feature.
         gap: the phrase for the verdict, or "" if `idle_timeouts` covers the feature.
-        is_doubtful: whether the search warns about the feature. It is False if the author of the model clearly chose this limit.
+        is_doubtful: whether leaving it out fails the model. It is False if the author of the model clearly chose this limit.
         stops_timeouts: whether some timeout of a program cannot end without the feature.
     """
 
@@ -83,7 +83,7 @@ def _unmodeled_time(space: StateSpace) -> Iterator[UnmodeledFeature]:
         ("no clock", "deadlines that may never pass", _idle_deadlines),
     ):
         if names := [f"{automaton.address}.{collection}" for automaton in automata for collection in find(automaton)]:
-            # If only idle timers show the time to a deadline, the warning about these timers is enough.
+            # If only idle timers show the time to a deadline, the doubt about these timers is enough.
             is_doubtful = name != "no clock" or any(clock_behaviour(automaton) for automaton in automata if find(automaton))
             yield UnmodeledFeature(
                 name, f"{phrase}: {', '.join(names)}", f"add {timeouts_call(space)}", "", is_doubtful, stops_timeouts=True

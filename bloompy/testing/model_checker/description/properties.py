@@ -42,7 +42,7 @@ class Property:
         predicate: the predicate. For "leads_to", this is the effect.
         cause: the cause of a "leads_to", and otherwise None.
         reads: the collections that the predicates may read, or None if they may read all.
-        allow: the names of the warnings and errors that the test turns off for this property, such as "no end".
+        allow: the names of the doubts that the test accepts for this property, such as "no end".
         title: the name in error messages. It looks like the call in the test, such as "eventually('done')".
         within_s: for "leads_to", the most time between the cause and the effect, or None for any time.
     """

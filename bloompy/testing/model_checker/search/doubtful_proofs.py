@@ -54,7 +54,7 @@ def stateful_predicate_weaknesses(
 ) -> Iterator[tuple[str, str, str]]:
     """Yield a weakness for each `always` or `at_end` that has passed a complete search, but fails if we ask it again.
 
-    A cache or a count of calls does no harm. So a variable that outlives a call is only the reason to ask again, and not to warn.
+    A cache or a count of calls does no harm. So a variable that outlives a call is only a reason to ask again, and no weakness.
     """
     if STATEFUL_PREDICATE in space.model.allow:
         return

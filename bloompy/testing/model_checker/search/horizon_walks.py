@@ -2,19 +2,16 @@
 
 from __future__ import annotations
 
-import copy
 import math
 
 from bloompy.errors import UsageError
 from bloompy.testing.model_checker.checks.property_checker import PropertyChecker
+from bloompy.testing.model_checker.description.model import SHORT_HORIZON
 from bloompy.testing.model_checker.search.model_search import ModelSearch, SearchOptions
 from bloompy.testing.model_checker.search.random_walks import SHORT_WALK_STEPS, RandomWalker
-from bloompy.testing.model_checker.semantics.state import Failure
+from bloompy.testing.model_checker.search.second_search import Finding
+from bloompy.testing.model_checker.semantics.assumptions import relaxed
 from bloompy.testing.model_checker.semantics.state_space import StateSpace
-from bloompy.testing.model_checker.semantics.timing import MAX_TIME_STEPS, lifetimes_s
-
-_PERIODS_AFTER_HORIZON = 20
-"""The walks after the horizon may go on for this many times the longest period or lifetime."""
 
 _HORIZON_STEPS = 1_500
 """These walks take about this many steps in all."""
@@ -22,19 +19,13 @@ _HORIZON_STEPS = 1_500
 _MIN_HORIZON_WALKS = 4
 
 
-def failure_after_horizon(search: ModelSearch, options: SearchOptions) -> tuple[Failure, float] | None:
-    """Look for a failure after the `until_s` of a model that has passed. Return it with the time at which it happens, or None."""
+def failure_after_horizon(search: ModelSearch, options: SearchOptions) -> Finding | None:
+    """Look for a failure after the `until_s` of a model that has passed."""
     model = search.space.model
     timing = search.space.timing
-    if timing is None or timing.until is None or "short horizon" in model.allow or options.walks == 0:
+    if timing is None or timing.until is None or SHORT_HORIZON in model.allow or options.walks == 0:
         return None
-    instances = [automaton.instance for automaton in search.space.automata]
-    durations_s = [
-        seconds for instance in instances for seconds in (*instance.timetable.periods().values(), *lifetimes_s(instance).values())
-    ]
-    longer = copy.copy(model)
-    longest = max(map(timing.nearest_steps, durations_s), default=1)
-    longer.until_s = timing.seconds(min(MAX_TIME_STEPS, timing.until + _PERIODS_AFTER_HORIZON * longest))
+    longer = relaxed(model, [SHORT_HORIZON])
     longer.properties = [prop for prop in model.properties if prop.kind != "sometimes"]
     space = StateSpace(longer)
     # A walk must be long enough to reach the old horizon first.
@@ -46,5 +37,7 @@ def failure_after_horizon(search: ModelSearch, options: SearchOptions) -> tuple[
         except UsageError:  # The model need not describe what happens after its horizon, such as a message to a further address.
             return None
         if failure is not None:
-            return failure, timing.seconds(max(failure.run.states[-1].clocks))
+            end_s = timing.seconds(max(failure.run.states[-1].clocks))
+            origin = f"the model itself passes, because it ends at until_s={model.until_s:g}. A second search went on, until {end_s:g} s"
+            return Finding.of(space, failure, origin, [SHORT_HORIZON])
     return None

@@ -128,7 +128,6 @@ class _Review:
             repeating.repeats_merged = True
             repeating.properties = [prop for prop in model.properties if prop.kind in _SAFETY_KINDS]
             repeating.loss = 0  # In a finite run, a lost message is like one that has not arrived yet.
-            repeating.allow |= {"asymmetry"}  # The last search warns of it.
             # A failure here need not be one of the model, so an interrupted `explore` must not hear of this search.
             options = evolve(self._options.remaining(self._started_at), reduce=False, on_start=lambda search: None)
             search = search_model(repeating, evolve(options, on_pause=should_stop, first_pause_at=_FIRST_PAUSE_WITH_REPEATS))

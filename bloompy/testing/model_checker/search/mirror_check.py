@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import math
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import NoReturn
 
 from bloompy.errors import DoubtfulTest, UsageError
@@ -51,9 +51,10 @@ class MirrorCheck:
         max_work = math.inf if self._is_thorough else (SHORT_CHECK_TICKS + space.tick_count() / 2) / len(renamings)
         self._mirrors = [Mirror(space, renaming, max_work) for renaming in renamings]
         self._is_out_of_time = False
+        self._doubts: list[DoubtfulTest] = []
 
     def check_ticks(self) -> None:
-        """Compare the ticks with their mirror images. If they differ, raise UsageError where a sign explains that, and otherwise warn."""
+        """Compare the ticks with their mirror images. If they differ, raise UsageError where a sign explains that, or add a doubt."""
         try:
             while sum(mirror.extend() for mirror in self._mirrors) and self._has_time():
                 pass
@@ -63,7 +64,8 @@ class MirrorCheck:
                 raise UsageError(message, hint="name only nodes that everything treats alike, or leave out interchangeable") from None
             if "asymmetry" not in self._space.model.allow:
                 message = f"the rules tell interchangeable nodes apart, so the search may have missed states: {asymmetry}"
-                raise DoubtfulTest(message, hint='leave out interchangeable; if you intend this, write Model(allow="asymmetry")')
+                hint = 'leave out interchangeable; if you intend this, write Model(allow="asymmetry")'
+                self._doubts.append(DoubtfulTest(message, hint=hint))
 
     def properties_agree(self) -> bool:
         """Return whether the properties and limits give the same answers for the mirror images of the states. Call `check_ticks` first."""
@@ -81,12 +83,13 @@ class MirrorCheck:
         # A state stands for all states with the same observed bits only as long as the properties read nothing else.
         return agree and not (self._doubts_properties and not all(reads <= packing.reads for reads in search.checker.read_sets()))
 
-    def warn_if_unfinished(self) -> None:
-        """Warn if the check has given up, although there was a sign of trouble."""
+    def doubts(self) -> Iterator[DoubtfulTest]:
+        """Yield an error if the rules tell the nodes apart, or if the check has given up although there was a sign of trouble."""
+        yield from self._doubts
         if self._is_out_of_time:
             sign = self._sign or "a property names one of them"
             message = f"the time ran out before the search could check that the nodes are interchangeable, although {sign}"
-            raise DoubtfulTest(message, hint="raise limit_s, or leave out interchangeable")
+            yield DoubtfulTest(message, hint="raise limit_s, or leave out interchangeable")
 
     def _all_images(
         self,

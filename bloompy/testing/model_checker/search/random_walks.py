@@ -18,7 +18,7 @@ from bloompy.base.runner_signals import is_skip
 from bloompy.runtime.recording.trace_events import shown
 from bloompy.testing.model_checker.checks.checked_run import CheckedRun
 from bloompy.testing.model_checker.checks.property_checker import PropertyChecker
-from bloompy.testing.model_checker.description.model import BATCH, REAL_TIMERS
+from bloompy.testing.model_checker.description.model import BATCH, REAL_TIMERS, SHORT_HORIZON
 from bloompy.testing.model_checker.semantics.intakes import Intake, without_batches
 from bloompy.testing.model_checker.semantics.state import FAULTS, Action, Failure, State, Step
 from bloompy.testing.model_checker.semantics.state_space import StateSpace
@@ -70,10 +70,11 @@ class RandomWalker:
         # `n & -n` is the greatest power of two that divides n. So each length of walks gets about the same share of all steps.
         max_steps = self._short_walk_steps * (self.walk_count & -self.walk_count)
         quiet_share = self._random.choice(_QUIET_SHARES) if self._space.timing is not None else 0.0
+        samples_intakes = bool(self._space.model.relaxed - {REAL_TIMERS, SHORT_HORIZON})
         run = CheckedRun(self._space, self._checker, self._random.choice(self._starts))
         while not run.is_over and len(run.steps) < max_steps and time.monotonic() < deadline:
             stopping_point()
-            step = self._random_step(run.state, quiet_share, self._two_intakes) if self._space.model.relaxed - {REAL_TIMERS} else None
+            step = self._random_step(run.state, quiet_share, self._two_intakes) if samples_intakes else None
             step = step or self._random_step(run.state, quiet_share, without_batches if BATCH in self._space.model.relaxed else None)
             if step is None:
                 break

@@ -4,17 +4,14 @@ One search does without all assumptions that matter to the model. If it finds a 
 the cause. These also follow if it cannot finish in a small model, because each of them gets further. All these searches are short, unless
 the caller asks for more. So they often find a bug, but prove its absence only in a small model.
 
-What a second search finds fails the model, because a real cluster can get there. Two kinds of findings are only a reason to warn:
-
-- An `every_step` may have been written for steps that take one input, and need not hold for a tick that takes several.
-- A failure that needs `atomic=False` contradicts what the author has asked for.
+What a second search finds fails the model, because a real cluster can get there.
 """
 
 from __future__ import annotations
 
 import math
 import time
-from collections.abc import Container, Iterator
+from collections.abc import Container, Iterator, Sequence
 from copy import copy
 
 from attrs import define, evolve, field, frozen
@@ -61,25 +58,21 @@ class _Wording:
     Attributes:
         assumed: completes "the model passes only because …".
         without: completes "also searched with …".
-        option: what the author of the model can do to check this as a part of the model, or "" if there is no such option.
     """
 
     assumed: str
     without: str
-    option: str = ""
 
 
 _WORDINGS = {
-    REAL_TIMERS: _Wording("no time passes in it", "real timers", "give the model an until_s, and leave out model.timer(…)"),
-    BATCH: _Wording("few messages and inputs share a tick in it", "larger batches", "raise batch="),
+    REAL_TIMERS: _Wording("no time passes in it", "real timers"),
+    BATCH: _Wording("few messages and inputs share a tick in it", "larger batches"),
     WHOLE_STEPS: _Wording("its events happen only at whole time steps", "events between the steps of time"),
-    ROW_ORDER: _Wording("it sends the rows of a tick in only one order", "other orders of a tick's rows"),
-    NO_GROUP_COMMIT: _Wording("a crash loses the messages of only one tick in it", "ticks that share an fsync"),
+    ROW_ORDER: _Wording("it sends the rows of a tick in only one order", "other orders of messages that are sent together"),
+    NO_GROUP_COMMIT: _Wording("a crash loses the messages of only one tick in it", "crashes that lose the messages of several ticks"),
     NO_LOST_REQUESTS: _Wording("no client loses a request to its own node in it", "lost requests"),
-    NO_FAILED_CALLS: _Wording(
-        "its clients keep waiting after their request has become a dead letter", "clients that give up", "pass may_time_out=True to client"
-    ),
-    ATOMIC: _Wording("its nodes finish their pending work at once", "atomic=False", "write atomic=False"),
+    NO_FAILED_CALLS: _Wording("its clients keep waiting after their request has become a dead letter", "clients that give up"),
+    ATOMIC: _Wording("its nodes finish their pending work at once", "atomic=False"),
 }
 
 
@@ -89,51 +82,18 @@ class Finding:
 
     Attributes:
         space: the state space of the relaxed model.
-        failure: the run.
-        names: the assumptions that the search did without.
-        allow: the names with which `Model(allow=…)` accepts the run.
+        failure: the run, with notes that say where it comes from, and how to accept it.
     """
 
     space: StateSpace
     failure: Failure
-    names: tuple[str, ...]
-    allow: tuple[str, ...]
 
-    @property
-    def is_certain(self) -> bool:
-        """Whether the run fails the model. Otherwise it is only a reason to warn."""
-        return ATOMIC not in self.names and not _is_about_one_step(self.failure) and not _surprises_predicate(self.failure)
-
-    @property
-    def explained_failure(self) -> Failure:
-        """The run with two more notes, which say where it comes from, and how to accept it."""
-        if self.names == (REAL_TIMERS,):
-            origin = "the model has no until_s, but its rules depend on time. So a second search tried real timers, and found this run"
-        else:
-            origin = f"the model itself passes, because {self._assumed}. A second search tried {_tried(self.names)}, and found this run"
-        remedy = f"real nodes can make this run. If your cluster cannot, {self._allowing}"
-        return evolve(self.failure, notes=(*self.failure.notes, origin, remedy))
-
-    @property
-    def warning(self) -> str:
-        """The message of the warning."""
-        return f"the model passes only because {self._assumed}. With {_tried(self.names)}, it fails: {self.failure.what}"
-
-    @property
-    def hint(self) -> str:
-        """The hint of the warning."""
-        options = [_WORDINGS[name].option for name in self.names]
-        remedy = f"to make this fail the test, {', and '.join(options)}; " if all(options) else ""
-        return f"{remedy}if you intend this, {self._allowing}"
-
-    @property
-    def _allowing(self) -> str:
-        names = ", ".join(f'"{name}"' for name in self.allow)
-        return f"write Model(allow={names if len(self.allow) == 1 else f'[{names}]'})"
-
-    @property
-    def _assumed(self) -> str:
-        return ", and ".join(_WORDINGS[name].assumed for name in self.names)
+    @classmethod
+    def of(cls, space: StateSpace, failure: Failure, origin: str, allow: Sequence[str]) -> Finding:
+        """Return the finding for a run. `origin` says why the model itself lacks it, and `Model(allow=…)` accepts it with `allow`."""
+        names = ", ".join(f'"{name}"' for name in allow)
+        remedy = f"real nodes can make this run. If your cluster cannot, write Model(allow={names if len(allow) == 1 else f'[{names}]'})"
+        return cls(space, evolve(failure, notes=(*failure.notes, origin, remedy)))
 
 
 @define
@@ -141,14 +101,12 @@ class SecondSearches:
     """The results of all second searches of a model.
 
     Attributes:
-        failure: a run that fails the model, or None.
-        doubts: the runs that are a reason to warn.
+        finding: a run that fails the model, or None.
         remarks: phrases for the summary that say how much was tried.
         lifted: the assumptions without which the whole proof still holds.
     """
 
-    failure: Finding | None = None
-    doubts: list[Finding] = field(factory=list)
+    finding: Finding | None = None
     remarks: list[str] = field(factory=list)
     lifted: frozenset[str] = frozenset()
 
@@ -164,29 +122,19 @@ def run_second_searches(first: ModelSearch, options: SearchOptions) -> SecondSea
     runner = _Runner(first, options)
     attempts = [runner.attempt((REAL_TIMERS,))] if REAL_TIMERS in singles else []
     singles = [name for name in singles if name != REAL_TIMERS]
-    has_failed_together = False
-    if not any(attempt.is_certain for attempt in attempts) and len(together) > 1:
+    if not any(attempt.finding for attempt in attempts) and len(together) > 1:
         attempts.append(runner.attempt(together))
-        has_failed_together = attempts[-1].finding is not None
         if not runner.needs_singles(attempts[-1]):
             singles = []
     for name in singles:
-        if not any(attempt.is_certain for attempt in attempts if len(attempt.names) == 1):
+        if not any(attempt.finding for attempt in attempts if len(attempt.names) == 1):
             attempts.append(runner.attempt((name,)))
-    # A failure may need several assumptions to go, but not "atomic". It then fails the model.
-    atomic_names = tuple(name for name in together if name != ATOMIC)
-    if has_failed_together and 1 < len(atomic_names) < len(together) and not any(attempt.is_certain for attempt in attempts):
-        attempt = runner.attempt(atomic_names)
-        attempts += [attempt] if attempt.is_certain else []
     # A finding with a single assumption names its cause, so it replaces that of the search without all of them.
     attempts.sort(key=lambda attempt: len(attempt.names))
-    if failures := [attempt.finding for attempt in attempts if attempt.is_certain]:
-        return SecondSearches(failure=failures[0])
+    if findings := [attempt.finding for attempt in attempts if attempt.finding]:
+        return SecondSearches(findings[0])
     lifted = frozenset[str]().union(*(attempt.lifted for attempt in attempts))
-    if any(attempt.finding for attempt in attempts if len(attempt.names) == 1):
-        attempts = [attempt for attempt in attempts if len(attempt.names) == 1]
-    doubts = [attempt.finding for attempt in attempts if attempt.finding]
-    return SecondSearches(None, doubts, [attempt.remark for attempt in attempts], lifted)
+    return SecondSearches(None, [attempt.remark for attempt in attempts], lifted)
 
 
 def unproved_runs(space: StateSpace, lifted: Container[str]) -> list[str]:
@@ -215,11 +163,6 @@ class _Attempt:
     lacks_properties: bool = False
     lifted: frozenset[str] = frozenset()
 
-    @property
-    def is_certain(self) -> bool:
-        """Whether the search has found a run that fails the model."""
-        return self.finding is not None and self.finding.is_certain
-
 
 class _Runner:
     """Runs the second searches of one model, each within its limits. The arguments are those of `run_second_searches`."""
@@ -238,13 +181,12 @@ class _Runner:
         """Search the model without some assumptions."""
         tried = _tried(names)
         try:
-            search, doubt = _search_relaxed(relaxed(self._model, names, self._failed_requests), self._limited(names))
+            search = _search_relaxed(relaxed(self._model, names, self._failed_requests), self._limited(names))
         except UsageError as error:  # For example, a timer that the model has left out sends to an address that the model lacks.
             return _Attempt(names, f"not tried with {tried}, because {error.message}")
-        failed = doubt if search.failure is None else search
-        if failed is not None and failed.failure is not None:
+        if search.failure is not None:
             allow = self._time_allows if names == (REAL_TIMERS,) else names[-1:]
-            return _Attempt(names, f"it fails with {tried}", Finding(failed.space, failed.failure, names, allow))
+            return _Attempt(names, f"it fails with {tried}", Finding.of(search.space, search.failure, _origin(names), allow))
         if search.complete:
             left_out = _left_out_titles(self._model, search)
             reservations = ", and ".join(_reservations(search, left_out))
@@ -335,39 +277,35 @@ def _has_events_between_steps(space: StateSpace) -> bool:
     return False
 
 
-def _search_relaxed(wider: ModelDescription, options: SearchOptions) -> tuple[ModelSearch, ModelSearch | None]:
-    """Search a relaxed copy of a model. Return the last search, and an earlier one in which an `every_step` has failed, if any.
-
-    A property that fails without failing the model must not hide one that does. So the search then begins again without it.
-    """
+def _search_relaxed(wider: ModelDescription, options: SearchOptions) -> ModelSearch:
+    """Search a relaxed copy of a model. If a property has no meaning in one of its runs, begin again without that property."""
     wider.properties = [prop for prop in wider.properties if prop.kind != "sometimes"]
-    wider.allow |= {"asymmetry"}  # The first search has warned of it.
     if wider.network == "set" and any(prop.kind == "at_end" for prop in wider.properties):
         wider.groups = []  # Only the whole graph shows where a run may end without further repeats.
-    doubt: ModelSearch | None = None
     while True:
         try:
             search = search_model(wider, options)
         except UsageError:  # A predicate may read something that this search does not have.
-            if len(with_only_limits(wider).properties) < len(wider.properties):
-                wider = with_only_limits(wider)
-                continue
-            if doubt is None:
+            if len(with_only_limits(wider).properties) == len(wider.properties):
                 raise
-            return doubt, None
+            wider = with_only_limits(wider)
+            continue
         failure = search.failure
         if failure is None or failure.violated is None or failure.violated.kind == "within":
-            return search, doubt
-        if not _surprises_predicate(failure):
-            if not _is_about_one_step(failure):
-                return search, doubt
-            doubt = doubt or search
+            return search
+        if not _surprises_predicate(failure) and not _is_about_split_tick(search.space, failure):
+            return search
         wider = copy(wider)
         wider.properties = [prop for prop in wider.properties if prop.name != failure.violated.name]
 
 
-def _is_about_one_step(failure: Failure) -> bool:
-    return failure.violated is not None and failure.violated.kind == "every_step"
+def _is_about_split_tick(space: StateSpace, failure: Failure) -> bool:
+    """Return whether an `every_step` fails for a batch that its node had to split. On a real node, each part is a step of its own."""
+    if failure.violated is None or failure.violated.kind != "every_step":
+        return False
+    action, _ = failure.run.steps[-1]
+    is_split = action.outcome is not None and bool(action.outcome.split_choices)
+    return is_split and not space.automata[action.node].takes_one_input
 
 
 def _surprises_predicate(failure: Failure) -> bool:
@@ -401,6 +339,14 @@ def _excused_titles(space: StateSpace) -> list[str]:
         return []
     kinds = ("always", "leads_to", "eventually_always")
     return [prop.title for prop in space.model.properties if prop.kind in kinds and prop.cause is not beginning]
+
+
+def _origin(names: tuple[str, ...]) -> str:
+    """Return the note that says why only the search without these assumptions has found a run."""
+    if names == (REAL_TIMERS,):
+        return "the model has no until_s, but its rules depend on time. So a second search tried real timers, and found this run"
+    assumed = ", and ".join(_WORDINGS[name].assumed for name in names)
+    return f"the model itself passes, because {assumed}. A second search tried {_tried(names)}, and found this run"
 
 
 def _tried(names: tuple[str, ...]) -> str:

@@ -1,7 +1,7 @@
 """Finds the reasons why a search without a counterexample may prove little or nothing.
 
 A property that cannot fail gives the error `NothingChecked`.
-Other weaknesses may be intended, so they give only a warning. A `VacuityWarning` holds the text of such a warning.
+Every other weakness gives the error `DoubtfulTest`, whose hint has the name with which `allow=` accepts it.
 """
 
 from __future__ import annotations
@@ -9,14 +9,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import combinations
 
-from attrs import frozen
-
-from bloompy.errors import NothingChecked
+from bloompy.errors import DoubtfulTest, NothingChecked
 from bloompy.sim.cluster_invariants import SHARING_HINT, blind_spots
 from bloompy.testing.model_checker.checks.coverage_summary import count_invariants, count_properties, unused_inputs
 from bloompy.testing.model_checker.checks.refused_values import refused_values
 from bloompy.testing.model_checker.checks.state_reader import StateReader
-from bloompy.testing.model_checker.checks.unmodeled_features import unmodeled_features, used_timers
+from bloompy.testing.model_checker.checks.unmodeled_features import GIVE_UNTIL, unmodeled_features, used_timers
+from bloompy.testing.model_checker.description.model import SHORT_HORIZON
 from bloompy.testing.model_checker.description.properties import LIVENESS_KINDS, Property, beginning
 from bloompy.testing.model_checker.search.doubtful_proofs import overtaking_weaknesses, stateful_predicate_weaknesses
 from bloompy.testing.model_checker.search.liveness import LivenessVerdict
@@ -26,6 +25,7 @@ from bloompy.testing.model_checker.semantics.state_space import StateSpace
 from bloompy.testing.model_checker.semantics.timing import lifetimes_s
 
 _WIDEN_LIMITS = "widen model.within(…) or copies="
+_MAKE_RUNS_END = "use eventually(…), or give timers and inputs a limit with times="
 
 # -- properties that had nothing to check
 
@@ -42,7 +42,7 @@ def no_end_errors(properties: Iterable[Property], limited: bool) -> Iterator[Not
         remedy = _WIDEN_LIMITS
     else:
         reason = "no run ends, because something can always happen"
-        remedy = "use eventually(…), or give timers and inputs a limit with times="
+        remedy = _MAKE_RUNS_END
     for prop in properties:
         if "no end" not in prop.allow:
             yield _nothing_checked(prop, reason, remedy, "no end")
@@ -68,31 +68,13 @@ def _nothing_checked(prop: Property, reason: str, remedy: str, allow_name: str) 
     return NothingChecked(f"{prop.title} checked nothing: {reason}", hint=hint)
 
 
-def checks_only_errors(space: StateSpace) -> bool:
-    """Return whether the search can only find errors in ticks, because the model has no property and its classes have no invariant."""
-    return not count_properties(space) and not count_invariants(space)
+# -- doubts
 
 
-# -- warnings
-
-
-@frozen
-class VacuityWarning:
-    """The text of a warning about a weak model.
-
-    Attributes:
-        message: a description of the weakness.
-        hint: how to correct the model, or how to turn off the warning.
-    """
-
-    message: str
-    hint: str
-
-
-def vacuity_warnings(
+def vacuity_doubts(
     space: StateSpace, initial_states: Sequence[State], final_states: Sequence[State], states: Sequence[State], complete: bool
-) -> Iterator[VacuityWarning]:
-    """Yield the warnings about a search that found no counterexample, except the warnings that the test turns off with `allow=`.
+) -> Iterator[DoubtfulTest]:
+    """Yield an error for each weakness of a search that found no counterexample, unless the test accepts it with `allow=`.
 
     Args:
         space: the state space that was explored.
@@ -101,10 +83,7 @@ def vacuity_warnings(
         states: all states that the search found.
         complete: whether the search visited all states. Only a complete search can show that something never happens.
     """
-    features = (feature for feature in unmodeled_features(space) if feature.is_doubtful)
-    weaknesses = [
-        (feature.name, f"the model leaves out something that its rules use: {feature.summary}", feature.remedy) for feature in features
-    ]
+    weaknesses = list(_feature_weaknesses(space))
     weaknesses += _message_weaknesses(space)
     weaknesses += [("refused values", error.message, error.hint or "use another value") for error in refused_values(space)]
     weaknesses += _class_weaknesses(space)
@@ -114,21 +93,34 @@ def vacuity_warnings(
         weaknesses += _step_weaknesses(space, has_steps=len(states) > len(initial_states))
         weaknesses += overtaking_weaknesses(space, states)
         weaknesses += stateful_predicate_weaknesses(space, states, final_states)
+    if not count_properties(space) and not count_invariants(space):
+        message = "the model has no property and no invariant, so the search only looked for errors in ticks"
+        weaknesses.append(("no properties", message, "add one, such as model.always(…)"))
     for allow_name, message, remedy in weaknesses:
         if allow_name not in space.model.allow:
-            yield VacuityWarning(message, f'{remedy}; if you intend this, write Model(allow="{allow_name}")')
+            yield DoubtfulTest(message, hint=f'{remedy}; if you intend this, write Model(allow="{allow_name}")')
     for prop in space.model.properties:
         needs_end = prop.kind == "at_end" and "no end" not in prop.allow
         if needs_end and complete and final_states and all(state.budget != space.initial_budget for state in final_states):
-            yield VacuityWarning(
+            yield DoubtfulTest(
                 f"{prop.title} checked only runs with a fault, because no run without one ends",
-                'use eventually(…), or give timers and inputs a limit with times=; if you intend this, give the property allow="no end"',
+                hint=f'{_MAKE_RUNS_END}; if you intend this, give the property allow="no end"',
             )
         if "true at start" not in prop.allow and _is_true_at_start(prop, space, initial_states):
-            yield VacuityWarning(
+            yield DoubtfulTest(
                 f"{prop.title} is true before anything has happened, so it cannot fail",
-                'let it ask for rows that only a run brings; if you intend this, give the property allow="true at start"',
+                hint='let it ask for rows that only a run brings; if you intend this, give the property allow="true at start"',
             )
+
+
+def _feature_weaknesses(space: StateSpace) -> Iterator[tuple[str, str, str]]:
+    """Yield a weakness, as `_step_weaknesses` does, for each feature that the rules use, but the model leaves out."""
+    for feature in unmodeled_features(space):
+        if feature.is_doubtful:
+            remedy = feature.remedy
+            if feature.stops_timeouts and remedy != GIVE_UNTIL:
+                remedy += f" to let them happen at any moment, or {GIVE_UNTIL}"
+            yield feature.name, f"the model leaves out something that its rules use: {feature.summary}", remedy
 
 
 def _message_weaknesses(space: StateSpace) -> Iterator[tuple[str, str, str]]:
@@ -139,7 +131,7 @@ def _message_weaknesses(space: StateSpace) -> Iterator[tuple[str, str, str]]:
     if model.network == "set" and not model.loss and progress_titles and between_nodes:
         message = f'with network="set", every message eventually arrives, so no message is lost when checking {", ".join(progress_titles)}'
         yield "no loss", message, 'write Model("set", loss=1) to lose a message permanently'
-    # A message may go to a node that lacks its channel. That is normally a counterexample, so we warn only with dead_letters="drop".
+    # A message may go to a node that lacks its channel. That is normally a counterexample, so it is a doubt only with dead_letters="drop".
     receivers = dict.fromkeys((space.automata[message.node], message.channel) for message in between_nodes)
     for receiver, channel in receivers:
         if model.drops_letters and not receiver.has_channel(channel):
@@ -175,7 +167,7 @@ def _horizon_weaknesses(space: StateSpace) -> Iterator[tuple[str, str, str]]:
         durations_s |= {f"a row of {automaton.address}.{table} can expire": seconds for table, seconds in lifetimes}
     if too_long := {event: seconds for event, seconds in durations_s.items() if timing.nearest_steps(seconds) > timing.until}:
         message = f"time ends at {timing.seconds(timing.until):g} s, before {' or '.join(too_long)}"
-        yield "short horizon", message, f"raise until_s to at least {max(too_long.values()):g}"
+        yield SHORT_HORIZON, message, f"raise until_s to at least {max(too_long.values()):g}"
 
 
 def _step_size_weaknesses(space: StateSpace) -> Iterator[tuple[str, str, str]]:

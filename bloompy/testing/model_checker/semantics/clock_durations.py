@@ -1,4 +1,4 @@
-"""Finds the durations with which the rules of a node may compare its clock, so that a search can warn if its steps jump over one.
+"""Finds the durations with which the rules of a node may compare its clock, so that a search fails if its steps jump over one.
 
 A duration is a param whose name ends in `_s`, or a term of an expression that reads `self.now`. The terms follow from these rules:
 
