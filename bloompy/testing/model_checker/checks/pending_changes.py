@@ -1,7 +1,7 @@
 """Explains an `always` that fails only because a node has not applied its pending changes yet.
 
 A tick sends its messages at once, but its `<+`, `<-` and `<+-` show in the tables only from the next tick on. So another node can have
-an acknowledgement while the table of the sender still lacks the row, and nothing in the steps of that run shows why.
+an acknowledgement while the table of the sender still lacks the row.
 """
 
 from __future__ import annotations

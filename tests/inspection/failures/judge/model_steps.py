@@ -16,17 +16,31 @@ MODEL_LINES, CLAUSES = Forms(), Forms()
 
 
 class ModelRecord(Record):
-    """The record of a counterexample. `steps` has the events of each step by its number, where 0 is the start."""
+    """The record of a counterexample. `steps` has the events of each step by its number, where 0 is the start.
+
+    `pending` has the rows that the last tick of each step has deleted and inserted for the next one, by event number and table.
+    """
 
     def __init__(self, counterexample):
         starts = {}
+        self.pending = {}
         begin_step = _TraceBuilder.begin_step
+        run_ticks = _TraceBuilder.run_ticks
 
         def note_start(builder, number):
             starts.setdefault(number, len(builder.trace))
             begin_step(builder, number)
 
-        with patch.object(_TraceBuilder, "begin_step", note_start):
+        def note_pending(builder, automaton, local_no, action, is_last):
+            run_ticks(builder, automaton, local_no, action, is_last)
+            ticks = [event for event in _ticks(builder.trace.events) if event.node == automaton.address]
+            if automaton.local_states[local_no].up and action.outcome.error is None:
+                self.pending[ticks[-1].no] = {
+                    name: ({change.held for change in changes.values()} - {None}, {change.after for change in changes.values()} - {None})
+                    for name, changes in builder.machines[automaton.number].evaluator.waiting().items()
+                }
+
+        with patch.object(_TraceBuilder, "begin_step", note_start), patch.object(_TraceBuilder, "run_ticks", note_pending):
             traced = trace_run(counterexample._space, counterexample._failure)
         super().__init__(traced.trace, traced.restored)
         self.error = traced.error
@@ -104,10 +118,17 @@ def unsent(record, events, messages):
     return set(_separate(messages)).isdisjoint(_messages(record, events, "send"))
 
 
-@CLAUSES(r"([+-]?([\w.]+)(?:\(|: ).*)")
-def changes(record, events, text, name):
+def _settled_rows(record, tick, name):
+    deleted, inserted = record.pending.get(tick.no, {}).get(name, (set(), set()))
+    return record.rows(tick, name) - deleted | inserted
+
+
+@CLAUSES(r"(pending )?([+-]?([\w.]+)(?:\(|: ).*)")
+def changes(record, events, is_pending, text, name):
     ticks = require(_ticks(events), "there is no tick")
-    old, new = record.rows(record.beside(ticks[0], -1), name), record.rows(ticks[-1], name)
+    old, new = _settled_rows(record, record.beside(ticks[0], -1), name), record.rows(ticks[-1], name)
+    if is_pending:
+        old, new = new, _settled_rows(record, ticks[-1], name)
     line, rows = masked(with_brackets(text))
     require(re.fullmatch(rf"([+-]?{ROW} ?)+", line), "unknown form")
     node = ticks[0].node

@@ -20,8 +20,6 @@ from tests.inspection.failures.judge.verdict import judged_run, model_objections
 from tests.testing.model_checker.random_clusters import random_cluster
 from tests.testing.model_checker.test_reports import CASES
 
-pytestmark = pytest.mark.filterwarnings("ignore::bloompy.errors.DoubtfulTest")
-
 FAULTS = Faults(drop=0.15, duplicate=0.3, delay=0.3, delay_s=(0, 0.5), corrupt=0.05, crashes=1, forever=0.3, pauses=1, partitions=1, skew_s=2)
 
 
