@@ -12,7 +12,6 @@ import re
 import signal
 import sys
 import traceback
-import warnings
 from contextlib import contextmanager, suppress
 from functools import cache, partial
 from random import Random
@@ -20,7 +19,6 @@ from unittest import mock
 
 from bloompy import Bloom, channel, interface, rule, table
 from bloompy.base import progress_line
-from bloompy.errors import DoubtfulTest
 from bloompy.sim import Faults
 from bloompy.sim.vacuity.evidence import is_gathering
 from bloompy.testing import exhaustive, lineage_driven, random_faults
@@ -167,7 +165,7 @@ def ending(search, presser: Presser) -> tuple[str, bool]:
     thresholds = gc.get_threshold()
     gc.set_threshold(99_999)  # The collector is on, so searches change it. But it runs too rarely to shift the moments.
     try:
-        with leaving_no_workers(), warnings.catch_warnings(action="ignore", category=DoubtfulTest):
+        with leaving_no_workers():
             before = process_state()
             try:
                 presser.__enter__()  # Its `__exit__` would enable a collector that the search has left disabled.

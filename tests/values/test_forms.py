@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import logging
 import sys
-import warnings
 from collections import Counter
 from contextlib import closing
 
@@ -60,16 +59,15 @@ def seen_by_nodes(program, rows):
 
 
 def seen_in_model(program, rows):
-    """Return the same for all states of a model, and whether it warns. Its network has an order, which saves states."""
+    """Return the same for all states of a model, and whether it has doubts. Its network has an order, which saves states."""
     model = Model("fifo", allow=["batch", "row order", "no group commit"])
     model.add(program, "a")
     model.add(program, "b")
     model.input("a", "post", *rows)
     model.input("a", "look", 0)
     model.crash("a")
-    with warnings.catch_warnings(record=True, action="always") as caught:
-        views = model.explore(progress=False).views()
-    return {row for view in views for _, row in view.all("saw")}, any("would refuse" in str(warning.message) for warning in caught)
+    result = model.explore(progress=False)
+    return {row for view in result.views() for _, row in view.all("saw")}, any("would refuse" in doubt.message for doubt in result.doubts)
 
 
 def compare_with_model(column):

@@ -10,8 +10,6 @@ from bloompy.testing.model_checker import Model
 from bloompy.testing.model_checker.checks.accurate_timeouts import AccurateTimeouts
 from tests.testing.model_checker.judge.long_timeouts import PROTOCOLS, RUNS, STATES, case_of, misses_goal, random_case
 
-pytestmark = pytest.mark.filterwarnings("ignore::bloompy.errors.DoubtfulTest")
-
 OPTION = "eventually_accurate=True"
 CALL, DETECTOR, SLOW_CALL, LEASE = (dict(zip("ab", protocol, strict=True)) for protocol in PROTOCOLS)
 

@@ -10,8 +10,6 @@ from bloompy import Bloom, channel, interface, invariant, loopback, periodic, ru
 from tests.testing.model_checker.models import small_races as races
 from tests.testing.model_checker.test_reports import Fragile, assert_replays
 
-pytestmark = pytest.mark.filterwarnings("ignore::bloompy.errors.DoubtfulTest")
-
 
 def own_counterexample(make):
     """Return the counterexample of a model, which must come from the first search, and must replay."""

@@ -29,7 +29,7 @@ def test_the_same_ticks_are_refused(spare_machines, monkeypatch):
     monkeypatch.setattr(program_states, "MAX_SPARE_MACHINES", spare_machines)  # With few of them, restarts reuse evaluators.
 
     def search(evaluator):
-        model = Model(evaluator=evaluator, dead_letters="drop", allow="batch")
+        model = Model(evaluator=evaluator, dead_letters="drop", allow=["batch", "no properties"])
         model.add(Seats, "a")
         model.crash("a")
         model.input("a", "leave", "ann", times=None)

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import warnings
-
 import pytest
 
 from bloompy import exec_source
@@ -69,14 +67,12 @@ CONDITIONS = {
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("condition", "skipped"), CONDITIONS.items())
-def test_the_warning_names_the_real_duration(condition, skipped):
+def test_the_doubt_names_the_real_duration(condition, skipped):
     model = Model(until_s=30, allow="batch")
     model.add(exec_source(PROGRAM.format(condition=condition), {})["Lease"], "a")
     model.input("a", "grant", (1, 60, 60))
     model.always("few", lambda view: len(view["a"].due) < 2)
-    with warnings.catch_warnings(record=True) as caught:
-        warnings.simplefilter("always")
-        model.explore().raise_if_failed()
-    lines = [line for warning in caught for line in str(warning.message).splitlines()]
-    named = [line.partition("may compare the clock with ")[2].partition(";")[0] for line in lines if "in steps of 30 s" in line]
+    result = model.explore()
+    assert (result.complete, result.counterexample) == (True, None)
+    named = [doubt.message.partition("may compare the clock with ")[2] for doubt in result.doubts if "in steps of 30 s" in doubt.message]
     assert named == ([skipped] if skipped else [])

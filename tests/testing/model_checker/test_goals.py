@@ -11,7 +11,7 @@ from random import Random
 import pytest
 
 from bloompy import Bloom, agg, bootstrap, channel, interface, param, periodic, rule, scratch, table
-from bloompy.errors import CounterexampleFound, DoubtfulTest, NothingChecked, UsageError
+from bloompy.errors import CounterexampleFound, NothingChecked, UsageError
 from bloompy.testing import exhaustive
 from bloompy.testing.model_checker import Model
 from bloompy.testing.model_checker.checks.fairness import Fairness
@@ -183,7 +183,7 @@ def test_a_replay_ends_where_the_predicate_of_the_changed_model_is_false():
 def test_eventually_always_checks_nothing_if_all_fair_runs_leave_the_limits():
     model = blinker(lambda view: False)
     model.within("low", lambda view: mode(view, "a") < 2)
-    with pytest.warns(DoubtfulTest), pytest.raises(NothingChecked, match=r"eventually_always\('steady'\) checked nothing: every fair run leaves"):
+    with pytest.raises(NothingChecked, match=r"eventually_always\('steady'\) checked nothing: every fair run leaves"):
         model.explore().raise_if_failed()
     model = blinker(lambda view: False, allow="no effect")
     model.within("low", lambda view: mode(view, "a") < 2)

@@ -120,7 +120,7 @@ def test_the_progress_line_has_the_finding_and_the_remedy_within_a_terminals_wid
     monkeypatch.setattr(model_search, "PROGRESS_S", 0.0)
     monkeypatch.setattr(model_search, "_PLAIN_SLICE_STATES", 8)
     reports = []
-    endless(Candidate).explore(max_states=100, walks=0, progress=reports.append)
+    assert not endless(Candidate).explore(max_states=100, walks=0, progress=reports.append).complete
     assert "grown" not in str(reports[0])
     assert "; a.state.ballot has grown to " in str(reports[-1])
     assert "within" in f"exploring: {reports[-1]}"[:79]

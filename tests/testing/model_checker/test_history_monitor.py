@@ -50,7 +50,6 @@ def random_events(random, calls):
 
 @pytest.mark.slow
 @pytest.mark.campaign(size=150)
-@pytest.mark.filterwarnings("ignore::bloompy.errors.DoubtfulTest")
 @pytest.mark.parametrize("kind", KINDS)
 def test_the_monitor_agrees_with_linearizable(seeds, kind):
     model, calls = KINDS[kind]
@@ -69,7 +68,6 @@ def test_the_monitor_agrees_with_linearizable(seeds, kind):
 
 
 @pytest.mark.campaign(size=60)
-@pytest.mark.filterwarnings("ignore::bloompy.errors.DoubtfulTest")
 def test_the_other_monitor_agrees_with_sequentially_consistent(seeds):
     monitors = {kind: SequentialConsistencyMonitor(model) for kind, (model, _) in KINDS.items()}
     for seed in seeds:
@@ -140,8 +138,8 @@ def test_a_search_has_the_same_result_with_far_fewer_calls(monkeypatch, primary)
 
 def test_a_monitor_does_not_hide_that_the_histories_are_weak(monkeypatch):
     monkeypatch.setattr(history_checker, "MONITOR_FROM_HISTORIES", 0)
-    with pytest.warns(DoubtfulTest, match="may have checked nothing"):
-        test_clients.register([("write", 1)], [("write", 2)]).explore()
+    with pytest.raises(DoubtfulTest, match="may have checked nothing"):
+        test_clients.register([("write", 1)], [("write", 2)]).explore().raise_if_failed()
 
 
 @pytest.mark.slow

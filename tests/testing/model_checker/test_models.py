@@ -322,7 +322,7 @@ def test_invariants_of_classes_and_of_the_cluster_are_checked() -> None:
 def test_an_input_that_makes_its_tick_fail_is_a_failure_or_gone() -> None:
     with pytest.raises(CounterexampleFound, match="ZeroDivisionError"):
         alone(Failing, 0).explore().raise_if_failed()
-    assert alone(Failing, 0, dead_letters="drop", allow="unused input").explore().ok
+    assert alone(Failing, 0, dead_letters="drop", allow=["unused input", "no properties"]).explore().ok
 
 
 class Switch(Bloom):

@@ -160,8 +160,10 @@ def test_a_reduction_hides_no_end_and_keeps_its_count():
 
 def test_a_reduced_search_says_so_if_it_could_not_check_all_ends(monkeypatch):
     monkeypatch.setattr(exploration, "MAX_UNREDUCED_STATES", 5)
-    with pytest.warns(DoubtfulTest, match="at_end was checked in only 5 states .* thorough=True"):
-        assert "at_end was checked in only 5 states" in str(interchangeable_calls(retries=False).explore())
+    result = interchangeable_calls(retries=False).explore()
+    assert "at_end was checked in only 5 states" in str(result)
+    with pytest.raises(DoubtfulTest, match="(?s)at_end was checked in only 5 states .* thorough=True"):
+        result.raise_if_failed()
     assert interchangeable_calls(retries=False).explore(thorough=True).counterexample is not None
 
 

@@ -31,8 +31,6 @@ from tests.testing.model_checker.test_clients import READ, WRITE, asking, regist
 from tests.testing.model_checker.test_models import Failing, Keeper, Sender, alone, crashing, pair, switch
 from tests.testing.model_checker.test_time import Retry, arriving
 
-pytestmark = pytest.mark.filterwarnings("ignore::bloompy.errors.DoubtfulTest")
-
 
 class Small(Bloom):
     told = channel("@to, value")
@@ -327,7 +325,7 @@ GOOD = {"model": 1, "start": 0, "loop": None, "timers": False, "steps": [["tick"
     ("abc", "is not a replay token"),
     (encode_token(GOOD)[:-9], "it is incomplete, or was changed"),
     (Schedule().encode(), "of a simulation, not of a model"),
-    (encode_token({**GOOD, "model": 5}), "newer version"),
+    (encode_token({**GOOD, "model": 6}), "newer version"),
     (encode_token(7), "its content was changed"),
     *((encode_token({**GOOD, **change}), "its content was changed") for change in (
         {"start": -1}, {"loop": 2}, {"timers": 0}, {"model": 2}, {"steps": [[]]}, {"steps": [["jump", "a", [], None]]}, {"steps": [["tick", "a", [1], 0.5]]},

@@ -279,7 +279,7 @@ def test_interchangeable_nodes_may_time_out(waiter):
     program = waiter(
         ["self.note <~ (('a', self.me, self.now + 3) for t in self.touch)", "self.due <+- ((n.k, n.at) for n in self.note)", check()]
     )
-    model = Model(atomic=True, allow=["no clock", "batch", "atomic"])
+    model = Model(atomic=True, allow=["no clock", "no properties", "batch", "atomic"])
     for address in "abc":
         model.add(program, address)
     for address in "bc":

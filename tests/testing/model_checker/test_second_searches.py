@@ -10,7 +10,7 @@ from functools import partial
 import pytest
 
 from bloompy import Bloom, agg, bootstrap, channel, interface, invariant, periodic, rule, scratch, table
-from bloompy.errors import DoubtfulTest, UsageError
+from bloompy.errors import UsageError
 from bloompy.testing import exhaustive
 from bloompy.testing.fault_search.random_clients import Ask
 from bloompy.testing.model_checker import Model
@@ -66,13 +66,13 @@ def waiter(has_timeouts=True, **options):
 
 
 @pytest.mark.slow
-@pytest.mark.filterwarnings("ignore:the model leaves out")
 @pytest.mark.parametrize(("make", "allow"), [
     (races.desk, '"batch"'),
     (races.tally, '"batch"'),
     (races.offers, '"whole steps"'),
     (races.journal, '"no group commit"'),
     (races.flusher, '"row order"'),
+    (races.slow_lock, '"atomic"'),
     (waiter, '"no clock"'),
     (partial(waiter, has_timeouts=False), '["no timers", "no clock"]'),
 ])
@@ -91,25 +91,43 @@ def one_by_one(model):
     return model
 
 
-def test_an_every_step_that_a_second_search_breaks_is_a_warning_with_the_run():
+def test_an_every_step_that_a_second_search_breaks_fails_the_model():
     model = races.desk(atomic=True)
     model.properties.clear()
-    with pytest.warns(DoubtfulTest, match='one by one.*raise batch=.*allow="batch"') as warned:
-        assert one_by_one(model).explore().ok
-    text = str(warned[0].message)
-    assert "  3. d gets ask(to=d, who=0) and ask(to=d, who=1)" in text
-    [token] = re.findall(r'model\.replay\("(.*?)"\)', text)
-    assert model.replay(token).counterexample.what.startswith("one by one")
+    counterexample = one_by_one(model).explore().counterexample
+    assert "  3. d gets ask(to=d, who=0) and ask(to=d, who=1)" in str(counterexample)
+    assert model.replay(counterexample.token).counterexample.what.startswith("one by one")
 
 
-def test_a_warning_or_a_surprised_predicate_does_not_hide_a_failure():
+class Counter(Bloom):
+    """Two inputs in one tick conflict, so a node gives each a tick of its own."""
+
+    __batch__ = "all"
+
+    add = interface.input("who")
+    added = table("no -> who")
+
+    @rule
+    def count(self):
+        self.added <= ((self.step, a.who) for a in self.add)
+
+
+def test_an_every_step_need_not_hold_across_a_tick_that_is_split():
+    model = races.cluster(Counter, "a", ("a", "add", (1,)), ("a", "add", (2,)))
+    model.every_step("one by one", lambda before, after: len(after["a"].added) - len(before["a"].added) < 2)
+    result = model.explore()
+    assert result.ok
+    assert "did not check every_step('one by one')" in str(result)
+
+
+def test_a_surprised_predicate_does_not_hide_a_failure():
     def full_house(view):
         return len(view["d"].taken) < 3
 
     model = races.desk(senders="abc", atomic=True)
     model.properties.clear()
     model.always("expects one", lambda view: {0: True, 1: True}[len(view["d"].taken)])
-    one_by_one(model).always("not all three", full_house)
+    model.always("not all three", full_house)
     assert model.explore().counterexample.what == "not all three: it does not hold"
 
 
@@ -127,11 +145,11 @@ class Crowded(Bloom):
         self.crowded <= (True for _ in self.beat if len(self.put) == 2)
 
 
-def test_a_failure_that_needs_two_assumptions_gone_but_not_atomic_fails_the_model():
+def test_a_failure_that_needs_two_assumptions_gone_fails_the_model():
     model = races.cluster(Crowded, "a", ("a", "put", (1,)), ("a", "put", (2,)), atomic=True)
     model.always("calm", lambda view: not view["a"].crowded)
     notes = model.explore().counterexample.notes
-    assert "A second search tried real timers, larger batches and events between the steps of time" in notes[0]
+    assert "A second search tried real timers, larger batches, events between the steps of time and atomic=False" in notes[0]
 
 
 def test_a_crash_may_lose_the_request_of_a_client_to_its_own_node():
@@ -193,7 +211,7 @@ def test_a_counterexample_never_has_the_row_order_of_another_run():
     assert_replays(counterexample, races.flusher(first=1))
 
 
-def test_a_property_that_fails_only_within_an_atomic_step_gives_no_warning():
+def test_a_property_that_fails_only_within_an_atomic_step_passes():
     model = races.cluster(races.Relayed, "a", ("a", "ask", (1,)), atomic=True)
     model.always("no half steps", lambda view: view["a"].asked.rows() == view["a"].holder.rows())
     reservation = "but checked always('no half steps') only while no work was pending"

@@ -221,9 +221,9 @@ def test_a_param_or_a_name_that_makes_a_difference_is_refused(make: Any, why: st
         make().explore()
 
 
-def test_a_rule_that_compares_names_gets_a_warning() -> None:
-    with pytest.warns(DoubtfulTest, match="the rules tell interchangeable nodes apart.*lock treats them differently"):
-        assert borrowers(lock=Alphabetical).explore().complete
+def test_a_rule_that_compares_names_fails_the_model() -> None:
+    with pytest.raises(DoubtfulTest, match="the rules tell interchangeable nodes apart.*lock treats them differently"):
+        borrowers(lock=Alphabetical).explore().raise_if_failed()
 
 
 @pytest.mark.parametrize("make", [
@@ -255,10 +255,10 @@ def test_a_property_that_finds_its_node_without_naming_it_fails_too() -> None:
     assert model.explore().counterexample is not None
 
 
-def test_a_check_that_runs_out_of_time_warns(monkeypatch: Any) -> None:
+def test_a_check_that_runs_out_of_time_fails_the_model(monkeypatch: Any) -> None:
     monkeypatch.setattr("bloompy.testing.model_checker.search.mirror_check.time", SimpleNamespace(monotonic=lambda: math.inf))
-    with pytest.warns(DoubtfulTest, match="the time ran out .* although ann has label='ANN'"):
-        borrowers(lambda me: Borrower(me, label=me.upper())).explore(limit_s=3_600)
+    with pytest.raises(DoubtfulTest, match="the time ran out .* although ann has label='ANN'"):
+        borrowers(lambda me: Borrower(me, label=me.upper())).explore(limit_s=3_600).raise_if_failed()
 
 
 def test_a_cluster_invariant_of_one_node_fails() -> None:

@@ -4,22 +4,20 @@
 from __future__ import annotations
 
 import math
-import warnings
+import re
 from itertools import permutations, product
 from random import Random
 
 import pytest
 
 from bloompy import Bloom, channel, interface, invariant, periodic, rule, table
-from bloompy.errors import DoubtfulTest, NothingChecked, UsageError
+from bloompy.errors import NothingChecked, UsageError
 from bloompy.program import machine_of
 from bloompy.testing.model_checker import Model
 from bloompy.testing.model_checker.search import second_search
 from tests.testing.model_checker.models.failover import ByClock, ByLifetime, pair
 from tests.testing.model_checker.random_clusters import random_program
 from tests.testing.model_checker.test_vacuity import Once, Retry, Soft
-
-pytestmark = pytest.mark.filterwarnings("error::bloompy.errors.DoubtfulTest")
 
 # -- the meaning of time, judged by a real machine with its own timers and lifetimes
 
@@ -227,7 +225,7 @@ def test_without_a_horizon_a_goal_needs_no_deadline():
 
 
 def test_a_deadline_after_the_horizon_checks_nothing():
-    with pytest.warns(DoubtfulTest), pytest.raises(NothingChecked, match="its deadline is never before until_s"):
+    with pytest.raises(NothingChecked, match="its deadline is never before until_s"):
         arriving(Retry, 4, until_s=4, delay_s=1).explore().raise_if_failed()
 
 
@@ -236,9 +234,13 @@ def test_a_deadline_after_the_horizon_checks_nothing():
 
 @pytest.mark.slow
 @pytest.mark.parametrize("program", [ByClock, ByLifetime])
-def test_a_horizon_that_hides_a_bug_warns(program):
-    with pytest.warns(DoubtfulTest, match=r"passes only because it ends at until_s=1\. At 1\.\d+ s, it fails: .*one_primary"):
-        assert pair(Model(until_s=1), program).explore().ok
+def test_a_bug_beyond_the_horizon_is_a_counterexample(program):
+    counterexample = pair(Model(until_s=1), program).explore().counterexample
+    assert "one_primary" in counterexample.what
+    assert re.search(r"passes, because it ends at until_s=1\. A second search went on, until 1\.\d+ s", counterexample.notes[-2])
+    assert counterexample.notes[-1].endswith('write Model(allow="short horizon")')
+    assert "one_primary" in str(counterexample.report())
+    assert pair(Model(until_s=1), program).replay(counterexample.token).summary == "the run still fails"
     assert pair(Model(until_s=1, allow="short horizon"), program).explore().ok
 
 
@@ -258,14 +260,16 @@ def soft(**options):
     return model
 
 
-def test_a_property_that_fails_only_with_real_timers_warns_and_keeps_the_counts():
+def test_a_property_that_fails_only_with_real_timers_fails_the_model_and_keeps_the_counts():
     model = soft()
     model.every_step("nothing is forgotten", lambda before, after: len(before["a"].heard) <= len(after["a"].heard))
-    with pytest.warns(DoubtfulTest) as warned:
-        result = model.explore()
-    assert "With real timers, it fails: nothing is forgotten" in str(warned[0].message)
+    result = model.explore()
+    assert result.counterexample.what.startswith("nothing is forgotten")
+    assert "a second search tried real timers" in result.counterexample.notes[-2]
+    assert model.replay(result.counterexample.token).failed
     model.allow |= {"no expiry"}
-    assert (result.ok, result.states) == (True, model.explore().states)
+    allowed = model.explore()
+    assert (allowed.ok, allowed.states) == (True, result.states)
 
 
 class Lonely(Bloom):
@@ -292,8 +296,6 @@ class Patient(Bloom):
 
 @pytest.mark.slow
 def test_the_result_says_how_much_the_search_with_real_timers_has_tried(monkeypatch):
-    warnings.simplefilter("ignore", DoubtfulTest)
-
     def explored(program, **options):
         model = Model(allow=["batch", "whole steps"])
         model.add(program, "a")

@@ -8,7 +8,7 @@ from attrs import evolve
 from bloompy import Bloom, channel, expired, interface, module, param, periodic, rule, table
 from bloompy.base.human_readable_text import LONG_AGO_S, NOW_S
 from bloompy.base.markup.value_format import value_text
-from bloompy.errors import CounterexampleFound, DoubtfulTest, IncompleteExploration, NeverReached
+from bloompy.errors import CounterexampleFound, IncompleteExploration, NeverReached
 from bloompy.std import Timers
 from bloompy.testing import exhaustive
 from bloompy.testing.model_checker import Model
@@ -191,11 +191,12 @@ def test_a_limit_is_named_only_if_it_holds_a_timeout_back():
         assert ("a.lease (times=1)" in summary(model)) == (program is Restarting)
 
 
-def test_the_warning_about_a_deadline_names_the_call():
+def test_the_doubt_about_a_deadline_names_the_call():
     model = waiting(ByAge, allow=set(MODEL_ALLOWS) - {"no clock"})
     model.within("early", lambda view: not view["a"].begun)
-    with pytest.warns(DoubtfulTest, match=r"(?s)deadlines that may never pass: a\.started.*add model\.timeouts\(\)"):
-        model.explore(thorough=True, max_states=20, walks=0)
+    [doubt] = model.explore(thorough=True, max_states=20, walks=0).doubts
+    assert "deadlines that may never pass: a.started" in doubt.message
+    assert doubt.hint.startswith("add model.timeouts()")
 
 
 def test_the_summary_of_a_passing_test_begins_with_its_timeouts():

@@ -1,13 +1,13 @@
 # fmt: off
-"""A model that checks nothing fails, a doubtful one warns, and each says how to state that this is intended."""
+"""A model fails if it checks nothing or is doubtful, and says how to state that this is intended."""
 
 from __future__ import annotations
 
 import math
 import re
-import warnings
 
 import pytest
+from attrs import evolve
 
 from bloompy import Bloom, channel, interface, invariant, lattice, param, periodic, rule, table
 from bloompy.errors import CounterexampleFound, DoubtfulTest, NothingChecked, UsageError
@@ -22,8 +22,6 @@ from tests.testing.model_checker.models import small_races as races
 from tests.testing.model_checker.random_models import program
 from tests.testing.model_checker.test_models import Dice, Endless, Keeper, Switch
 from tests.testing.model_checker.test_symmetry import Alphabetical, borrowers
-
-pytestmark = pytest.mark.filterwarnings("error::bloompy.errors.DoubtfulTest")
 
 
 class lmaxpair(lattice.Lattice):
@@ -134,11 +132,11 @@ def got(view):
 
 
 def doubts(model):
-    """The warnings of a model that passes."""
-    with warnings.catch_warnings(record=True) as given:
-        warnings.simplefilter("always", DoubtfulTest)
-        model.explore().raise_if_failed()
-    return [str(one.message) for one in given if one.category is DoubtfulTest]
+    """The doubts about a model that passes otherwise."""
+    result = model.explore()
+    evolve(result, doubts=()).raise_if_failed()
+    assert bool(result) == result.ok == (not result.doubts)
+    return [f"{doubt.message}; {doubt.hint}" for doubt in result.doubts]
 
 
 # -- properties that can only pass
@@ -177,8 +175,7 @@ def never(view):
 ])
 def test_a_property_that_can_only_pass_fails_unless_that_is_allowed(make, method, predicates, name, why):
     message = f"{method}('p') checked nothing: {why}"
-    with pytest.warns(DoubtfulTest, match=re.escape(message)):
-        found = then(make(), method, "p", *predicates).explore()
+    found = then(make(), method, "p", *predicates).explore()
     assert (found.ok, found.counterexample) == (False, None)
     assert message in str(found).splitlines()[0]
     with pytest.raises(NothingChecked, match=f'(?s){re.escape(message)}.*allow="{name}"'):
@@ -240,16 +237,16 @@ DOUBTFUL = {
     "some orders": (doubtful.fanning_out, "only some orders of the rows of a.part"),
     "channel order": (doubtful.ordered_letters, "a row of write can overtake one of commit"),
     "stateful predicate": (doubtful.remembering, "keeps state in most"),
-    "atomic": (races.slow_lock, "With atomic=False, it fails: one holder"),
     "separate classes": (lambda **options: two_leaders(NewerElection, **options), "never compares them with those of NewerElection"),
 }
 
 
 FAILING_IN_A_SECOND_SEARCH = {
     "batch": (races.desk, "one seat", "larger batches"),
+    "atomic": (races.slow_lock, "one holder", "atomic=False"),
     "whole steps": (races.offers, "never accepted", "events between the steps of time"),
-    "row order": (races.flusher, "the expected row is first", "other orders of a tick's rows"),
-    "no group commit": (races.journal, "at most one is lost", "ticks that share an fsync"),
+    "row order": (races.flusher, "the expected row is first", "other orders of messages that are sent together"),
+    "no group commit": (races.journal, "at most one is lost", "crashes that lose the messages of several ticks"),
     "no lost requests": (races.diary_with_a_property, "no gap", "lost requests"),
     "no failed calls": (races.invoices, "no gap", "clients that give up"),
 }
@@ -257,14 +254,29 @@ FAILING_IN_A_SECOND_SEARCH = {
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", [name for name in MODEL_ALLOWS if name not in FAILING_IN_A_SECOND_SEARCH])
-def test_each_doubt_gives_one_warning_that_names_the_way_to_allow_it(name):
+def test_each_doubt_fails_the_test_and_names_the_way_to_allow_it(name):
     make, words = DOUBTFUL[name]
-    [warning] = doubts(make())
-    assert words in warning
-    first_line = warning.splitlines()[0]  # The run of a second search may follow.
-    assert first_line.endswith(f'write Model(allow="{name}")')
+    [doubt] = doubts(make())
+    assert words in doubt
+    assert doubt.endswith(f'write Model(allow="{name}")')
     assert doubts(make(allow=name)) == []
-    assert doubts(make(allow=set(MODEL_ALLOWS) - {name})) == [warning]
+    assert doubts(make(allow=set(MODEL_ALLOWS) - {name})) == [doubt]
+
+
+@pytest.mark.parametrize("name", ["no timers", "no expiry"])
+def test_a_model_whose_timeouts_never_end_names_all_three_remedies(name):
+    make, _ = DOUBTFUL[name]
+    result = make().explore()
+    assert str(result).startswith("doubtful: the model leaves out")
+    with pytest.raises(DoubtfulTest, match=r"(?s)add model\.timeouts\(\).*until_s.*allow="):
+        result.raise_if_failed()
+    with pytest.raises(DoubtfulTest):
+        make().explore()
+
+
+def test_the_error_names_every_doubt():
+    with pytest.raises(DoubtfulTest, match=r'(?s)allow="no expiry".*also, the model has no property'):
+        keeping(Soft).explore().raise_if_failed()
 
 
 @pytest.mark.slow
@@ -284,10 +296,10 @@ def test_each_second_search_fails_the_test_unless_its_own_name_is_allowed(name):
     (talking, "eventually", "true at start", "is true before anything has happened"),
     (lambda: then(blinking(), "crash", restart=False), "at_end", "no end", "checked only runs with a fault"),
 ])
-def test_a_doubtful_property_warns_unless_that_is_allowed(make, method, name, words):
-    [warning] = doubts(then(make(), method, "p", lambda view: True))
-    assert warning.startswith(f"{method}('p') {words}")
-    assert warning.endswith(f'allow="{name}"')
+def test_a_doubtful_property_fails_unless_that_is_allowed(make, method, name, words):
+    [doubt] = doubts(then(make(), method, "p", lambda view: True))
+    assert doubt.startswith(f"{method}('p') {words}")
+    assert doubt.endswith(f'allow="{name}"')
     assert doubts(then(make(), method, "p", lambda view: True, allow=name)) == []
 
 
@@ -339,12 +351,12 @@ def test_an_input_counts_as_used_if_an_interchangeable_node_took_it():
     assert "input" not in model.explore(reduce=True).coverage
 
 
-def test_a_search_that_fails_or_stops_does_not_warn_of_what_it_has_not_seen():
+def test_a_search_that_fails_or_stops_does_not_doubt_what_it_has_not_seen():
     assert then(talking(sender=Retry), "always", "p", lambda view: not said(view)).explore().counterexample is not None
     assert then(talking(), "at_end", "p", never).explore(max_states=1).unchecked == ()
 
 
-def test_the_decorator_fails_and_warns_alike_and_takes_a_number_of_states_for_a_check():
+def test_the_decorator_fails_alike_and_takes_a_number_of_states_for_a_check():
     def endless(model):
         model.add(Switch, "a")
         model.timer("a", "beat")
@@ -354,11 +366,11 @@ def test_the_decorator_fails_and_warns_alike_and_takes_a_number_of_states_for_a_
         model.add(Soft, "a")
         model.input("a", "put", (1,))
 
-    with pytest.warns(DoubtfulTest), pytest.raises(NothingChecked, match="no run ends"):
+    with pytest.raises(NothingChecked, match="no run ends"):
         exhaustive(endless)()
-    with pytest.warns(DoubtfulTest, match="soft tables that never expire"):
+    with pytest.raises(DoubtfulTest, match="soft tables that never expire"):
         exhaustive(states=2)(soft)()
-    with pytest.warns(DoubtfulTest, match="no property"):
+    with pytest.raises(DoubtfulTest, match="no property"):
         exhaustive(allow="no expiry")(soft)()
     exhaustive(states=2, allow="no expiry")(soft)()
 
@@ -534,9 +546,8 @@ class NewerElection(Election):
     note = table("text")
 
 
-@pytest.mark.filterwarnings("error::bloompy.errors.DoubtfulTest")
-def test_a_cluster_invariant_that_does_not_see_a_subclass_warns():
+def test_a_cluster_invariant_that_does_not_see_a_subclass_is_doubtful():
     assert "one_leader" in two_leaders(Election).explore().counterexample.what
-    with pytest.warns(DoubtfulTest, match="class Election, and never compares them with those of NewerElection"):
-        two_leaders(NewerElection).explore()
+    with pytest.raises(DoubtfulTest, match="class Election, and never compares them with those of NewerElection"):
+        two_leaders(NewerElection).explore().raise_if_failed()
     assert two_leaders(NewerElection, allow="separate classes").explore().ok

@@ -173,5 +173,5 @@ def test_a_refused_value_does_not_hide_behind_an_equal_one():
     class Name(str):
         pass
 
-    with pytest.warns(DoubtfulTest, match="would refuse a row of 'letter'"):
-        posting("x", Name("x")).explore()
+    with pytest.raises(DoubtfulTest, match="would refuse a row of 'letter'"):
+        posting("x", Name("x")).explore().raise_if_failed()

@@ -3,6 +3,7 @@
 import inspect
 
 import pytest
+from attrs import evolve
 
 from bloompy import Bloom, channel, interface, invariant, param, periodic, rule, table
 from bloompy.testing import exhaustive
@@ -10,7 +11,6 @@ from bloompy.testing.model_checker import Model
 from bloompy.testing.model_checker.description.model import MODEL_ALLOWS
 
 pytest_plugins = ["pytester"]
-pytestmark = pytest.mark.filterwarnings("ignore::bloompy.errors.DoubtfulTest")
 
 
 class Teller(Bloom):
@@ -74,7 +74,7 @@ def verdict(*calls, program=Teller, params=None, word=1, explore=None, **options
         one(model)
     found = model.explore(**(explore or {}))
     assert found.counterexample is None, found.counterexample
-    return str(found).splitlines()[0]
+    return str(evolve(found, doubts=())).splitlines()[0]
 
 
 TIMEOUTS = call("timeouts")
@@ -167,7 +167,7 @@ def test_each_argument_of_a_model_is_classified():
 
 @pytest.mark.slow
 @pytest.mark.parametrize("options", [{"program": Waiting}, {"program": Lucky}, {"program": Waiting, "until_s": 2}, {"atomic": True}])
-def test_no_silenced_warning_leaves_the_verdict(options):
+def test_no_allowed_doubt_leaves_the_verdict(options):
     _, gaps = verdict(**options).split("; not checked: ")
     silenced = verdict(**options, allow=[name for name in MODEL_ALLOWS if name != "undeliverable"])
     assert [gap for gap in gaps.split(", ") if gap not in silenced] == []

@@ -10,7 +10,7 @@ from functools import cached_property
 import pytest
 
 from bloompy import Bloom, channel, interface, lattice, module, param, rule, scratch, table
-from bloompy.errors import DoubtfulTest, UsageError
+from bloompy.errors import UsageError
 from bloompy.sim import Simulation
 from bloompy.testing.model_checker import Model
 from bloompy.testing.model_checker.reductions.asymmetry_signs import has_sign_in_properties
@@ -181,16 +181,10 @@ def test_what_a_view_cannot_do(predicate, words):
 @pytest.mark.parametrize(("rows", "operation", "words"), [
     ([("b", 1)], "insert", "is for 'b', but would arrive at 'a'"),
     ([("a", 1), ("b", 1)], "insert", "is for 'b'"),
+    ([("nobody", 1)], "insert", "is for 'nobody', but would arrive at 'a'"),
     ([("a", 1)], "delete", "'ask' is not a table"),
     ([("a", 1)], "send", "operation='send'"),
 ])
 def test_an_input_that_no_node_could_get_is_rejected(rows, operation, words):
     with pytest.raises(UsageError, match=words):
         voters().input("a", "ask", *rows, operation=operation)
-
-
-def test_an_input_with_a_placeholder_for_its_address_still_arrives():
-    model = voters()
-    with pytest.warns(DoubtfulTest, match="is for 'nobody'"):
-        model.input("a", "ask", ("nobody", 1))
-    assert model.members[0].inputs[-1].rows == (("nobody", 1),)

@@ -10,8 +10,6 @@ from tests.testing.model_checker.models.paxos import Forgetful, paxos
 from tests.testing.model_checker.models.two_phase import Hasty, two_phase
 from tests.testing.model_checker.random_clusters import random_cluster
 
-pytestmark = pytest.mark.filterwarnings("ignore::bloompy.errors.DoubtfulTest")
-
 
 def test_a_walk_finds_a_bug_beyond_the_limit_and_shortens_it():
     shortest = two_phase(4, Hasty).explore().counterexample

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import warnings
 from collections import Counter
 from random import Random
 
-from bloompy.errors import DeadLetter, DoubtfulTest, InvariantViolation
+from bloompy.errors import DeadLetter, InvariantViolation
 from bloompy.runtime.ticks.mailbox import Mailbox
 from bloompy.sim import EvaluatorPool
 from bloompy.testing.model_checker import Counterexample, Model
@@ -45,9 +44,7 @@ def _has_free_timeout(scenario: Scenario, counterexample: Counterexample) -> boo
 
 def _judge_later_counterexample(scenario: Scenario, counts: Counter[str]) -> None:
     """Check the replay of a counterexample that a random walk or a second search finds."""
-    with warnings.catch_warnings():
-        warnings.simplefilter("ignore", DoubtfulTest)
-        counterexample = scenario.model().explore(max_states=300, progress=False).counterexample
+    counterexample = scenario.model().explore(max_states=300, progress=False).counterexample
     if counterexample is not None:
         check_replay(scenario, scenario.model(), counterexample)
         counts["counterexamples of walks and second searches"] += 1

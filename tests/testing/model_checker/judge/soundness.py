@@ -7,7 +7,6 @@ the run is also compared with the model without these assumptions.
 from __future__ import annotations
 
 import copy
-import warnings
 from collections import Counter
 from collections.abc import Callable, Iterable
 from random import Random
@@ -15,7 +14,7 @@ from typing import NamedTuple
 
 from attrs import evolve
 
-from bloompy.errors import DoubtfulTest, UsageError
+from bloompy.errors import UsageError
 from bloompy.sim import EvaluatorPool
 from bloompy.testing.model_checker import Exploration
 from bloompy.testing.model_checker.description.model import MODEL_ALLOWS
@@ -79,12 +78,10 @@ def judge_seed(
 
 
 def search_once(model, **options) -> Exploration:
-    """Search a model as it is, without second searches, random walks or warnings."""
+    """Search a model as it is, without second searches or random walks."""
     quiet = copy.copy(model)
     quiet.allow = frozenset(MODEL_ALLOWS) - {"undeliverable"}
-    with warnings.catch_warnings():
-        warnings.simplefilter("ignore", DoubtfulTest)
-        return quiet.explore(**{"max_states": MAX_STATES, "walks": 0, "progress": False, **options})
+    return quiet.explore(**{"max_states": MAX_STATES, "walks": 0, "progress": False, **options})
 
 
 def passes(search: Exploration) -> bool:
@@ -256,10 +253,8 @@ def _frozen(nodes: Iterable[tuple[bool, Tables]]) -> tuple:
 
 
 def _check_thorough_search(scenario: Scenario, failure: str, counts: Counter[str]) -> None:
-    with warnings.catch_warnings(record=True) as warned:
-        warnings.simplefilter("always")
-        thorough = scenario.model().explore(thorough=True, max_states=MAX_STATES, walks=0, progress=False)
-    if thorough.counterexample is not None or any("it fails" in str(warning.message) for warning in warned):
+    thorough = scenario.model().explore(thorough=True, max_states=MAX_STATES, walks=0, progress=False)
+    if thorough.counterexample is not None:
         counts["hidden failures that a thorough search reports"] += 1
         return
     # The second searches may have stopped at their limit. They get the blame only if a search of that size decides the question.
