@@ -9,6 +9,7 @@ from random import Random
 import pytest
 
 from bloompy.errors import DoubtfulTest
+from bloompy.sim.vacuity.evidence import gathering
 from bloompy.testing.histories import History, linearizable, models, sequentially_consistent
 from bloompy.testing.histories.linearizability_monitor import START, UNKNOWN, LinearizabilityMonitor
 from bloompy.testing.histories.operation import Event
@@ -59,7 +60,8 @@ def test_the_monitor_agrees_with_linearizable(seeds, kind):
         events = list(random_events(Random(seed), calls))
         for length in range(2, len(events) + 1, 2):
             is_vouched = monitors[seed % 2].after(START, events[:length]) != UNKNOWN
-            is_valid = linearizable(History.of_events(Event(*event) for event in events[:length]), model).valid
+            with gathering():  # A random history may have nothing to check.
+                is_valid = linearizable(History.of_events(Event(*event) for event in events[:length]), model).valid
             assert is_valid or not is_vouched, seed
             verdicts[is_valid, is_vouched] += 1
     if seeds.are_fixed:
@@ -74,7 +76,8 @@ def test_the_other_monitor_agrees_with_sequentially_consistent(seeds):
         kind = Random(seed).choice(list(KINDS))
         model, calls = KINDS[kind]
         events = list(random_events(Random(seed), calls))
-        is_valid = sequentially_consistent(History.of_events(Event(*event) for event in events), model).valid
+        with gathering():
+            is_valid = sequentially_consistent(History.of_events(Event(*event) for event in events), model).valid
         assert is_valid == (monitors[kind].after(START, events) != UNKNOWN), seed
 
 

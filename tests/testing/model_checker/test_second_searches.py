@@ -9,7 +9,7 @@ from functools import partial
 
 import pytest
 
-from bloompy import Bloom, agg, bootstrap, channel, interface, invariant, periodic, rule, scratch, table
+from bloompy import Bloom, agg, bootstrap, channel, interface, invariant, loopback, param, periodic, rule, scratch, table
 from bloompy.errors import UsageError
 from bloompy.testing import exhaustive
 from bloompy.testing.fault_search.random_clients import Ask
@@ -84,6 +84,67 @@ def test_a_property_that_a_second_search_breaks_fails_the_model_and_names_its_al
     assert str(counterexample.report())
     assert_replays(counterexample, make())
     assert make(allow=[*others, *re.findall('"(.*?)"', allow)]).explore().ok
+
+
+class Recorder(Bloom):
+    """Does one thing in each tick, as its plan says: "store" a row, store a "delayed" one, or send a message to "b" or "c", which reply."""
+
+    plan = param(())
+    go = interface.input("now")
+    turn = loopback("no: int")
+    note = channel("@to")
+    reply = channel("@to")
+    stored = table("no: int", durable=True)
+    delayed = table("no: int", durable="delayed")
+    replied = table("yes", durable=True)
+    noted = table("yes")
+
+    @rule
+    def follow(self):
+        self.turn <~ (0 for _ in self.go)
+        self.turn <~ (t.no + 1 for t in self.turn if t.no + 1 < len(self.plan))
+        self.stored <= (t.no for t in self.turn if "store" in self.plan[t.no])
+        self.delayed <= (t.no for t in self.turn if "delayed" in self.plan[t.no])
+        self.note <~ (name for t in self.turn for name in "bc" if name in self.plan[t.no])
+        self.noted <= (True for _ in self.note)
+        self.reply <~ ("a" for _ in self.note)
+        self.replied <= (True for _ in self.reply)
+
+
+def last_row_means_c_hears(view):
+    return len(view["a"].plan) - 1 not in view["a"].stored or bool(view["c"].noted) or any(note.to == "c" for note in view.sent("note"))
+
+
+def a_reply_means_c_hears(view):
+    return not view["a"].replied or bool(view["c"].noted) or any(note.to == "c" for note in view.sent("note"))
+
+
+def a_running_node_has_sent(view):
+    return not view["a"].up or last_row_means_c_hears(view)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("plan", "predicate", "holds"), [
+    ("c store", last_row_means_c_hears, True),
+    ("delayed+c store", last_row_means_c_hears, True),
+    ("store+c store", last_row_means_c_hears, False),
+    ("store c store", last_row_means_c_hears, False),
+    ("store+b c store", last_row_means_c_hears, False),
+    ("store+b+c", a_reply_means_c_hears, True),
+    ("store+c store", a_running_node_has_sent, True),
+])
+def test_a_crash_loses_the_messages_of_earlier_ticks_only_if_they_wait_for_an_fsync(plan, predicate, holds):
+    model = Model(allow=["batch", "no lost writes"])
+    for address in "abc":
+        model.add(Recorder, address, plan=tuple(tuple(tick.split("+")) for tick in plan.split()))
+    model.input("a", "go", (1,))
+    model.crash("a", restart=False)
+    model.always("the note is sent", predicate)
+    result = model.explore(thorough=True)
+    assert result.ok == holds
+    if not holds:
+        assert 'allow="no group commit"' in result.counterexample.notes[-1]
+        assert model.replay(result.counterexample.token).summary == "the run still fails"
 
 
 def one_by_one(model):

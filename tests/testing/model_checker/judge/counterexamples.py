@@ -5,10 +5,18 @@ from __future__ import annotations
 from collections import Counter
 from random import Random
 
+from attrs import evolve
+
 from bloompy.errors import DeadLetter, InvariantViolation
 from bloompy.runtime.ticks.mailbox import Mailbox
 from bloompy.sim import EvaluatorPool
 from bloompy.testing.model_checker import Counterexample, Model
+from bloompy.testing.model_checker.checks.checked_run import CheckedRun
+from bloompy.testing.model_checker.checks.property_checker import PropertyChecker
+from bloompy.testing.model_checker.reports.counterexample import build_counterexample
+from bloompy.testing.model_checker.semantics.assumptions import relaxed
+from bloompy.testing.model_checker.semantics.state import Failure
+from bloompy.testing.model_checker.semantics.state_space import StateSpace
 from tests.testing.model_checker.judge.following import Follower
 from tests.testing.model_checker.judge.moves import Tables
 from tests.testing.model_checker.judge.random_programs import without_time
@@ -18,6 +26,13 @@ from tests.testing.model_checker.judge.steered_runs import HeldMessage, SteeredS
 
 ATTEMPTS = 100
 """A step does not say all that a simulation must know, so the judge guesses the rest this many times."""
+
+GROUP_COMMIT_RUNS = 6
+MAX_STEPS = 10
+_WEIGHTS = {"crash": 0.1, "halt": 0.3}
+"""A random run should seldom use up its crash, or end its group commit, at the first chance."""
+
+NO_FAILURE = "nothing fails"
 
 
 def judge_counterexample(scenario: Scenario, counts: Counter[str]) -> None:
@@ -48,10 +63,38 @@ def _judge_later_counterexample(scenario: Scenario, counts: Counter[str]) -> Non
     if counterexample is not None:
         check_replay(scenario, scenario.model(), counterexample)
         counts["counterexamples of walks and second searches"] += 1
+        if not scenario.timing_out:
+            counts[f"simulations that end with {repeat(scenario, counterexample)}"] += 1
+
+
+def judge_second_runs(scenario: Scenario, counts: Counter[str]) -> None:
+    """Raise Disagreement if the simulator cannot repeat a random run of a second search. Any run is the counterexample of some property."""
+    random = Random(f"second runs {scenario.seed}")
+    model = scenario.model()
+    for names in (["no group commit"], ["no group commit", "atomic"], ["batch", "row order"], ["no timers"], ["short horizon"]):
+        if names == ["no timers"] and not scenario.programs.depends_on_time:
+            continue
+        space = StateSpace(relaxed(model, names))
+        if "no group commit" in names and not space.group_committers:
+            continue
+        checker = PropertyChecker(space)
+        starts = [state for _, state in space.initial() if state is not None]
+        for _ in range(bool(starts) * (GROUP_COMMIT_RUNS if space.group_committers else 1)):
+            checked = CheckedRun(space, checker, random.choice(starts))
+            while not checked.is_over and len(checked.steps) < MAX_STEPS:
+                if not (steps := [step for step in space.successors(checked.state) if step[1] != checked.state]):
+                    break
+                checked.take(random.choices(steps, [_WEIGHTS.get(action.kind, 1) for action, _ in steps])[0])
+            ending = repeat(scenario, build_counterexample(space, checked.failure or Failure(NO_FAILURE, checked.run)))
+            counts[f"simulations that end with {ending}"] += 1
+            counts["group commits"] += any(action.kind == "halt" for action, _ in checked.steps)
 
 
 def repeat(scenario: Scenario, counterexample: Counterexample) -> str:
     """Repeat a counterexample in a simulation, and return how that ends."""
+    if any(step.action.kind == "elapse" for step in counterexample.steps):
+        return "a moment between two steps of time, to which the judge cannot steer"
+    scenario = _as_searched(scenario, counterexample._space)
     for attempt in range(ATTEMPTS):
         repetition = _Repetition(scenario, counterexample, Random(attempt))
         try:
@@ -65,7 +108,19 @@ def repeat(scenario: Scenario, counterexample: Counterexample) -> str:
     # The same holds for a request and a timer in a tick that is split.
     if {"wish", "beat"}.issubset(scenario.programs.collections) and any(outcome.split_choices for outcome in outcomes):
         return "another order of the parts of a tick"
+    # A second search also splits ticks in which a timer meets an expiry, or which have several of the node's own messages.
+    has_free_order = counterexample._space.model.relaxed and not {"beat", "again"}.isdisjoint(scenario.programs.collections)
+    if has_free_order and any(outcome.split_choices for outcome in outcomes):
+        return "another order of the parts of a tick"
     raise Disagreement(scenario, f"the simulator cannot repeat a counterexample: {mismatch}", counterexample, *repetition.sim.moves)
+
+
+def _as_searched(scenario: Scenario, space: StateSpace) -> Scenario:
+    """Return a scenario with the options and inputs that a second search has used."""
+    scenario = evolve(scenario, atomic=space.model.atomic)
+    if space.timing is None:
+        return scenario
+    return evolve(scenario, step_s=space.timing.seconds(1), inputs=tuple(given for given in scenario.inputs if given.operation != "fire"))
 
 
 def check_replay(scenario: Scenario, model: Model, counterexample: Counterexample) -> None:
@@ -80,6 +135,31 @@ def check_replay(scenario: Scenario, model: Model, counterexample: Counterexampl
 def _kind(counterexample: Counterexample) -> str:
     """Return the name of the property or error. The rest of the text may name any of several rows."""
     return counterexample.what.partition(":")[0]
+
+
+def _group_commits(space: StateSpace, actions) -> dict[int, list]:
+    """Return the actions to take at each position of a run that belongs to a group commit.
+
+    A model lets other nodes take steps during a group, but a simulation runs it as one event. We put that where the group's first
+    message leaves, or else at its end, so all its other positions have no actions.
+    """
+    open_groups: dict[int, list[int]] = {}
+    groups: list[list[int]] = []
+    for position, action in enumerate(actions):
+        if action.kind == "withhold" and action.node not in open_groups:
+            groups.append(open_groups.setdefault(action.node, []))
+        if action.kind == "halt":
+            del open_groups[action.node]
+        elif action.node in open_groups and action.outcome is not None:
+            open_groups[action.node].append(position)
+
+    def releases(action) -> bool:
+        return action.outcome is not None and any(space.messages[no].node not in action.unreached for no in action.outcome.messages)
+
+    actions_at = {position: [] for group in groups for position in group}
+    for group in groups:
+        actions_at[next((position for position in group if releases(actions[position])), group[-1])] = [actions[at] for at in group]
+    return actions_at
 
 
 class _Mismatch(Exception):
@@ -107,15 +187,20 @@ class _Repetition:
         """Repeat the run, and return how the simulation ends."""
         sim = self.sim
         run = self.failure.run
-        for action in () if run.start is None else self.space.beginnings()[run.start]:
-            self._take(action)
-        for number, (action, after) in enumerate(run.steps, 1):
+        starts = () if run.start is None else self.space.beginnings()[run.start]
+        steps = [*((action, None) for action in starts), *run.steps]
+        actions = [action for action, _ in steps]
+        groups = _group_commits(self.space, actions)
+        for position, (action, after) in enumerate(steps):
             if sim.has_failed:
                 break
             self.moves_before_step = len(sim.moves)
-            self._take(action)
-            if after is not None and not sim.has_failed:
-                self._compare(after, number)
+            if position not in groups:
+                self._take(action)
+            elif groups[position]:
+                self._commit_group(groups[position])
+            if after is not None and not sim.has_failed and not self.space.is_within_group_commit(after):
+                self._compare(after, position + 1 - len(starts))
         if sim.has_failed:
             is_invariant = isinstance(sim.failure, InvariantViolation)
             error = sim.failure.__cause__ if isinstance(sim.failure, DeadLetter) else sim.failure
@@ -125,6 +210,8 @@ class _Repetition:
             if is_invariant and self.scenario.atomic and not sim.moves[-1].fails_in_tick:
                 return "an earlier failure"
             raise _Mismatch(f"the simulation fails with {sim.failure!r}")
+        if self.failure.what == NO_FAILURE:
+            return "the same state"
         if self.failure.violated is not None:
             self._check_property_fails()
             return "the same broken property"
@@ -155,7 +242,7 @@ class _Repetition:
         if action.kind == "time":
             sim.advance_clock(*(self.scenario.addresses if action.node < 0 else [address]))
         elif action.kind in ("drop", "lost"):
-            sim.lose(self._held(address, action.stimuli[0]))
+            sim.lose(self._lost(address, action.stimuli[0]))
         elif action.kind == "timeout":
             if address not in sim.open_calls:
                 raise _Mismatch(f"{address} has no operation to give up")
@@ -164,16 +251,46 @@ class _Repetition:
             self._tick(address, action)
         elif action.stimuli:  # A crash loses the request of a client.
             sim.give(sim.next_call(address))
-        if action.kind == "crash" and not sim.has_failed:
+        if action.kind in ("crash", "halt") and not sim.has_failed:
             sim[address].crash()
 
+    def _commit_group(self, actions) -> None:
+        """Take the steps of a group commit in one turn of the node's driver, which asks for each further tick only if it needs an fsync."""
+        sim = self.sim
+        first, *waiting = actions
+        address = self.scenario.addresses[first.node]
+        earlier = list(sim.held)
+        self._feed(address, first)
+        driver = sim.hosts[address].driver
+
+        def may_extend() -> bool:
+            driver._consequential = True  # Whether a follow-up tick joins a group is a guess from the node's past.
+            if sim.is_splitting(address) or (self.scenario.atomic and sim.has_work(address)):
+                return True
+            if not waiting:
+                return False
+            self._feed(address, waiting.pop(0))
+            return True
+
+        driver._may_extend_group_commit = may_extend
+        self._finish_step(address)
+        if waiting and not sim.has_failed:
+            raise _Mismatch(f"{address} has sent its messages before the end of the group")
+        self._lose_frames(earlier, [node for action in actions for node in action.unreached])
+
     def _tick(self, address: str, action) -> None:
+        earlier = list(self.sim.held)
+        self._feed(address, action)
+        self._finish_step(address)
+        self._lose_frames(earlier, action.unreached)
+
+    def _feed(self, address: str, action) -> None:
+        """Hand the stimuli of a step to its node."""
         sim = self.sim
         self.draws = [action.outcome.draw, *action.outcome.later_draws]
         if not sim.is_up(address):
             sim.start(address)
         positions = self.scenario.input_positions(address)
-        earlier = list(sim.held)
         copies = Counter(action.copies)
         stimuli = list(action.stimuli)
         if action.outcome.split_choices:
@@ -195,13 +312,20 @@ class _Repetition:
                 copies[no] -= 1
         for channel, rows in own_messages.items():
             mailbox.put(channel, rows)
+
+    def _finish_step(self, address: str) -> None:
+        sim = self.sim
+        earlier_moves = len(sim.moves)
         sim.take_turn(address)
         # A node needs one more tick to store a dead letter.
-        while not sim.has_failed and sim.has_work(address) and (self.scenario.atomic or not sim.moves[-1].is_busy):
+        has_raised = any(move.raised for move in sim.moves[earlier_moves:])
+        while not sim.has_failed and sim.has_work(address) and (self.scenario.atomic or (has_raised and not sim.moves[-1].is_busy)):
             sim.take_turn(address)
-        # The frames to these receivers were still in the sender's buffers when it crashed.
-        unreached = [self.scenario.addresses[node] for node in action.unreached]
-        sim.held = [held for held in sim.held if held in earlier or held.receiver not in unreached]
+
+    def _lose_frames(self, earlier: list[HeldMessage], receivers) -> None:
+        """Lose the new frames to these receivers. They were still in the sender's buffers when it crashed."""
+        unreached = [self.scenario.addresses[node] for node in receivers]
+        self.sim.held = [held for held in self.sim.held if held in earlier or held.receiver not in unreached]
 
     def _offered(self, address: str, no: int) -> list[HeldMessage]:
         message = self.space.messages[no]
@@ -212,6 +336,12 @@ class _Repetition:
         if not offered:
             raise _Mismatch(f"{self.space.messages[no]} cannot arrive")
         return self.random.choice(offered) if self.scenario.network == "fifo" else offered[0]
+
+    def _lost(self, address: str, no: int) -> HeldMessage:
+        """Return a copy of a message that is lost. Unlike one that arrives, it need not be the first on its "fifo" link."""
+        message = self.space.messages[no]
+        copies = [held for held in self.sim.held if held.message == (message.channel, message.row)]
+        return self.random.choice(copies) if copies and self.scenario.network == "fifo" else self._held(address, no)
 
     def _compare(self, state, number: int) -> None:
         sim = self.sim
