@@ -235,6 +235,7 @@ DOUBTFUL = {
     "no dead letters": (lambda **options: checked(keeping(races.WatchingDivider, dead_letters="drop", **options)), "dead_letter stays empty: a"),
     "asymmetry": (lambda **options: allowing(checked(borrowers(lock=Alphabetical)), **options), "the rules tell interchangeable nodes apart"),
     "some orders": (doubtful.fanning_out, "only some orders of the rows of a.part"),
+    "cut broadcasts": (lambda **options: checked(races.broadcast(in_flight=1, **options)), "a sends 2 messages at once (tell)"),
     "channel order": (doubtful.ordered_letters, "a row of write can overtake one of commit"),
     "stateful predicate": (doubtful.remembering, "keeps state in most"),
     "separate classes": (lambda **options: two_leaders(NewerElection, **options), "never compares them with those of NewerElection"),

@@ -106,6 +106,7 @@ NARROWING = {
     "Model(delay_s)": ("delay_s=1", lambda: verdict(**ON_TIME, delay_s=1), lambda: verdict(**ON_TIME)),
     "Model(step_s)": ("step_s=1", lambda: verdict(**ON_TIME, step_s=1), lambda: verdict(**ON_TIME)),
     "Model(copies)": ("up to copies=2", lambda: verdict(TIMEOUTS, program=Resending, copies=2), lambda: verdict(copies=2)),
+    "Model(in_flight)": ("up to in_flight=2", lambda: verdict(TIMEOUTS, program=Resending, in_flight=2), lambda: verdict(in_flight=2)),
     "Model(copies) for goals": ("whether goals are met if a run goes beyond copies=2", lambda: verdict(TIMEOUTS, GOAL, program=Resending, copies=2), lambda: verdict(GOAL, copies=2)),
     "Model(copies) by default": ("whether goals are met if several copies", lambda: verdict(TIMEOUTS, GOAL, program=Resending, explore={"max_states": 200}), lambda: verdict(GOAL)),
     "within": ("up to 'quiet'", lambda: verdict(call("within", "quiet", lambda view: not view.sent("tell"))), lambda: verdict(call("within", "quiet", lambda view: True))),

@@ -30,7 +30,8 @@ def proof_verdict(space: StateSpace, limits: Sequence[str], unproved: Sequence[s
         unproved: phrases for what the second searches have left open.
         is_complete: whether the search has visited all states.
     """
-    limits = [name if name == space.model.copies_name else repr(name) for name in limits]
+    own_names = {prop.name for prop in space.model.properties}
+    limits = [repr(name) if name in own_names else name for name in limits]
     bounds = [*fault_bounds(space), *limits, *_repetition_bounds(space), *_time_bounds(space)]
     if space.model.groups:
         bounds.append("renaming")

@@ -6,6 +6,7 @@ The breadth-first search, random walks and the replay of a counterexample all us
 from __future__ import annotations
 
 from collections.abc import Callable
+from copy import copy
 
 from attrs import frozen
 
@@ -51,7 +52,7 @@ class PropertyChecker:
         at_end: the properties that must be true in final states.
         goals: each `eventually`, `leads_to` and `eventually_always`. They need the graph of all states, so `liveness.py` checks them.
         has_limits: whether the model has a `within` or `copies`.
-        limit_names: the names of these limits.
+        max_in_flight: the limit of `in_flight`, or None. A search checks it on its codes, so it is not one of the limits above.
         has_step_properties: whether the model has an `every_step`.
         histories: checks the `every_history` properties.
         examples: for each `sometimes` that has been true, the run to the first such state, by the name of the property.
@@ -77,11 +78,28 @@ class PropertyChecker:
         self.at_end = of_kind("at_end")
         self.goals = [Goal(space, prop) for prop in model.properties if prop.kind in LIVENESS_KINDS]
         self.has_limits = bool(self._limits)
-        self.limit_names = tuple(self._limits)
+        self.max_in_flight = model.in_flight
         self.has_step_properties = bool(self._every_step)
         self.histories = HistoryChecker(space, of_kind("every_history"))
         self.examples: dict[str, Run] = {}
         self._invariant_checkers = [ClusterInvariantChecker(space, invariants) for invariants in invariants_of(space)]
+
+    @property
+    def in_flight_name(self) -> str:
+        """The name under which results show the limit of `in_flight`."""
+        return f"in_flight={self.max_in_flight}"
+
+    @property
+    def limit_names(self) -> tuple[str, ...]:
+        """The names of all limits."""
+        return (*self._limits, *([] if self.max_in_flight is None else [self.in_flight_name]))
+
+    def bounded(self, max_in_flight: int) -> PropertyChecker:
+        """Return a checker with another `in_flight` that shares the caches of this one, but looks for no examples."""
+        checker = copy(self)
+        checker.max_in_flight = max_in_flight
+        checker._unmet_sometimes = []
+        return checker
 
     def read_sets(self) -> list[ReadSet]:
         """Return what `check_state`, `check_step` and `exceeded_limits` have read so far. A `sometimes` counts only until it is true."""
@@ -138,7 +156,12 @@ class PropertyChecker:
         return None
 
     def exceeded_limits(self, state: State) -> tuple[str, ...]:
-        """Return the names of the limits of `within` that a state is outside of."""
+        """Return the names of the limits that a state is outside of."""
+        is_crowded = self.max_in_flight is not None and self._space.count_in_flight(state.net) > self.max_in_flight
+        return self.exceeded_observed_limits(state) + (self.in_flight_name,) * is_crowded
+
+    def exceeded_observed_limits(self, state: State) -> tuple[str, ...]:
+        """Return the same without `in_flight`. The result depends only on what `read_sets` returns."""
         return tuple([name for name, is_within in self._limits.items() if not is_within(state)])
 
     def missed(self) -> tuple[str, ...]:

@@ -1,6 +1,6 @@
 """Searches the states of a model.
 
-Begin with `model_search.py`. It combines `breadth_first.py`, `random_walks.py` and `liveness.py`.
+Begin with `model_search.py`. It combines `breadth_first.py`, `random_walks.py`, `small_bounds.py` and `liveness.py`.
 
 - `state_packing.py` and `move_tables.py` turn a state into an integer, and a step into an addition. `lanes.py` and `edits.py` keep their
   caches small.

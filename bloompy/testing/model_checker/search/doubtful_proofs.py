@@ -14,6 +14,7 @@ from bloompy.base.user_code.walk import QUICK_ITEMS, Walk
 from bloompy.testing.model_checker.checks.state_reader import StateReader
 from bloompy.testing.model_checker.description.model import CHANNEL_ORDER, STATEFUL_PREDICATE
 from bloompy.testing.model_checker.description.properties import Property
+from bloompy.testing.model_checker.search.breadth_first import BreadthFirstSearch
 from bloompy.testing.model_checker.semantics.state import State
 from bloompy.testing.model_checker.semantics.state_space import StateSpace
 
@@ -21,32 +22,31 @@ _REPEATED_STATES = 50
 """A predicate that keeps state is asked again about at least this many states, if the search has them."""
 
 
-def overtaking_weaknesses(space: StateSpace, states: Sequence[State]) -> Iterator[tuple[str, str, str]]:
+def overtaking_weaknesses(search: BreadthFirstSearch) -> Iterator[tuple[str, str, str]]:
     """Yield a weakness if a real frame could reorder the messages that wait together on a "fifo" link.
 
     A frame groups its rows by channel, so messages on the channels A, B and A arrive as A, A and B. Only a node that takes one input in
     each tick can tell, because any other takes the whole frame at once.
     """
-    if space.model.network != "fifo" or CHANNEL_ORDER in space.model.allow:
+    space = search.packing.space
+    if CHANNEL_ORDER in space.model.allow:
         return
-    receivers = {
-        automaton.number
-        for automaton in space.automata
-        if automaton.takes_one_input and len({message.channel for message in space.messages if message.node == automaton.number}) > 1
-    }
-    if not receivers:
-        return
-    for queue in dict.fromkeys(queue for state in states for _, queue in space.network.slots(state.net)):
-        messages = [space.messages[no] for no in queue]
-        if messages[0].node not in receivers:
-            continue
-        channels = [channel for channel, _ in groupby(message.channel for message in messages)]
-        for position, channel in enumerate(channels):
-            if channel in channels[:position]:
-                race = f"a row of {channel} can overtake one of {channels[position - 1]} on its way to {space.address_of(messages[0].node)}"
-                message = f'the "fifo" network keeps an order that real nodes do not: a frame groups its rows by channel, so {race}'
-                yield CHANNEL_ORDER, message, 'send both kinds of messages on one channel, or write network="bag"'
-                return
+    # The packing knows all queues, but perhaps some that no state has. So we unpack the states, which is slow, only to confirm a race.
+    races = {queue: race for field in search.packing.queues for queue in field.codes if (race := _race_in(space, queue))}
+    queues = (queue for state in search.states() for _, queue in space.network.slots(state.net)) if races else ()
+    if race := next(filter(None, map(races.get, queues)), ""):
+        message = f'the "fifo" network keeps an order that real nodes do not: a frame groups its rows by channel, so {race}'
+        yield CHANNEL_ORDER, message, 'send both kinds of messages on one channel, or write network="bag"'
+
+
+def _race_in(space: StateSpace, queue: Sequence[int]) -> str:
+    """Return a phrase that says which message of a queue can overtake another, or "" if none can."""
+    messages = [space.messages[no] for no in queue]
+    channels = [channel for channel, _ in groupby(message.channel for message in messages)]
+    for position, channel in enumerate(channels):
+        if channel in channels[:position] and space.automata[messages[0].node].takes_one_input:
+            return f"a row of {channel} can overtake one of {channels[position - 1]} on its way to {space.address_of(messages[0].node)}"
+    return ""
 
 
 def stateful_predicate_weaknesses(

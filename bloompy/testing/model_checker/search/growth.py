@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from attrs import frozen
 
-from bloompy.base.human_readable_text import listed
+from bloompy.base.human_readable_text import counted, listed
 from bloompy.base.markup.value_format import value_text
 from bloompy.base.memo_dict import Memo
 from bloompy.testing.model_checker.checks.copy_limit import copies_in_flight
@@ -21,7 +21,7 @@ from bloompy.testing.model_checker.semantics.state import State
 from bloompy.testing.model_checker.semantics.state_space import StateSpace
 from bloompy.values.records import record_class
 
-BOUND_MESSAGES = "use model.within(…) to bound the total of all messages in flight, starting at 2"
+BOUND_MESSAGES = "pass in_flight= to the model, which bounds the total of all messages in flight"
 
 SUGGESTED_COPIES = 2
 
@@ -101,6 +101,11 @@ def find_growth(search: BreadthFirstSearch, walk: Sequence[State]) -> list[Growt
     return findings or [_combination(space, list(sample.values()))]
 
 
+def covered_bound(bound: int) -> Growth:
+    """Return the finding that a search with this bound on the messages in flight has passed, with the line that accepts the bound."""
+    return Growth(f"no violation with up to {counted(bound, 'message')} in flight", f"write Model(in_flight={bound}) to accept that bound")
+
+
 def _with_piling_copies(piling: str, others: Sequence[Growth]) -> Growth:
     """Return the finding that copies pile up, with the first of the others. Each copy may raise a counter, so their remedy comes first."""
     if not others:
@@ -111,7 +116,7 @@ def _with_piling_copies(piling: str, others: Sequence[Growth]) -> Growth:
 def piling_copies(search: BreadthFirstSearch) -> str | None:
     """Return a phrase that says which copies pile up, if `copies=` would help. With time, `delay_s` is the better bound."""
     space = search.packing.space
-    if space.model.copies is not None or space.timing is not None:
+    if space.model.copies is not None or space.model.in_flight is not None or space.timing is not None:
         return None
     if space.model.repeats_merged:  # This search only runs because they do.
         return f"copies of {listed(sorted(space.model.merged))} pile up"
@@ -170,8 +175,8 @@ class _Gauge:
                 readings[_Measure(f"{address}.{table}.{column}")] = _largest(values)
         queue = _Measure(f"the queue of {address}", 'use atomic=True or network="set"')
         readings[queue] = _Reading(len(local.inbox), len(local.inbox))
-        if (timing := self._space.timing) is not None:
-            clock = _Measure(f"the clock of {address}", "give the model a shorter until_s")
+        if (timing := self._space.timing) is not None and timing.until is None:  # Otherwise, the model has bounded the clock already.
+            clock = _Measure(f"the clock of {address}", "give the model a finite until_s")
             readings[clock] = _Reading(local.time.clock, timing.seconds(local.time.clock))
         if step := local.program_state.step:
             readings[_Measure(f"self.step at {address}", "keep a bounded counter in a table instead")] = _Reading(step, step)

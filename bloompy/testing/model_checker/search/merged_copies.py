@@ -23,6 +23,7 @@ from bloompy.testing.model_checker.description.model import ModelDescription
 from bloompy.testing.model_checker.search.growth import BOUND_COPIES, Growth
 from bloompy.testing.model_checker.search.model_search import ModelSearch, SearchOptions, search_model
 from bloompy.testing.model_checker.search.piling_copies import piling_channels
+from bloompy.testing.model_checker.search.small_bounds import SmallBounds
 from bloompy.testing.model_checker.semantics.assumptions import with_merged_copies
 from bloompy.testing.model_checker.semantics.state import Run
 from bloompy.testing.model_checker.semantics.state_space import StateSpace
@@ -51,11 +52,15 @@ def search_merging_copies(model: ModelDescription, options: SearchOptions) -> Se
     started_at = time.monotonic()
     review = _Review(options, started_at)
     # A model without some assumption is a second search, which is short anyway.
-    searches = [search_model(model, options if model.relaxed else evolve(options, on_pause=review.is_ready_to_merge))]
-    if review.channels_to_merge:
-        searches.append(
-            search_model(with_merged_copies(model, review.channels_to_merge), evolve(options.remaining(started_at), reduce=False))
-        )
+    first = search_model(model, options if model.relaxed else evolve(options, on_pause=review.is_ready_to_merge))
+    searches = [first]
+    if review.channels_to_merge and first.failure is None:
+        options = evolve(options.remaining(started_at), reduce=False, small_bounds=first.small_bounds)
+        merging = search_model(with_merged_copies(model, review.channels_to_merge), options)
+        first.adopt_bounded_failure()
+        searches += [merging] if first.failure is None else []
+    if first.small_bounds is not None:
+        first.small_bounds.forget()
     examples = {name: (search.space, run) for search in reversed(searches) for name, run in search.checker.examples.items()}
     return Searched(searches[-1], examples)
 
@@ -97,7 +102,7 @@ class _Review:
         if search.checker.channels_of_safety():
             return reads_messages
         try:
-            repeating = self._search_with_repeats(model, channels)
+            repeating = self._search_with_repeats(model, channels, search.small_bounds)
         except UsageError as error:
             return Growth(f"{piling}, and if they may repeat at any time, {error.message}", BOUND_COPIES, is_endless=True)
         channels = repeating.space.model.merged
@@ -112,7 +117,7 @@ class _Review:
         self.channels_to_merge = channels
         return None
 
-    def _search_with_repeats(self, model: ModelDescription, channels: frozenset[str]) -> ModelSearch:
+    def _search_with_repeats(self, model: ModelDescription, channels: frozenset[str], small_bounds: SmallBounds | None) -> ModelSearch:
         """Search a model for a failing finite run, while the messages of some channels may arrive any number of times.
 
         If the repeats make further channels pile up, such as those of the replies, begin again with these channels too.
@@ -130,7 +135,8 @@ class _Review:
             repeating.loss = 0  # In a finite run, a lost message is like one that has not arrived yet.
             # A failure here need not be one of the model, so an interrupted `explore` must not hear of this search.
             options = evolve(self._options.remaining(self._started_at), reduce=False, on_start=lambda search: None)
-            search = search_model(repeating, evolve(options, on_pause=should_stop, first_pause_at=_FIRST_PAUSE_WITH_REPEATS))
+            options = evolve(options, on_pause=should_stop, first_pause_at=_FIRST_PAUSE_WITH_REPEATS, small_bounds=small_bounds)
+            search = search_model(repeating, options)
             if search.failure is not None or further <= channels:
                 return search
             channels |= further

@@ -22,7 +22,7 @@ def piling_channels(search: BreadthFirstSearch) -> frozenset[str]:
     """Return the channels whose copies pile up, as far as the runs to a sample of the expanded states prove it."""
     packing = search.packing
     space = packing.space
-    if not isinstance(space.network, BagNetwork):
+    if not isinstance(space.network, BagNetwork) or space.model.in_flight is not None:
         return frozenset()
     # A `within` that reads a channel may be there to bound it.
     bounded = search.checker.channels_of_limits()

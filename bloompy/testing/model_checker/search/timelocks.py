@@ -75,7 +75,7 @@ def _locked_state(search: BreadthFirstSearch) -> int | None:
     checker = search.checker
     predecessors: defaultdict[int, list[int]] = defaultdict(list)
     for code in codes:  # With symmetry, the search has skipped some successors. The list then grows during the loop.
-        is_end = is_at_horizon[code & clocks_mask] or (checker.has_limits and checker.exceeded_limits(packing.unpack(code)))
+        is_end = is_at_horizon[code & clocks_mask] or (checker.limit_names and checker.exceeded_limits(packing.unpack(code)))
         steps = [] if is_end else [step for step in search.tables.successors(code) if step[0].kind not in FAULTS]
         if not steps or any(action.moves_slowest for action, _ in steps):
             free.append(code)

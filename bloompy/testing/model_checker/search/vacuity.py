@@ -12,11 +12,13 @@ from itertools import combinations
 from bloompy.errors import DoubtfulTest, NothingChecked
 from bloompy.sim.cluster_invariants import SHARING_HINT, blind_spots
 from bloompy.testing.model_checker.checks.coverage_summary import count_invariants, count_properties, unused_inputs
+from bloompy.testing.model_checker.checks.cut_broadcasts import cut_broadcast_weaknesses
 from bloompy.testing.model_checker.checks.refused_values import refused_values
 from bloompy.testing.model_checker.checks.state_reader import StateReader
 from bloompy.testing.model_checker.checks.unmodeled_features import GIVE_UNTIL, unmodeled_features, used_timers
 from bloompy.testing.model_checker.description.model import SHORT_HORIZON
 from bloompy.testing.model_checker.description.properties import LIVENESS_KINDS, Property, beginning
+from bloompy.testing.model_checker.search.breadth_first import BreadthFirstSearch
 from bloompy.testing.model_checker.search.doubtful_proofs import overtaking_weaknesses, stateful_predicate_weaknesses
 from bloompy.testing.model_checker.search.liveness import LivenessVerdict
 from bloompy.testing.model_checker.semantics.clock_durations import durations_beside_clock
@@ -24,7 +26,7 @@ from bloompy.testing.model_checker.semantics.state import State
 from bloompy.testing.model_checker.semantics.state_space import StateSpace
 from bloompy.testing.model_checker.semantics.timing import lifetimes_s
 
-_WIDEN_LIMITS = "widen model.within(…) or copies="
+_WIDEN_LIMITS = "widen model.within(…), copies= or in_flight="
 _MAKE_RUNS_END = "use eventually(…), or give timers and inputs a limit with times="
 
 # -- properties that had nothing to check
@@ -71,18 +73,16 @@ def _nothing_checked(prop: Property, reason: str, remedy: str, allow_name: str) 
 # -- doubts
 
 
-def vacuity_doubts(
-    space: StateSpace, initial_states: Sequence[State], final_states: Sequence[State], states: Sequence[State], complete: bool
-) -> Iterator[DoubtfulTest]:
+def vacuity_doubts(search: BreadthFirstSearch, complete: bool) -> Iterator[DoubtfulTest]:
     """Yield an error for each weakness of a search that found no counterexample, unless the test accepts it with `allow=`.
 
-    Args:
-        space: the state space that was explored.
-        initial_states: the states in which runs begin.
-        final_states: the states after which nothing can happen, except a fault.
-        states: all states that the search found.
-        complete: whether the search visited all states. Only a complete search can show that something never happens.
+    `complete` says whether the search has visited all states. Only a complete search can show that something never happens.
     """
+    space = search.packing.space
+    states = search.states()
+    # A crash during the start is something that has happened.
+    initial_states = [state for state in search.states(range(search.initial_count)) if state.budget == space.initial_budget]
+    final_states = search.states(search.final)
     weaknesses = list(_feature_weaknesses(space))
     weaknesses += _message_weaknesses(space)
     weaknesses += [("refused values", error.message, error.hint or "use another value") for error in refused_values(space)]
@@ -91,7 +91,8 @@ def vacuity_doubts(
     weaknesses += _step_size_weaknesses(space)
     if complete:
         weaknesses += _step_weaknesses(space, has_steps=len(states) > len(initial_states))
-        weaknesses += overtaking_weaknesses(space, states)
+        weaknesses += cut_broadcast_weaknesses(space, search.checker, states[0])
+        weaknesses += overtaking_weaknesses(search)
         weaknesses += stateful_predicate_weaknesses(space, states, final_states)
     if not count_properties(space) and not count_invariants(space):
         message = "the model has no property and no invariant, so the search only looked for errors in ticks"

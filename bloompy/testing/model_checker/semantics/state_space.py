@@ -117,7 +117,8 @@ class StateSpace:
         self._checks_progress = not kinds.isdisjoint(("at_end", *LIVENESS_KINDS)) or not (kinds or self._has_invariants())
         # A "fifo" link forces a message to arrive before those that its sender sends after a restart.
         forces_arrivals = model.delay_s is not None or (model.network == "fifo" and any(member.restarts for member in model.members))
-        self.skips_partial_sends = skips_partial_sends and bool(model.crashes) and not self._checks_progress and not forces_arrivals
+        tells_lost_from_slow = self._checks_progress or forces_arrivals or model.in_flight is not None
+        self.skips_partial_sends = skips_partial_sends and bool(model.crashes) and not tells_lost_from_slow
         self.group_committers = {
             automaton.number for automaton in self.automata if NO_GROUP_COMMIT in model.relaxed and self.may_commit_in_groups(automaton)
         }
@@ -164,6 +165,10 @@ class StateSpace:
     def address_of(self, number: int) -> str:
         """Return the address with this number. It belongs to a node, or is outside the model."""
         return [*self.addresses, *self.model.addresses_outside][number]
+
+    def count_in_flight(self, net: Net) -> int:
+        """Return how many messages are in flight between the nodes. Those to an address outside never arrive, so they don't count."""
+        return sum(self.messages[no].node < self.node_count for no in self.network.in_flight(net))
 
     def tick_count(self) -> int:
         """Return how many different ticks have been evaluated so far."""
