@@ -33,6 +33,8 @@ class Reader(Bloom):
 @cache
 def replica_with(mistake: str) -> type[Bloom]:
     class Replica(programs_with(mistake).MultiPaxos):
+        __batch__ = "all"  # As in a real member, whose frames a "fifo" link describes.
+
         write_size = param(1)
         # This node begins a ballot, without a pre-vote.
         stand = interface.input("round")

@@ -21,6 +21,8 @@ MEMBERS = ("a", "b", "c")
 
 
 class Replica(MultiPaxos):
+    __batch__ = "all"  # As in a real member, whose frames a "fifo" link describes.
+
     # This node begins a ballot, without a pre-vote.
     stand = interface.input("round")
     # This follower restarts with an empty disk.

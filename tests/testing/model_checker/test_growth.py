@@ -104,7 +104,7 @@ def endless(program, flips=1, beating="a", **options):
     (lambda: endless(Candidate), r"a\.state\.ballot has grown to \d+", "use model.within"),
     (lambda: endless(PairedCandidate), r"a\.state\.ballot has grown to \(\d+, a\)", "use model.within"),
     (lambda: endless(SlowCandidate, flips=8), r"a\.state\.ballot has grown to \d+", "use model.within"),
-    (lambda: endless(Pinger, network="fifo"), r"len\(view\.sent\(.ping.\)\) has grown to \d+", "write Model(in_flight="),
+    (lambda: endless(Pinger, network="fifo"), r"len\(view\.sent\(.ping.\)\) has grown to \d+", "pass in_flight="),
     (lambda: endless(CountingPinger, beating="b"), r"a\.state\.ballot has grown to \d+, and copies of ping pile up", "use model.within"),
     (lambda: endless(Stepper), r"self\.step at a has grown to \d+", "keep a bounded counter"),
     (lambda: endless(Watcher, until_s=math.inf), r"the clock of a has grown to \d+", "finite until_s"),

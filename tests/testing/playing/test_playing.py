@@ -47,7 +47,7 @@ def hears_little(view):
     (lambda model: model.eventually("p", lambda view: view["a"].heard), NoProgress, CounterexampleFound),
     (lambda model: model.leads_to("p", lambda view: view["a"].said, lambda view: view["b"].heard), None, None),
     (lambda model: model.leads_to("p", lambda view: view["a"].said, lambda view: view["a"].heard), NoProgress, CounterexampleFound),
-    (lambda model: model.leads_to("p", lambda view: view["a"].heard, all_arrive), NothingChecked, DoubtfulTest),
+    (lambda model: model.leads_to("p", lambda view: view["a"].heard, all_arrive), NothingChecked, NothingChecked),
     (lambda model: model.leads_to("p", lambda view: view["a"].heard, all_arrive, allow="no cause"), None, None),
     (lambda model: model.eventually_always("p", all_arrive), None, None),
     (lambda model: model.eventually_always("p", lambda view: not view["b"].heard), NoProgress, CounterexampleFound),
