@@ -19,11 +19,13 @@ class ModelRecord(Record):
     """The record of a counterexample. `steps` has the events of each step by its number, where 0 is the start.
 
     `pending` has the rows that the last tick of each step has deleted and inserted for the next one, by event number and table.
+    `queued_timers` has the timers that are due after that tick, but wait for a tick of their own.
     """
 
     def __init__(self, counterexample):
         starts = {}
         self.pending = {}
+        self.queued_timers = {}
         begin_step = _TraceBuilder.begin_step
         run_ticks = _TraceBuilder.run_ticks
 
@@ -35,6 +37,7 @@ class ModelRecord(Record):
             run_ticks(builder, automaton, local_no, action, is_last)
             ticks = [event for event in _ticks(builder.trace.events) if event.node == automaton.address]
             if automaton.local_states[local_no].up and action.outcome.error is None:
+                self.queued_timers[ticks[-1].no] = set(getattr(builder.machines[automaton.number], "_queued_timers", ()))
                 self.pending[ticks[-1].no] = {
                     name: ({change.held for change in changes.values()} - {None}, {change.after for change in changes.values()} - {None})
                     for name, changes in builder.machines[automaton.number].evaluator.waiting().items()
@@ -170,5 +173,5 @@ def _is_taken(record, own, stimulus):
     name, values = re.fullmatch(r"(?:timer |the expiry of |delete |upsert )?([\w.]+) ?(.*)", stimulus).groups()
     batches = [event for event in own if event.batch is not None]
     if stimulus.startswith(("timer ", "the expiry ", "delete ")):
-        return any(name in given_rows(event) for event in batches)
+        return any(name in given_rows(event) or name in record.queued_timers.get(event.no, ()) for event in batches)
     return any(record.row_text(event.node, name, row) in name + values for event in batches for row in given_rows(event).get(name, ()))

@@ -15,6 +15,8 @@ WINDOW = 3
 
 
 class Messages(Bloom):
+    __batch__ = "all"  # The benchmark counts the states in which a timeout and a message may share a tick.
+
     data = channel("@to, number: int")
     ack = channel("@to, count: int")
 
