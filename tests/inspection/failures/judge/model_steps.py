@@ -19,7 +19,7 @@ class ModelRecord(Record):
     """The record of a counterexample. `steps` has the events of each step by its number, where 0 is the start.
 
     `pending` has the rows that the last tick of each step has deleted and inserted for the next one, by event number and table.
-    `queued_timers` has the timers that are due after that tick, but wait for a tick of their own.
+    `queued_timers` names what is in the queue of the node after that tick, where a timer that is due waits for a tick of its own.
     """
 
     def __init__(self, counterexample):
@@ -37,7 +37,7 @@ class ModelRecord(Record):
             run_ticks(builder, automaton, local_no, action, is_last)
             ticks = [event for event in _ticks(builder.trace.events) if event.node == automaton.address]
             if automaton.local_states[local_no].up and action.outcome.error is None:
-                self.queued_timers[ticks[-1].no] = set(getattr(builder.machines[automaton.number], "_queued_timers", ()))
+                self.queued_timers[ticks[-1].no] = {name for name, _ in automaton.local_states[action.outcome.local].inbox}
                 self.pending[ticks[-1].no] = {
                     name: ({change.held for change in changes.values()} - {None}, {change.after for change in changes.values()} - {None})
                     for name, changes in builder.machines[automaton.number].evaluator.waiting().items()
