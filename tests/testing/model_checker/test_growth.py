@@ -104,10 +104,10 @@ def endless(program, flips=1, beating="a", **options):
     (lambda: endless(Candidate), r"a\.state\.ballot has grown to \d+", "use model.within"),
     (lambda: endless(PairedCandidate), r"a\.state\.ballot has grown to \(\d+, a\)", "use model.within"),
     (lambda: endless(SlowCandidate, flips=8), r"a\.state\.ballot has grown to \d+", "use model.within"),
-    (lambda: endless(Pinger, network="fifo"), r"len\(view\.sent\(.ping.\)\) has grown to \d+", "starting at 2"),
+    (lambda: endless(Pinger, network="fifo"), r"len\(view\.sent\(.ping.\)\) has grown to \d+", "pass in_flight="),
     (lambda: endless(CountingPinger, beating="b"), r"a\.state\.ballot has grown to \d+, and copies of ping pile up", "use model.within"),
     (lambda: endless(Stepper), r"self\.step at a has grown to \d+", "keep a bounded counter"),
-    (lambda: endless(Watcher, until_s=math.inf), r"the clock of a has grown to \d+", "shorter until_s"),
+    (lambda: endless(Watcher, until_s=math.inf), r"the clock of a has grown to \d+", "finite until_s"),
     (lambda: two_phase(3), r"combine \(", "fewer nodes"),
 ])
 def test_a_limit_names_what_grows(model, finding, remedy):
@@ -120,7 +120,7 @@ def test_the_progress_line_has_the_finding_and_the_remedy_within_a_terminals_wid
     monkeypatch.setattr(model_search, "PROGRESS_S", 0.0)
     monkeypatch.setattr(model_search, "_PLAIN_SLICE_STATES", 8)
     reports = []
-    endless(Candidate).explore(max_states=100, walks=0, progress=reports.append)
+    assert not endless(Candidate).explore(max_states=100, walks=0, progress=reports.append).complete
     assert "grown" not in str(reports[0])
     assert "; a.state.ballot has grown to " in str(reports[-1])
     assert "within" in f"exploring: {reports[-1]}"[:79]

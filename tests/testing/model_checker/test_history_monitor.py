@@ -9,6 +9,7 @@ from random import Random
 import pytest
 
 from bloompy.errors import DoubtfulTest
+from bloompy.sim.vacuity.evidence import gathering
 from bloompy.testing.histories import History, linearizable, models, sequentially_consistent
 from bloompy.testing.histories.linearizability_monitor import START, UNKNOWN, LinearizabilityMonitor
 from bloompy.testing.histories.operation import Event
@@ -50,7 +51,6 @@ def random_events(random, calls):
 
 @pytest.mark.slow
 @pytest.mark.campaign(size=150)
-@pytest.mark.filterwarnings("ignore::bloompy.errors.DoubtfulTest")
 @pytest.mark.parametrize("kind", KINDS)
 def test_the_monitor_agrees_with_linearizable(seeds, kind):
     model, calls = KINDS[kind]
@@ -60,7 +60,8 @@ def test_the_monitor_agrees_with_linearizable(seeds, kind):
         events = list(random_events(Random(seed), calls))
         for length in range(2, len(events) + 1, 2):
             is_vouched = monitors[seed % 2].after(START, events[:length]) != UNKNOWN
-            is_valid = linearizable(History.of_events(Event(*event) for event in events[:length]), model).valid
+            with gathering():  # A random history may have nothing to check.
+                is_valid = linearizable(History.of_events(Event(*event) for event in events[:length]), model).valid
             assert is_valid or not is_vouched, seed
             verdicts[is_valid, is_vouched] += 1
     if seeds.are_fixed:
@@ -69,14 +70,14 @@ def test_the_monitor_agrees_with_linearizable(seeds, kind):
 
 
 @pytest.mark.campaign(size=60)
-@pytest.mark.filterwarnings("ignore::bloompy.errors.DoubtfulTest")
 def test_the_other_monitor_agrees_with_sequentially_consistent(seeds):
     monitors = {kind: SequentialConsistencyMonitor(model) for kind, (model, _) in KINDS.items()}
     for seed in seeds:
         kind = Random(seed).choice(list(KINDS))
         model, calls = KINDS[kind]
         events = list(random_events(Random(seed), calls))
-        is_valid = sequentially_consistent(History.of_events(Event(*event) for event in events), model).valid
+        with gathering():
+            is_valid = sequentially_consistent(History.of_events(Event(*event) for event in events), model).valid
         assert is_valid == (monitors[kind].after(START, events) != UNKNOWN), seed
 
 
@@ -140,8 +141,8 @@ def test_a_search_has_the_same_result_with_far_fewer_calls(monkeypatch, primary)
 
 def test_a_monitor_does_not_hide_that_the_histories_are_weak(monkeypatch):
     monkeypatch.setattr(history_checker, "MONITOR_FROM_HISTORIES", 0)
-    with pytest.warns(DoubtfulTest, match="may have checked nothing"):
-        test_clients.register([("write", 1)], [("write", 2)]).explore()
+    with pytest.raises(DoubtfulTest, match="may have checked nothing"):
+        test_clients.register([("write", 1)], [("write", 2)]).explore().raise_if_failed()
 
 
 @pytest.mark.slow
