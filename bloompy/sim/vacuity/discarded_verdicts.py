@@ -51,9 +51,6 @@ def raise_if_discarded(checker: str, *, remedy: str = "write `assert` before the
         raise DoubtfulTest(message, hint=f"{remedy}; if you intend to drop the result, assign it to `_`")
 
 
-warn_if_discarded = raise_if_discarded  # MERGE: delete once the model checker uses the new name
-
-
 def _next_instruction(frame: FrameType) -> int | None:
     """Return the opcode that a frame will run when its current call returns."""
     # Each instruction has two bytes, and the opcode is the first. CACHE entries hold only data.

@@ -108,8 +108,6 @@ class Ledger:
         for message, hint in self.doubts.items():
             raise DoubtfulTest(message, hint=hint)
 
-    warn_if_vacuous = raise_if_doubtful  # MERGE: delete once the model checker uses the new name
-
 
 def _in_runs(runs: int) -> str:
     return f" in {counted(runs, 'run')}" if runs > 1 else ""

@@ -77,8 +77,7 @@ def takeover(members: str, write_size: int, mistake: str = "") -> Model:
         promises = [promised.ballot for _, promised in view.all("promised")]
         return all(2 * sum(promise >= leads.ballot for promise in promises) > len(members) for _, leads in view.all("leads"))
 
-    narrow = ["one draw", "no lost writes", "no timers", "no clock", "batch", "atomic", "row order", "channel order"]
-    model = Model("fifo", atomic=True, allow=narrow)
+    model = Model("fifo", atomic=True, allow=["one draw", "no lost writes", "no timers", "no clock", "batch", "atomic", "row order"])
     for name in members:
         model.add(replica_with(mistake), name, members=tuple(members), write_size=write_size)
     model.add(Reader, "reader")

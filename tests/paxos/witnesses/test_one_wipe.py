@@ -65,8 +65,7 @@ class Replica(MultiPaxos):
 
 def one_wipe(successor: str, start_token: str) -> Model:
     """Return the model. The invariants of the class, such as `agreement`, are part of it. The token "" turns the witnesses off."""
-    narrow = ["one draw", "no lost writes", "no timers", "no clock", "batch", "atomic", "row order", "channel order"]
-    model = Model("fifo", atomic=True, allow=narrow)
+    model = Model("fifo", atomic=True, allow=["one draw", "no lost writes", "no timers", "no clock", "batch", "atomic", "row order"])
     for name in MEMBERS:
         model.add(Replica, name, members=MEMBERS, start_token=start_token)
     model.input("a", "stand", (1,), when=lambda node: len(node.config) > 0 and not node.promised)

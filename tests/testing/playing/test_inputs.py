@@ -3,9 +3,9 @@
 import pytest
 
 from bloompy import Bloom, channel, interface, param, periodic, rule, table
-from bloompy.errors import ClusterViolation, NoProgress
+from bloompy.errors import ClusterViolation, CounterexampleFound, NoProgress
 from bloompy.sim import Decision, Faults, Schedule
-from bloompy.testing import random_faults, replay, run_once
+from bloompy.testing import exhaustive, random_faults, replay, run_once
 from bloompy.testing.fault_search.campaign import campaign
 from bloompy.testing.fault_search.nemesis.declared_timeouts import Timeout, affordable_lengths_s
 from bloompy.testing.fault_search.running import DECORATED, REPORT
@@ -76,6 +76,36 @@ def test_the_verdict_names_each_goal_that_takes_the_inputs_for_granted():
     assert "'committed' if an input never comes" in verdict
     assert "freed" not in verdict
     assert "time passes" not in verdict
+
+
+class Lock(Bloom):
+    begin = interface.input("tx")
+    commit = interface.input("tx")
+    lock = table("tx")
+    ended = table("tx")
+
+    @rule
+    def work(self):
+        self.ended <= self.commit
+        self.lock <+ (b for b in self.begin if b not in self.ended)
+        self.lock <- (held for held in self.lock if held in self.ended)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("optional", [None, True, False])
+@pytest.mark.parametrize("search", [random_faults(runs=30, faults=Faults(), processes=1), exhaustive, exhaustive(reduce=True)])
+def test_both_searches_agree_on_whether_an_input_must_come(search, optional):
+    @search
+    def test(model):
+        model.add(Lock, "a")
+        model.input("a", "begin", 1)
+        model.input("a", "commit", 1, optional=optional)
+        is_freed(model)
+
+    if optional is False:
+        test()
+    else:
+        pytest.raises((NoProgress, CounterexampleFound), test)
 
 
 def inputs_that_came(describe, runs=60):
