@@ -54,8 +54,11 @@ class LivenessVerdict:
     has_time: bool = True
 
 
-def check_goals(goals: Sequence[Goal], search: BreadthFirstSearch) -> Iterator[tuple[Goal, LivenessVerdict]]:
-    """Yield each goal with its verdict. If the search is not complete, a failure is still a true one, but other verdicts prove nothing."""
+def check_goals(goals: Sequence[Goal], search: BreadthFirstSearch, *, is_proof: bool) -> Iterator[tuple[Goal, LivenessVerdict]]:
+    """Yield each goal with its verdict. A failure is a true one even if the search is not complete.
+
+    Without `is_proof`, a verdict has nothing but its failure. The rest would be costly, because it looks at each unexpanded state.
+    """
     if not goals:
         return
     graph = graph_of(search)
@@ -64,7 +67,7 @@ def check_goals(goals: Sequence[Goal], search: BreadthFirstSearch) -> Iterator[t
     graph.prepare_steps(graph.inside if any(goal.must_last for goal in goals) else reduce(either, unmet_by_goal))
     for goal, unmet in zip(goals, unmet_by_goal, strict=True):
         check = _check_lasting_effect if goal.must_last else _check_effect_after_cause
-        yield goal, check(goal, graph, repeats, unmet)
+        yield goal, check(goal, graph, repeats, unmet, is_proof)
 
 
 def graph_of(search: BreadthFirstSearch) -> StateGraph:
@@ -77,16 +80,20 @@ def graph_of(search: BreadthFirstSearch) -> StateGraph:
     return StateGraph(search)
 
 
-def _check_lasting_effect(goal: Goal, graph: StateGraph, repeats: OptionalRepeats | None, unmet: Flags) -> LivenessVerdict:
+def _check_lasting_effect(goal: Goal, graph: StateGraph, repeats: OptionalRepeats | None, unmet: Flags, is_proof: bool) -> LivenessVerdict:
     """Check an `eventually_always`, whose predicate is false in the states `unmet`."""
     if (endless := _endless_visits(goal, graph, repeats, unmet)) is not None:
         return LivenessVerdict(goal.never(*endless))
+    if not is_proof:
+        return LivenessVerdict(None)
     # Without limits, every run can go on fairly, and so comes to a fair loop.
     has_fair_run = not graph.search.outside or _endless_visits(goal, graph, repeats, graph.inside) is not None
     return LivenessVerdict(None, has_effect=has_fair_run)
 
 
-def _check_effect_after_cause(goal: Goal, graph: StateGraph, repeats: OptionalRepeats | None, unmet: Flags) -> LivenessVerdict:
+def _check_effect_after_cause(
+    goal: Goal, graph: StateGraph, repeats: OptionalRepeats | None, unmet: Flags, is_proof: bool
+) -> LivenessVerdict:
     """Check an `eventually` or a `leads_to`, whose effect is false in the states `unmet`."""
     search = graph.search
     causes = graph.initial if goal.is_caused is None else graph.where(goal.is_caused)
@@ -97,6 +104,8 @@ def _check_effect_after_cause(goal: Goal, graph: StateGraph, repeats: OptionalRe
             return LivenessVerdict(failure)
     elif (endless := _endless_wait(goal, graph, repeats, unmet_causes, waiting)) is not None:
         return LivenessVerdict(goal.never(*endless))
+    if not is_proof:
+        return LivenessVerdict(None)
     # The goal holds, but perhaps only because all runs leave the limits. So look for an effect together with a cause, or after a cause.
     states = search.states()
     has_effect = unmet_causes != causes or any(goal.is_effect(states[index]) for index in graph.exits(waiting))
