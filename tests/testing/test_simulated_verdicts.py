@@ -293,3 +293,8 @@ def test_a_printed_result_begins_with_its_verdict_only_if_it_has_passed():
     assert "sampled" not in str(failed)
     assert str(lineage.lineage_driven(driven, end_of_faults_s=1)).startswith("proved up to faults before 1 s")
     assert "proved" not in str(lineage.lineage_driven(driven, end_of_faults_s=2, max_runs=2))
+
+
+def test_the_verdict_names_an_input_that_only_came_while_its_condition_held():
+    verdict = played(lambda model: model.input("a", "say", 3, when=lambda node: node.up))
+    assert "the input say 3 at a coming while its when= is false" in str(verdict)
