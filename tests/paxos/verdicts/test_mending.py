@@ -7,14 +7,18 @@ import pytest
 from bloompy.sim import Faults, Simulation
 from tests.paxos.verdicts.shares import ERROR, Group, Mended, Shares, StillWrong
 
-# The comparison of the states covers replicas of different classes.
-pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore:the cluster invariant .* sees only the nodes of the class")]
+pytestmark = pytest.mark.slow
+
+
+def mixed_group(program=Shares, keep=1_000, **options):
+    """Return a group whose replicas may have different classes. Cluster invariants don't compare those, but the simulation does."""
+    return Group(program, sim=Simulation(dead_letters="allow", allow="separate classes", **options), keep=keep)
 
 
 @pytest.mark.parametrize("keep", [1_000, 1], ids=["entries", "snapshot"])
 @pytest.mark.parametrize("has_voted", [False, True])
 def test_a_mended_replica_that_lagged_fails_the_command_too(has_voted, keep):
-    group = Group(keep=keep)
+    group = mixed_group(keep=keep)
     late = group.followers()[0]
     group.send(0)
     if has_voted:
@@ -31,7 +35,7 @@ def test_a_mended_replica_that_lagged_fails_the_command_too(has_voted, keep):
 
 @pytest.mark.parametrize("after_ms", [2, 4, 6])
 def test_all_restart_with_the_mended_class(after_ms):
-    group = Group()
+    group = mixed_group()
     group.send(0)
     group.sim.run(for_s=after_ms / 1000)
     for node in group.replicas:
@@ -42,7 +46,7 @@ def test_all_restart_with_the_mended_class(after_ms):
 
 @pytest.mark.parametrize("after_ms", [2, 3, 4, 5])
 def test_the_leader_dies_between_entry_and_verdict(after_ms):
-    group = Group()
+    group = mixed_group()
     leader = group.elect()
     group.send(0)
     group.sim.run(for_s=after_ms / 1000)
@@ -53,7 +57,7 @@ def test_the_leader_dies_between_entry_and_verdict(after_ms):
 
 
 def test_nobody_fails_what_a_mended_leader_has_acknowledged():
-    group = Group(Mended)
+    group = mixed_group(Mended)
     leader = group.elect()
     for node in group.followers():
         node.restart(Shares)
@@ -69,7 +73,7 @@ def test_nobody_fails_what_a_mended_leader_has_acknowledged():
 @pytest.mark.parametrize("edition", [Mended, StillWrong])
 @pytest.mark.parametrize("is_leader_first", [True, False])
 def test_a_rolling_restart_while_bad_requests_arrive(is_leader_first, edition):
-    group = Group()
+    group = mixed_group()
     group.send(0)
     group.outcomes()
     order = [group.elect(), *group.followers()]
@@ -92,7 +96,7 @@ def test_random_faults_and_classes(seeds):
 def run_with_faults(seed):
     random = Random(seed)
     faults = Faults(drop=0.1, duplicate=0.1, delay=0.2, delay_s=(0.0, 0.05))
-    group = Group(sim=Simulation(seed=seed, faults=faults, dead_letters="allow"), keep=random.choice([2, 1_000]))
+    group = mixed_group(seed=seed, faults=faults, keep=random.choice([2, 1_000]))
     editions = random.choice([[Shares], [Shares, Mended]])
     for _ in range(25):
         leader = group.elect()

@@ -145,7 +145,6 @@ def test_a_replaced_disk_that_returns_stops(store, operator):
     assert isinstance(store.sim[replaced].ended_by, LostStore)
 
 
-@pytest.mark.filterwarnings("ignore:.*has forgotten its votes")
 def test_an_older_copy_stops_before_it_votes_and_the_latest_store_starts_again(store, operator):
     absent, copied, witness = store.members
     operator.begin()
