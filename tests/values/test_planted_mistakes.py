@@ -40,7 +40,7 @@ def test_the_judge_finds(mistake):
             planted.setattr(*patch)
             try:
                 judge(column)
-            except (AssertionError, BloomError):
+            except (AssertionError, BloomError, pytest.fail.Exception):
                 return True
         return False
 
