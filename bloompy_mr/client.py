@@ -19,7 +19,7 @@ from weakref import WeakSet
 
 import msgspec
 
-from bloompy.base.human_readable_text import counted
+from bloompy.base.human_readable_text import counted, short_repr
 from bloompy.errors import WireError
 from bloompy.runtime.clients.session import QUIET_S
 from bloompy.runtime.groups.addresses import members_of
@@ -328,7 +328,7 @@ class Client:
         """
         user = user or self.user
         if user and not isinstance(user, str):
-            raise JobError(f"user={user!r:.200} is not a name", hint='write user="ann"')
+            raise JobError(f"user={short_repr(user)} is not a name", hint='write user="ann"')
         tls = tls_in(self.secret)
         if tls is None or tls.user is None:
             return {"user": user or self._machine.user_name(), "groups": None}
@@ -610,7 +610,7 @@ class Client:
             WireError: the argument or the result does not fit into a message.
         """
         if not isinstance(name, str):
-            raise JobError(f"{name!r:.200} is not the name of a call", hint="give a name from requests= or queries= of your class")
+            raise JobError(f"{short_repr(name)} is not the name of a call", hint="give a name from requests= or queries= of your class")
         reply = self._ask("extension_call", name, user_values.encoded(argument))
         if reply.error:
             raise JobError(f"the call {name!r} failed at the JobTracker: {reply.error}")

@@ -31,6 +31,14 @@ def listed(items: Iterable[str], conjunction: str = "and") -> str:
     return f"{', '.join(first)} {conjunction} {last}" if first else last
 
 
+def short_repr(value: object, length: int = 200) -> str:
+    """Return the beginning of the `repr` of a value, for an error message. The value may come from anywhere, so this never fails."""
+    try:
+        return repr(value)[:length]
+    except Exception:  # The value is nested too deeply, has an integer of more than 4,300 digits, or has a `__repr__` that raises.
+        return f"<{type(value).__name__} that cannot be printed>"
+
+
 def start_model_clock() -> float:
     """Return `NOW_S`. From now on, `model_time_text` recognizes the times of such a clock."""
     global _has_model_clock

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from bloompy import frozendict
+from bloompy.base.human_readable_text import short_repr
 from bloompy_fs.client.partition_router import PartitionRouter
 from bloompy_fs.common.argument_checks import WrongArgument, path_of
 from bloompy_fs.common.declarations import operation_of
@@ -21,11 +22,11 @@ async def call_declared(router: PartitionRouter, declaration: Any, path: str, ar
     operation = operation_of(declaration)
     if operation is None:
         hint = 'give the attribute that your class declares with write(…) or read(…): fs.call(Tags.to_tag, "/a", word="red")'
-        raise WrongArgument(f"{declaration!r:.200} is not the declaration of an operation", hint=hint)
+        raise WrongArgument(f"{short_repr(declaration)} is not the declaration of an operation", hint=hint)
     op = declaration.name.removeprefix(PREFIX)
     path = path_of(path)
     if operation.at == EVERYWHERE and path != "/":
-        raise WrongArgument(f"{op} concerns no path, but got {path!r:.200}", hint="leave out the path")
+        raise WrongArgument(f"{op} concerns no path, but got {short_repr(path)}", hint="leave out the path")
     args = _request_arguments(op, operation, arguments)
     try:
         if operation.route is not Route.EACH:
@@ -61,10 +62,12 @@ def _plain(op: str, argument: Argument, value: Any) -> Any:
         plain = argument.values.to_plain(value)
     except Exception as error:  # A user's class may raise anything.
         hint = f"give a value of the type {argument.values.type_text}, of at most 64 KiB"
-        raise WrongArgument(f"{op} cannot take {argument.name}={value!r:.80} ({problem_in(error)})", hint=hint) from None
+        raise WrongArgument(f"{op} cannot take {argument.name}={short_repr(value, 80)} ({problem_in(error)})", hint=hint) from None
     if argument.fault(plain):
         hint = f"give a value that meets the condition in the declaration of {PREFIX}{op}"
-        raise WrongArgument(f"{op} cannot take {argument.name}={value!r:.80} (it fails the check in its Annotated type)", hint=hint)
+        raise WrongArgument(
+            f"{op} cannot take {argument.name}={short_repr(value, 80)} (it fails the check in its Annotated type)", hint=hint
+        )
     return plain
 
 
@@ -99,4 +102,4 @@ def _united(op: str, operation: Operation, values: list[Any]) -> Any:
         if len(united := frozendict(list(pairs))) == len(pairs):
             return united
     hint = f"declare {PREFIX}{op} with a function that makes one result from this list, such as merge=sum or merge=max"
-    raise WrongArgument(f"the partitions have answered {op} with {values!r:.200}, which the client cannot unite", hint=hint)
+    raise WrongArgument(f"the partitions have answered {op} with {short_repr(values)}, which the client cannot unite", hint=hint)

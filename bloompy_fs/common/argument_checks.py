@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from functools import lru_cache
 from typing import Any
 
+from bloompy.base.human_readable_text import short_repr
 from bloompy.errors import UsageError
 from bloompy_fs.common.argument_types import are_actions
 from bloompy_fs.common.operations import LATEST_S, LENGTH_LIMIT, PERMISSION_LIMIT, REPLICATION_LIMIT, TEXT_LIMIT
@@ -37,7 +38,7 @@ def path_of(path: str) -> str:
         FsError: EINVAL or ENAMETOOLONG, if the text is not a valid path.
     """
     if not isinstance(path, str):
-        raise WrongArgument(f"path={path!r:.200} is not a path", hint='give a str that begins with "/", such as "/books/words.txt"')
+        raise WrongArgument(f"path={short_repr(path)} is not a path", hint='give a str that begins with "/", such as "/books/words.txt"')
     normal_path, fault = _normalize_and_check(path)
     if fault:
         raise error_of(fault, path)
@@ -67,7 +68,7 @@ def whole_number(name: str, value: Any, least: int, most: int, otherwise: str = 
     if isinstance(value, bool) or not hasattr(value, "__index__") or not least <= value <= most:
         # An upper bound this large would only confuse the reader, so the hint leaves it out.
         bounds = f"of at least {least}" if most >= LENGTH_LIMIT else f"from {least} to {most}"
-        raise WrongArgument(f"{name}={value!r:.200}", hint=f"{name} must be a whole number {bounds}{otherwise}")
+        raise WrongArgument(f"{name}={short_repr(value)}", hint=f"{name} must be a whole number {bounds}{otherwise}")
     return int(value)
 
 
@@ -95,7 +96,7 @@ def byte_range_of(offset: int, length: int | None) -> tuple[int, int | None]:
 def seconds_of(name: str, value: float) -> float:
     """Check and return a duration in seconds. It must be positive and finite."""
     if isinstance(value, bool) or not isinstance(value, int | float) or not 0 < value < math.inf:
-        raise WrongArgument(f"{name}={value!r:.200}", hint=f"{name} must be a number of seconds, more than 0 and not infinite")
+        raise WrongArgument(f"{name}={short_repr(value)}", hint=f"{name} must be a number of seconds, more than 0 and not infinite")
     return float(value)
 
 
@@ -104,7 +105,7 @@ def timestamp_of(name: str, value: float | None) -> float:
     time_s = -1.0 if value is None else float(value)
     if not -math.inf < time_s <= LATEST_S:
         raise WrongArgument(
-            f"{name}={value!r:.200}", hint=f"{name} must be in seconds since 1970, like time.time(), and before the year 10000"
+            f"{name}={short_repr(value)}", hint=f"{name} must be in seconds since 1970, like time.time(), and before the year 10000"
         )
     return time_s
 
@@ -113,7 +114,7 @@ def actions_of(value: str) -> str:
     """Check and return the actions of an access check, such as "r" or "rw". "" only asks whether the path can be reached."""
     if not isinstance(value, str) or not are_actions(value):
         raise WrongArgument(
-            f"actions={value!r:.200}", hint='combine the letters of "rwx": "r" to read, "w" to write, "x" to enter a directory'
+            f"actions={short_repr(value)}", hint='combine the letters of "rwx": "r" to read, "w" to write, "x" to enter a directory'
         )
     return value
 
@@ -124,14 +125,14 @@ def threshold_of(value: float) -> float:
     It says how far a disk's usage may differ from the mean, as a fraction of the disk's size. The value -1 stops the balancer.
     """
     if isinstance(value, bool) or not isinstance(value, int | float) or not (0 < value < 1 or value == -1):
-        raise WrongArgument(f"threshold={value!r:.200}", hint="give a fraction of a disk, such as 0.1, or -1 to stop balancing")
+        raise WrongArgument(f"threshold={short_repr(value)}", hint="give a fraction of a disk, such as 0.1, or -1 to stop balancing")
     return float(value)
 
 
 def user_of(user: str | None, groups: Sequence[str]) -> tuple[str, tuple[str, ...]]:
     """Check a user and their groups, and return both. A user of None becomes "", which stands for the superuser."""
     if isinstance(groups, str):
-        raise WrongArgument(f"groups={groups!r:.200}", hint='groups must be a list of names, such as ["staff"]')
+        raise WrongArgument(f"groups={short_repr(groups)}", hint='groups must be a list of names, such as ["staff"]')
     if user == "":
         raise WrongArgument("the user name is empty", hint="check whether a variable is unset; to act as the superuser, leave out the name")
     user_name = user or ""
@@ -139,9 +140,9 @@ def user_of(user: str | None, groups: Sequence[str]) -> tuple[str, tuple[str, ..
     names = group_names if user is None else (user, *group_names)
     for name in names:
         if not isinstance(name, str) or not name or not is_user_name(name):
-            raise WrongArgument(f"{name!r:.200} is not the name of a user or group", hint='use printable text without ":" and ","')
+            raise WrongArgument(f"{short_repr(name)} is not the name of a user or group", hint='use printable text without ":" and ","')
     if group_names and not user_name:
-        raise WrongArgument(f"groups={groups!r:.200} without a user", hint="also give the user who belongs to these groups: user=")
+        raise WrongArgument(f"groups={short_repr(groups)} without a user", hint="also give the user who belongs to these groups: user=")
     # The names become part of the session name, whose length is limited. The zeros stand in for the client's random id.
     if len(session_name(32 * "0", user_name, group_names)) > TEXT_LIMIT:
         raise WrongArgument("the names of the user and all groups are too long together", hint="give only the groups that you need here")
@@ -151,9 +152,9 @@ def user_of(user: str | None, groups: Sequence[str]) -> tuple[str, tuple[str, ..
 def check_source(source: Any) -> None:
     """Check the source of an upload: a local path, bytes, or a binary file that can be read."""
     if isinstance(source, io.TextIOBase):
-        raise WrongArgument(f"{source!r:.200} returns text, but files contain bytes", hint='open it in binary mode: open(path, "rb")')
+        raise WrongArgument(f"{short_repr(source)} returns text, but files contain bytes", hint='open it in binary mode: open(path, "rb")')
     if not isinstance(source, str | os.PathLike | bytes | bytearray | memoryview) and not callable(getattr(source, "read", None)):
-        raise WrongArgument(f"{source!r:.200} cannot be copied", hint="give a local path, bytes, or a file opened in binary mode")
+        raise WrongArgument(f"{short_repr(source)} cannot be copied", hint="give a local path, bytes, or a file opened in binary mode")
     if source == "":
         raise WrongArgument("the local path is empty", hint='name a file; to create an empty one, use put(b"", path)')
 
@@ -161,9 +162,9 @@ def check_source(source: Any) -> None:
 def check_target(target: Any) -> None:
     """Check the target of a download: a local path, or a binary file that can be written."""
     if isinstance(target, io.TextIOBase):
-        raise WrongArgument(f"{target!r:.200} expects text, but files contain bytes", hint='open it in binary mode: open(path, "wb")')
+        raise WrongArgument(f"{short_repr(target)} expects text, but files contain bytes", hint='open it in binary mode: open(path, "wb")')
     if not isinstance(target, str | os.PathLike) and not callable(getattr(target, "write", None)):
-        raise WrongArgument(f"{target!r:.200} cannot be written to", hint="give a local path, or a file opened in binary mode")
+        raise WrongArgument(f"{short_repr(target)} cannot be written to", hint="give a local path, or a file opened in binary mode")
     if target == "":
         raise WrongArgument("the local path is empty", hint='name a file or a directory, such as "."')
 

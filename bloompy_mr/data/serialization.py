@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Any, cast
 import msgspec
 from msgspec.msgpack import Ext
 
+from bloompy.base.human_readable_text import short_repr
 from bloompy.base.user_code.objects import SENTINEL
 from bloompy.values.frozen_mappings import FROZENDICTS, frozendict, is_frozen_mapping
 from bloompy.values.records import RecordClass, record_class
@@ -120,14 +121,7 @@ def refusal(value: Any, why: str, hint: str = REMEDY, cannot: str = "cannot be s
     """
     kind = type(value)
     name = kind.__qualname__ if kind.__module__ == "builtins" else f"{kind.__module__}.{kind.__qualname__}"
-    return DataError(f"a value of type {name} {cannot}: it {why}: {_safe_repr(value)}", hint=hint)
-
-
-def _safe_repr(value: Any) -> str:
-    try:
-        return f"{value!r:.200}"
-    except Exception as error:
-        return f"(its repr fails: {type(error).__name__})"
+    return DataError(f"a value of type {name} {cannot}: it {why}: {short_repr(value)}", hint=hint)
 
 
 def _escape_unencodable(packed: Any) -> Any:

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple, get_args, get_origin
 
 import msgspec
 
-from bloompy.base.human_readable_text import did_you_mean
+from bloompy.base.human_readable_text import did_you_mean, short_repr
 from bloompy.values.frozen_mappings import frozendict
 from bloompy.values.type_aliases import spelled_out
 from bloompy_mr.errors import JobError
@@ -30,7 +30,7 @@ def plain_job_values(values: Mapping[str, Any] | None) -> dict[str, Any]:
     if values is None:
         return {}
     if not isinstance(values, Mapping) or not all(isinstance(name, str) for name in values):
-        raise JobError(f"values={values!r:.200} does not give each value a name", hint='write values={"deadline_s": 60}')
+        raise JobError(f"values={short_repr(values)} does not give each value a name", hint='write values={"deadline_s": 60}')
     plain = {}
     for name, value in values.items():
         try:
@@ -38,7 +38,7 @@ def plain_job_values(values: Mapping[str, Any] | None) -> dict[str, Any]:
             # JSON would turn infinity and NaN into None.
             json.dumps(plain[name], allow_nan=False, ensure_ascii=False).encode()
         except _UNENCODABLE as error:
-            raise JobError(f"the value {name}={value!r:.200} cannot be sent: {error}", hint=_HINT) from None
+            raise JobError(f"the value {name}={short_repr(value)} cannot be sent: {error}", hint=_HINT) from None
     return plain
 
 
@@ -47,7 +47,7 @@ def encoded(value: Any) -> bytes:
     try:
         return msgspec.msgpack.encode(value, enc_hook=_plain_mapping)
     except _UNENCODABLE as error:
-        raise JobError(f"{value!r:.200} cannot be sent: {error}", hint=_HINT) from None
+        raise JobError(f"{short_repr(value)} cannot be sent: {error}", hint=_HINT) from None
 
 
 def call_outcome(result: Any, reasons: tuple[str, ...]) -> tuple[bytes, str]:
@@ -115,13 +115,13 @@ def call_result(name: str, data: bytes, wanted: Any) -> Any:
     try:
         return _converted(plain, spelled_out(wanted))
     except (msgspec.ValidationError, TypeError) as error:
-        message = f"the call {name!r} has returned {plain!r:.200}, which is not {_type_name(wanted)}: {error}"
+        message = f"the call {name!r} has returned {short_repr(plain)}, which is not {_type_name(wanted)}: {error}"
         raise JobError(message, hint="give the type of its result as returns=, or leave that out") from None
 
 
 def _unknown_name(kind: str, name: str, types: Mapping[str, Any]) -> str:
     known = f"it has {', '.join(sorted(types))}" if types else "declare it with a keyword of the class"
-    return f"its class has no {kind} {name!r:.200}; {did_you_mean(name, types, known)}"
+    return f"its class has no {kind} {short_repr(name)}; {did_you_mean(name, types, known)}"
 
 
 def _row_value(plain: Any, wanted: Any) -> Any:
@@ -137,7 +137,7 @@ def _row_value(plain: Any, wanted: Any) -> Any:
             first_error = error if isinstance(reading, dict) else first_error or error
         else:
             return value
-    raise ValueError(f"{plain!r:.200} does not fit {_type_name(wanted)}: {first_error}")
+    raise ValueError(f"{short_repr(plain)} does not fit {_type_name(wanted)}: {first_error}")
 
 
 def _readings(plain: Any) -> list[Any]:

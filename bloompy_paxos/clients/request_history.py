@@ -8,6 +8,7 @@ from itertools import chain, count
 from typing import TYPE_CHECKING, Any
 from weakref import WeakKeyDictionary
 
+from bloompy.base.human_readable_text import short_repr
 from bloompy.errors import UsageError
 from bloompy_paxos.errors import CommandNotSendable, RequestRefused
 
@@ -36,7 +37,7 @@ class RequestHistory:
         from bloompy.testing.histories.recorder import Recorder  # Imported late, because most clients record nothing.
 
         if not isinstance(recorder, Recorder):
-            raise UsageError(f"recorder={recorder!r:.80} is not a Recorder", hint="give bloompy.testing.histories.Recorder()")
+            raise UsageError(f"recorder={short_repr(recorder, 80)} is not a Recorder", hint="give bloompy.testing.histories.Recorder()")
         self._recorder = recorder
         self._name = f"client{next(_CLIENT_NUMBERS.setdefault(recorder, count(1)))}" if name is None else name
         self._busy_names: set[str] = set()

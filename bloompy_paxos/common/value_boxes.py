@@ -13,6 +13,7 @@ from typing import Any
 
 from msgspec.msgpack import Ext
 
+from bloompy.base.human_readable_text import short_repr
 from bloompy.errors import UsageError, WireError
 from bloompy.lattices import Bag, Map
 from bloompy.runtime.transports.classes.class_table import ClassTable
@@ -29,7 +30,7 @@ def checked_classes(classes: Any) -> tuple[type, ...]:
     listed = tuple(classes) if isinstance(classes, tuple | list | set | frozenset) else (classes,)
     for cls in listed:
         if not isinstance(cls, type):
-            raise UsageError(f"classes= has {cls!r:.200}, which is not a class", hint="write classes=(Transfer, Receipt)")
+            raise UsageError(f"classes= has {short_repr(cls)}, which is not a class", hint="write classes=(Transfer, Receipt)")
         if problem := type_problem(cls):
             raise UsageError(f"classes= has {cls.__qualname__}, whose instances cannot be sent: {problem}", hint=SENDABLE_TYPES_HINT)
     return listed

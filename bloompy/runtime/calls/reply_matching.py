@@ -14,12 +14,12 @@ from typing import Any, Protocol
 
 from attrs import define
 
-from bloompy.base.human_readable_text import printable
+from bloompy.base.human_readable_text import printable, short_repr
 from bloompy.errors import AmbiguousReply, CallTimeout, IncompatibleVersion, NoMajority, UsageError
 from bloompy.language.ir.program import Collection, Program
 from bloompy.runtime.calls.call_lines import CallLines, Prober
 from bloompy.runtime.calls.outbox import Outbox
-from bloompy.runtime.calls.pending_call import AMBIGUITY_HINT, PendingCall, ReplyColumns, ReplyFuture, short_repr
+from bloompy.runtime.calls.pending_call import AMBIGUITY_HINT, PendingCall, ReplyColumns, ReplyFuture
 from bloompy.runtime.interfaces import Clock
 from bloompy.schema import PlainRow
 

@@ -14,6 +14,7 @@ Where to begin:
 - `embedded.py` has the store itself, and ties the other modules together.
 - `write_ahead_log.py` makes a commit durable. `checkpoint.py` later copies its rows to `main_file.py`.
 - `recovery.py` replays the log after a crash.
+- `storable_rows.py` refuses a row that is too large, before it reaches the log.
 - `secure_erase.py` removes the bytes of deleted rows from all three files.
 - `migration/` matches the stored tables with the tables of a program that has changed. Every kind of store uses it.
   `rehearsal.py` tries the first ticks of such a program before the store is changed.

@@ -20,6 +20,7 @@ from uuid import UUID
 from msgspec import Raw
 from msgspec.msgpack import Ext, decode
 
+from bloompy.base.human_readable_text import short_repr
 from bloompy.base.reload_caches import cached_until_reload
 from bloompy.errors import WireError
 from bloompy.lattices import Bag, Map
@@ -73,7 +74,7 @@ def key_bytes(name: str, schema: Schema, key: Any) -> bytes:
             list(map(_canonical, values, [schema.columns[position].type for position in schema.key_indexes], strict=False))
         )
     except (TypeError, OverflowError, RecursionError, UnicodeEncodeError) as error:
-        raise WireError(f"{name}: {key!r:.200} cannot be stored: {error}", hint=f"its columns are {schema}") from None
+        raise WireError(f"{name}: {short_repr(key)} cannot be stored: {error}", hint=f"its columns are {schema}") from None
 
 
 def new_key_bytes(name: str, schema: Schema, row: tuple[Any, ...]) -> bytes:
@@ -82,7 +83,9 @@ def new_key_bytes(name: str, schema: Schema, row: tuple[Any, ...]) -> bytes:
     data = key_bytes(name, schema, key)
     # A float begins with the byte 0xCB, so most keys need no closer look.
     if 0xCB in data and _has_nan(key):
-        raise WireError(f"{name}: the key {key!r:.200} has NaN in it", hint="NaN equals nothing, so nobody could find the row; use None")
+        raise WireError(
+            f"{name}: the key {short_repr(key)} has NaN in it", hint="NaN equals nothing, so nobody could find the row; use None"
+        )
     return data
 
 

@@ -17,6 +17,7 @@ from msgspec import Raw
 from msgspec.msgpack import Decoder
 
 from bloompy.engine.rows.tick_types import DurableChanges, PlainRow
+from bloompy.runtime.stores import storable_rows
 from bloompy.runtime.stores.canonical_key_bytes import CANONICAL_TYPES, key_bytes, new_key_bytes
 from bloompy.runtime.transports.row_codec import UNSENDABLE, RowCodec
 from bloompy.runtime.transports.value_codec import ENCODER
@@ -56,23 +57,28 @@ class ChangeCodec:
     """
 
     def __init__(self, codecs: Mapping[str, RowCodec], numbers: Mapping[str, int]) -> None:
+        self._codecs = codecs
         self._tables = {name: _TableCodec(codec, numbers[name]) for name, codec in codecs.items()}
 
     def encode(self, change: DurableChanges) -> bytes:
         """Return the changes of one tick as bytes.
 
         Raises:
-            WireError: if a value cannot be stored.
+            WireError: if a value cannot be stored, or a row is too large.
         """
         deleted = change.deleted
         upserted = change.upserted
         tables = self._tables
         names = {**deleted, **upserted} if deleted else upserted
         try:
-            return ENCODER.encode([tables[name].part(deleted.get(name, ()), upserted.get(name, ())) for name in names])
+            data = ENCODER.encode([tables[name].part(deleted.get(name, ()), upserted.get(name, ())) for name in names])
         except UNSENDABLE:
             # The fast path cannot encode some values, such as integers of more than 64 bits.
-            return ENCODER.encode([tables[name].part_with_explicit_keys(deleted.get(name, ()), upserted.get(name, ())) for name in names])
+            data = ENCODER.encode([tables[name].part_with_explicit_keys(deleted.get(name, ()), upserted.get(name, ())) for name in names])
+        if len(data) > storable_rows.ALWAYS_FITS_BYTES:
+            for name, rows in upserted.items():
+                storable_rows.check_row_sizes(self._codecs[name], rows)
+        return data
 
 
 class _TableCodec:

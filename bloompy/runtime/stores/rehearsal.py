@@ -12,6 +12,7 @@ from bloompy.engine.machine import Machine
 from bloompy.engine.rows.tick_types import DurableChanges, TickBatch
 from bloompy.language.ir.migration_rules import migration_names
 from bloompy.runtime.interfaces import Store
+from bloompy.runtime.stores.storable_rows import check_storable_rows
 from bloompy.runtime.transports.row_codec import RowCodec
 from bloompy.schema import PlainRow, Schema
 
@@ -79,7 +80,7 @@ def _run(machine: Machine, batch: TickBatch) -> Mapping[str, list[PlainRow]]:
 
     def check_storable(change: DurableChanges) -> None:
         for name, rows in change.upserted.items():
-            RowCodec(name, machine.program.schemas[name]).encode(rows)
+            check_storable_rows(RowCodec(name, machine.program.schemas[name]), rows)
 
     try:
         return machine.run(batch, check_storable).sent

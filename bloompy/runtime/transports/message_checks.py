@@ -1,4 +1,4 @@
-"""Lets a tick fail before its commit if it derives a message that would not arrive equal, or leads to a row that no store takes."""
+"""Lets a tick fail before its commit if it derives a message that would not arrive equal."""
 
 from __future__ import annotations
 
@@ -6,8 +6,6 @@ from collections.abc import Callable
 from functools import partial
 
 from bloompy.engine.machine import Machine
-from bloompy.engine.soft_row_expiry import refreshing
-from bloompy.language.analysis.guarded_rules import guarded_rules
 from bloompy.runtime.transports.row_codec import RowCodec
 from bloompy.schema import PlainRow, Schema
 
@@ -22,13 +20,6 @@ def check_messages_in_ticks(machine: Machine, codec_of: Callable[[str, Schema], 
         if schema.has_class_columns and collection.kind == "channel" and schema.address is not None:
             check = partial(_check, codec_of(collection.name, schema), schema.address, machine.me)
             machine.environment.message_checks[collection.name] = check
-
-
-def check_stored_rows_ahead(machine: Machine) -> None:
-    """Give a machine a check for each durable table that the ticks which it runs ahead can change. Its store must encode rows."""
-    guarded = guarded_rules(refreshing(machine.program))  # The evaluator runs this program, so both share one analysis.
-    for name in guarded.stored_tables if guarded is not None else ():
-        machine.environment.storage_checks[name] = RowCodec(name, machine.program.schemas[name]).encode
 
 
 def _check(codec: RowCodec, address_column: int, me: str, row: PlainRow) -> None:

@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import msgspec
 from msgspec.msgpack import Decoder
 
-from bloompy.base.human_readable_text import counted
+from bloompy.base.human_readable_text import counted, short_repr
 from bloompy.errors import RowError, WireError
 from bloompy.lattices import is_lattice
 from bloompy.runtime.transports.value_codec import ENCODER, PlainValue, is_plain, pack, unpack, without_enums
@@ -251,7 +251,7 @@ class RowCodec:
         """Convert a row that was decoded without types to the types of the columns. Raise if its width or a value is wrong."""
         if type(row) is not list or len(row) != len(self._types):
             expected_width = counted(len(self._types), "column")
-            raise WireError(f"{self.name}: not a row of {expected_width}: {row!r:.200}", hint=f"its columns are {self.schema}")
+            raise WireError(f"{self.name}: not a row of {expected_width}: {short_repr(row)}", hint=f"its columns are {self.schema}")
         for position, wire_type in enumerate(self._types):
             if position in self._class_columns:
                 row[position] = self._class_columns[position].unpack(row[position])

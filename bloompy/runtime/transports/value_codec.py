@@ -19,6 +19,7 @@ from typing import Any
 import msgspec
 from msgspec.msgpack import Decoder, Encoder, Ext
 
+from bloompy.base.human_readable_text import short_repr
 from bloompy.errors import WireError
 from bloompy.lattices import GREATEST, LEAST, Bag, Map
 from bloompy.runtime.transports.decode_limits import check_hashes
@@ -112,7 +113,7 @@ def pack(value: Any, depth: int = NESTING_LIMIT, keeps_names: bool = False) -> A
     if value is LEAST or value is GREATEST:
         return float(value)
     raise WireError(
-        f"a value of type {kind.__qualname__} cannot be sent or stored: {value!r:.200}",
+        f"a value of type {kind.__qualname__} cannot be sent or stored: {short_repr(value)}",
         hint="use None, bool, int, float, str, bytes, tuple or frozenset, or declare the column's type; lattices may be Map or Bag",
     )
 

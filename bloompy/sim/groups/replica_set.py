@@ -25,7 +25,8 @@ from bloompy.program import Bloom, machine_of
 from bloompy.runtime.groups.addresses import Layout
 from bloompy.runtime.groups.membership import Membership
 from bloompy.runtime.stores.durable_table_schemas import tables_of
-from bloompy.runtime.transports.message_checks import check_messages_in_ticks, check_stored_rows_ahead
+from bloompy.runtime.stores.storable_rows import check_stored_rows_ahead
+from bloompy.runtime.transports.message_checks import check_messages_in_ticks
 from bloompy.sim.core.cluster_state import VirtualCluster
 from bloompy.sim.groups.member_faults import MemberFaults
 from bloompy.sim.groups.member_hosts import Deploy, LeaderTick, ReplicaHost

@@ -14,6 +14,7 @@ from typing import Any
 import msgspec
 
 from bloompy.errors import WireError
+from bloompy.runtime.stores import storable_rows
 from bloompy.runtime.stores.canonical_key_bytes import key_bytes, new_key_bytes, row_bytes
 from bloompy.runtime.stores.migration.schema_changes import SchemaMigration
 from bloompy.runtime.transports.value_codec import unpack
@@ -62,6 +63,8 @@ class OwnTable:
         """Encode changes. Raise WireError if a value cannot be stored. The fields of rows that are committed already are not checked."""
         codec = self._rows.typed.for_committed_rows if is_committed else self._rows.typed
         data = codec.encode(rows) if rows else b""
+        if len(data) > storable_rows.ALWAYS_FITS_BYTES and not is_committed:
+            storable_rows.check_row_sizes(codec, rows, is_wrapped=True)
         if data and not is_committed and (self._schema.has_class_columns or self._schema.lattices):
             # Decoding runs code of the user. If a row that nobody can decode were committed, it would stop every replica.
             self._rows.decode_typed(data)

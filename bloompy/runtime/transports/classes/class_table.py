@@ -9,6 +9,7 @@ from typing import Any
 
 import msgspec
 
+from bloompy.base.human_readable_text import short_repr
 from bloompy.errors import WireError
 from bloompy.schema.annotations import class_of, field_annotations, field_types, members
 from bloompy.schema.sendable_types import SCALARS, SENDABLE_TYPES_HINT, class_problem, declared_classes, stored_name
@@ -81,7 +82,7 @@ class ClassTable:
         if name == "frozendict":  # Earlier releases wrote the built-in class of Python 3.15 by its name.
             return frozendict
         hint = "define or import that class, under this name, before the node starts; the column's type must name it or a base class"
-        raise WireError(f"the column's type declares no class {name!r:.100}", hint=hint)
+        raise WireError(f"the column's type declares no class {short_repr(name, 100)}", hint=hint)
 
     def check_declared(self, cls: type) -> None:
         """Raise WireError unless a reader would find this very class by its stored name."""
@@ -154,7 +155,7 @@ class FieldChecks:
         field_type = self._constrained.get(name, self._types[name])
         text = field_type.__qualname__ if isinstance(field_type, type) else str(field_type)
         wider = f"{text} | {'None' if value is None else type(value).__name__}"
-        message = f"the field {stored_name(self._cls)}.{name} is {value!r:.200}, which is not of type {text}"
+        message = f"the field {stored_name(self._cls)}.{name} is {short_repr(value)}, which is not of type {text}"
         return WireError(message, hint=f"give it a value of that type, or declare `{name}: {wider}`")
 
     def assemble(self, values: Mapping[str, Any]) -> Any:
@@ -187,14 +188,14 @@ class FieldChecks:
         try:
             copy = self.record.restore(values)
         except Exception as error:  # A validator may raise anything.
-            raise WireError(f"{name} rejects the fields of {record!r:.200}: {type(error).__name__}: {error}", hint=hint) from None
+            raise WireError(f"{name} rejects the fields of {short_repr(record)}: {type(error).__name__}: {error}", hint=hint) from None
         for attribute, value in getattr(record, "__dict__", {}).items() if self._has_own_methods else ():
             if attribute in values or attribute.startswith("_attrs") or isinstance(getattr(self._cls, attribute, None), cached_property):
                 continue
             if not hasattr(copy, attribute) or (type(value) in SCALARS and getattr(copy, attribute) != value):
-                raise WireError(f"{record!r:.200} would lose its attribute {attribute!r}, which is not a field", hint=hint)
+                raise WireError(f"{short_repr(record)} would lose its attribute {attribute!r}, which is not a field", hint=hint)
         if (self.record.is_struct or self.record.has_own("__eq__")) and self._has_own_methods and copy != record:
-            raise WireError(f"{record!r:.200} would not come back equal", hint=hint)
+            raise WireError(f"{short_repr(record)} would not come back equal", hint=hint)
 
 
 def _has_constraints(annotation: Any) -> bool:

@@ -10,6 +10,7 @@ from typing import Any
 from msgspec import Raw
 from msgspec.msgpack import Decoder, Ext
 
+from bloompy.base.human_readable_text import short_repr
 from bloompy.errors import UsageError, WireError
 from bloompy.runtime.transports.classes.class_table import ClassTable
 from bloompy.runtime.transports.classes.tagged_form import TaggedReader, TaggedWriter
@@ -145,7 +146,7 @@ class ClassColumnCodec:
         try:
             self._check_type(value)
         except TypeError:
-            raise WireError(f"{value!r:.200} is not of type {getattr(self._type, '__name__', self._type)}") from None
+            raise WireError(f"{short_repr(value)} is not of type {getattr(self._type, '__name__', self._type)}") from None
 
     def _try_untagged(self, value: Any) -> tuple[Raw, Any] | None:
         """Return the untagged form of a value, and what a reader makes of it. Return None if that fails, or is hopeless."""

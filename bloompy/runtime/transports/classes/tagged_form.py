@@ -24,6 +24,7 @@ from uuid import UUID
 
 from msgspec.msgpack import Decoder, Ext
 
+from bloompy.base.human_readable_text import short_repr
 from bloompy.errors import WireError
 from bloompy.lattices import GREATEST, LEAST, Bag, Map
 from bloompy.runtime.transports.classes.class_table import ClassTable, FieldChecks
@@ -149,7 +150,9 @@ class TaggedWriter:
             return _FROZENDICT
         name = self._name(kind)
         if not self._is_committed and kind(dict(mapping)) != mapping:
-            raise WireError(f"{mapping!r:.200} would not come back equal", hint="let the constructor of its class take a dict of its items")
+            raise WireError(
+                f"{short_repr(mapping)} would not come back equal", hint="let the constructor of its class take a dict of its items"
+            )
         return name
 
 
@@ -165,7 +168,7 @@ def _standard_tree(value: Any) -> Any:
         return _AMBIGUOUS_TIME, [str(value.replace(tzinfo=None)), zone, value.fold]
     if kind in _TEXT_TAGS:
         return _TEXT_TAGS[kind], str(value)
-    raise WireError(f"a value of type {kind.__qualname__} cannot be sent or stored: {value!r:.200}", hint=SENDABLE_TYPES_HINT)
+    raise WireError(f"a value of type {kind.__qualname__} cannot be sent or stored: {short_repr(value)}", hint=SENDABLE_TYPES_HINT)
 
 
 class TaggedReader:
@@ -213,7 +216,7 @@ class TaggedReader:
         if tag == _AMBIGUOUS_TIME:
             text, zone, fold = parts
             return datetime.fromisoformat(text).replace(tzinfo=zone_named(zone), fold=fold)
-        raise WireError(f"a value has the unknown tag {tag!r:.100}")
+        raise WireError(f"a value has the unknown tag {short_repr(tag, 100)}")
 
     def _values(self, trees: Any, depth: int) -> list[Any]:
         if type(trees) is not list:
