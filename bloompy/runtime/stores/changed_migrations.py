@@ -1,7 +1,7 @@
 """Notices at a node's start that a `@migration` has been renamed or edited since the store ran it.
 
-A store knows a migration by its name, so a renamed one runs again. That may be what the user wants, and it is often harmless.
-So a node refuses to start only if rehearsals show that each further run changes the rows again, as a multiplication does.
+A store knows a migration by its name, so a renamed one would run again. A node refuses to start if that could change any row.
+To show that a migration is a new one, the user keeps the earlier methods in the class.
 """
 
 from __future__ import annotations
@@ -9,14 +9,16 @@ from __future__ import annotations
 import logging
 from collections.abc import Mapping
 from contextlib import suppress
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
+from bloompy.base.human_readable_text import listed
 from bloompy.engine.machine import Machine
 from bloompy.errors import StoreError
 from bloompy.language.analysis.dependencies import references
 from bloompy.language.ir.migration_rules import migration_names, migration_of
 from bloompy.language.ir.nodes import Rule
 from bloompy.program import Bloom, machine_of
+from bloompy.program.class_cache import modules_of
 from bloompy.runtime.interfaces import Store
 from bloompy.runtime.stores.durable_table_schemas import tables_of
 from bloompy.runtime.stores.migration.rule_checksums import full_name
@@ -48,7 +50,7 @@ def check_start(program: Bloom, store: Store, rows: _Rows) -> None:
 
 
 def check_migrations(program: Bloom, rows: _Rows, notes: Notes, converts_tables: bool) -> None:
-    """Warn of edited and renamed migrations. Raise StoreError if a renamed one would convert rows twice.
+    """Raise StoreError if a migration may be a renamed one that would convert rows twice. Warn of an edited one, which changes none.
 
     Args:
         rows: the stored rows, in the tables of the program.
@@ -56,19 +58,25 @@ def check_migrations(program: Bloom, rows: _Rows, notes: Notes, converts_tables:
         converts_tables: whether the program gives a stored table another name or other columns.
     """
     machine = machine_of(program)
-    declared = migration_names(machine.program)
     noted: dict[str, list[int]] = notes.get("migrations", {})
-    for table, name in declared:
+    for table, name in migration_names(machine.program):
         migration = _Migration(table, name, [rule for rule in machine.program.rules if migration_of(rule) == (table, name)])
         checksums = set(tables_of(type(program)).migrations.get(full_name(table, name), ()))
         applied = {method: set(noted.get(full_name(table, method), ())) for (method,) in rows.get(table, ())}
-        gone = sorted(method for method in applied if (table, method) not in declared)
+        gone = sorted(method for method in applied if not _has_method(type(program), table, method))
         if name in applied:
             _warn_if_edited(migration, applied[name], checksums, converts_tables)
         elif old_names := [method for method in gone if applied[method] and applied[method] <= checksums]:
             _check_second_run(machine, migration, old_names[0], rows)
         elif gone:
-            _warn_if_in_place(migration, gone, rows)
+            _check_not_in_place(migration, gone, rows)
+
+
+def _has_method(cls: type[Any], table: str, method: str) -> bool:
+    """Return whether the class or module with this `migrated` table still has a method. The user may have emptied it."""
+    for name in table.split(".")[:-1]:
+        cls = modules_of(cls)[name].program
+    return hasattr(cls, method)
 
 
 def _warn_if_edited(migration: _Migration, noted: set[int], checksums: set[int], converts_tables: bool) -> None:
@@ -80,40 +88,37 @@ def _warn_if_edited(migration: _Migration, noted: set[int], checksums: set[int],
 
 
 def _check_second_run(machine: Machine, migration: _Migration, old_name: str, rows: _Rows) -> None:
-    """Warn if a renamed migration changes any rows. Raise StoreError if yet another run would change them again."""
-    now = machine.clock()  # All rehearsals share it, so that their timestamps are equal.
+    """Raise StoreError if a renamed migration would change any rows."""
     changed: list[str] = []
-    changed_again: list[str] = []
     # The user's rules may raise anything. The real start has had its own rehearsal, so such an error must not stop it.
     with suppress(Exception):
-        changed, converted = _effect_of(machine, migration, rows, now)
-        changed_again, _ = _effect_of(machine, migration, converted, now)
-    problem = f"{migration} has the rules of {old_name}, which the store has run"
-    if changed and changed_again:
-        hint = f"give the method its old name; if it must run again, keep the method {old_name} beside it"
-        raise StoreError(f"{problem}, so it would convert the rows of {', '.join(changed_again)} twice", hint=hint)
+        changed = _changed_by(machine, migration, rows)
     if changed:
-        remedy = "if you did not want that, restore a backup, and give the method its old name"
-        _LOG.warning("%s; it runs again, and changes the rows of %s; %s", problem, ", ".join(changed), remedy)
+        message = (
+            f"{migration} has the rules of {old_name}, which the store has run, so it would convert the rows of {', '.join(changed)} twice"
+        )
+        raise StoreError(message, hint=f"give the method its old name; if it must run again, keep the method {old_name} beside it")
 
 
-def _effect_of(machine: Machine, migration: _Migration, rows: _Rows, now: float) -> tuple[list[str], _Rows]:
-    """Rehearse a start with and without a migration. Return the tables that it changes, and all rows after it."""
+def _changed_by(machine: Machine, migration: _Migration, rows: _Rows) -> list[str]:
+    """Rehearse a start with and without a migration, and return the tables that differ."""
+    now = machine.clock()  # Both rehearsals share it, so that their timestamps are equal.
     record = (migration.name,)
     other_records = [row for row in rows[migration.table] if row != record]
     skipped = rehearse_start(machine, {**rows, migration.table: [*other_records, record]}, now)
     applied = rehearse_start(machine, {**rows, migration.table: other_records}, now)
-    changed = [table for table in sorted(rows) if dict(skipped.read(table)) != dict(applied.read(table))]
-    return changed, {table: list(applied.read(table).values()) for table in rows}
+    return [table for table in sorted(rows) if dict(skipped.read(table)) != dict(applied.read(table))]
 
 
-def _warn_if_in_place(migration: _Migration, gone: list[str], rows: _Rows) -> None:
-    """Warn if a migration will convert rows in place, while the program lacks some that have run. It may be one of those."""
+def _check_not_in_place(migration: _Migration, gone: list[str], rows: _Rows) -> None:
+    """Raise StoreError if a migration would convert rows in place, while the program lacks some that have run. It may be one of those."""
     for rule in migration.rules:
         if rule.operator != "<-" and rows.get(rule.head) and any(read.collection == rule.head for read in references(rule, {})):
-            _LOG.warning(
-                "%s now changes the rows of %s, and the program lacks %s, which the store has run; if you have "
-                "only renamed it, the rows are converted twice: restore a backup, and give the method its old name",
-                *(migration, rule.head, ", ".join(gone)),
+            message = (
+                f"the store has run {listed(gone)}, which the program lacks. "
+                f"If {migration} has only been renamed and edited, it would convert the rows of {rule.head} twice"
             )
-            return
+            hint = (
+                f"give the method its old name; if it is a new one, keep the old ones in the class, if only as `def {gone[0]}(self): ...`"
+            )
+            raise StoreError(message, hint=hint)

@@ -40,6 +40,10 @@ class Both(InCents, Renamed):
     pass
 
 
+class AfterAnEmptiedOne(Renamed):
+    def in_cents(self): ...
+
+
 class Edited(Shop):
     @migration
     def in_cents(self):
@@ -106,9 +110,8 @@ def test_rows_are_converted_twice_only_on_request(run, caplog):
     (InCents, 40, Edited, "has changed since the store ran it"),
     (InCents, 40, WithRenamedTable, ""),
     (InCents, 40, Unrelated, ""),
-    (Edited, 40, Renamed, "the program lacks in_cents"),
+    (Edited, 40, AfterAnEmptiedOne, ""),
     (Capped, 40, CappedAgain, ""),
-    (Capped, 60, CappedAgain, "it runs again, and changes the rows of item"),
 ])
 def test_other_changes_get_at_most_a_warning(run, earlier, price, later, warning, caplog):
     run(earlier)
@@ -116,6 +119,16 @@ def test_other_changes_get_at_most_a_warning(run, earlier, price, later, warning
     run(later)
     assert caplog.text.count("the migration") == bool(warning)
     assert warning in caplog.text
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("earlier", "later"), [(Edited, Renamed), (Capped, CappedAgain)])
+def test_a_migration_that_may_be_a_renamed_one_changes_no_row(run, earlier, later):
+    run(earlier)
+    run(earlier, ("cake", 60))
+    with pytest.raises(StoreError, match="rows of item twice"):
+        run(later)
+    assert run(earlier).item["cake"].price == 60
 
 
 def test_subqueries_and_stages_do_not_hide_a_migration():
