@@ -33,7 +33,6 @@ from bloompy_mr.io.job_input import JobInput
 from bloompy_mr.io.output_checks import absolute_output, check_output, cluster_mark_of, prepare_output, remove_superseded
 from bloompy_mr.io.splits import PlacedSplit, Split
 from bloompy_mr.jobs import jobfile, sidefiles, user_values
-from bloompy_mr.jobs.caller_state import LACKING_COUNTER, LACKING_REMEDY
 from bloompy_mr.jobs.job import Job, job_of
 from bloompy_mr.jobs.listing_orders import LateInput
 from bloompy_mr.jobs.rpc_client import AsyncJobTrackerRpc, JobTrackerRpc
@@ -502,7 +501,6 @@ class Client:
                 if (writers := self._writers.pop(jobid, None)) and status.status == "SUCCEEDED":
                     self._warn_of_omitted_writers(jobid, writers)
             if status.status == "SUCCEEDED":
-                _warn_of_lacking_settings(status)
                 if watcher:
                     watcher.end()
                 return status
@@ -681,12 +679,6 @@ class Client:
     def trackers(self) -> list[ListedTracker]:
         """List the live TaskTrackers."""
         return [ListedTracker(*row) for row in self._ask("ask_trackers").trackers]
-
-
-def _warn_of_lacking_settings(status: JobStatus) -> None:
-    for name in dict(status.counters):
-        if name.startswith(LACKING_COUNTER):
-            _log.warning("job %d had %s: %s", status.jobid, name, LACKING_REMEDY)
 
 
 def _log_text_after(offset: int, log_reply: bytes) -> tuple[str, int]:

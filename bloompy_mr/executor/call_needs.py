@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from functools import partial
 from types import FunctionType, MethodType
 
@@ -22,7 +21,7 @@ class CallNeeds:
         if definition not in self._by_definition:
             walk = Walk(QUICK_ITEMS)
             walk.add(function)
-            self._by_definition[definition] = need_settings(walk, sends_zone="TZ" in os.environ).get("needs")
+            self._by_definition[definition] = need_settings(walk).get("needs")
         return self._by_definition[definition]
 
 

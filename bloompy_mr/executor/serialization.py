@@ -8,7 +8,6 @@ The list also has the sentinels of the call, because a copy of a sentinel would 
 
 from __future__ import annotations
 
-import logging
 import pickle
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
@@ -24,13 +23,11 @@ from bloompy.base.user_code.objects import SENTINEL
 from bloompy_mr.data.earlier_pickles import JobUnpickler
 from bloompy_mr.errors import CallFailed
 from bloompy_mr.executor.working_directory import run_in
-from bloompy_mr.jobs import task_context
-from bloompy_mr.jobs.caller_state import LACKING_COUNTER, LACKING_REMEDY, CallerState, current_directory
+from bloompy_mr.jobs.caller_state import CallerState, current_directory
 from bloompy_mr.jobs.failure_messages import reason, with_source
 from bloompy_mr.jobs.jobfile import JobPickler, ModuleChoosingPickler, is_users
 from bloompy_mr.jobs.machine_needs import MachineNeeds
 
-_log = logging.getLogger("bloompy.client")
 _NO_RESOURCES = "must not refer to open files, sockets, locks or generators"
 _NO_SEARCH_PATH = (
     "workers do not have your sys.path: install packages on all machines, and import your own modules at the top of the file, "
@@ -79,10 +76,7 @@ def packed(call: Callable[[], Any], needs: MachineNeeds | None = None) -> Pickle
 def unpacked(outcome: bytes, classes: Sequence[type]) -> tuple[Any, BaseException | None]:
     """Unpickle an outcome. Return (result, None) if the call returned, and (None, exception) if the call or the unpickling failed."""
     # The traceback is empty if the call returned normally.
-    pickles = BytesIO(outcome)
-    traceback, data, problem = pickle.load(pickles)
-    while pickles.tell() < len(outcome):
-        _warn_once_of_lack(pickle.load(pickles))
+    traceback, data, problem = pickle.loads(outcome)
     try:
         value = _loaded(data, problem, classes, "exception" if traceback else "result")
     except CallFailed as error:
@@ -96,11 +90,6 @@ def unpacked(outcome: bytes, classes: Sequence[type]) -> tuple[Any, BaseExceptio
         # The exception's class may forbid assignments, as a frozen dataclass does.
         object.__setattr__(value, "__cause__", RemoteTraceback(f"\n{with_source(traceback)}"))
     return None, value
-
-
-@cache
-def _warn_once_of_lack(counter: str) -> None:
-    _log.warning("an executor had %s: %s", counter, LACKING_REMEDY)
 
 
 def _loaded(data: bytes, problem: str, classes: Sequence[type], kind: str) -> Any:
@@ -166,8 +155,7 @@ def outcome_of(data: bytes, trackers_directory: Path) -> bytes:
         try:
             call, classes = JobUnpickler(pickles).load()
             if needs := pickles.read():
-                for setting in msgspec.json.decode(needs, type=MachineNeeds).lacking():
-                    task_context.count(LACKING_COUNTER + setting)
+                msgspec.json.decode(needs, type=MachineNeeds).check()
             return call()
         except ModuleNotFoundError as error:
             error.add_note(_NO_SEARCH_PATH)
@@ -185,8 +173,7 @@ def outcome_of(data: bytes, trackers_directory: Path) -> bytes:
         _OutcomePickler(file, classes).dump(value)
     except Exception as error:
         return pickle.dumps((traceback, b"", f"{type(error).__name__}: {error}"))
-    lacking = [name for name in task_context.counted() if isinstance(name, str) and name.startswith(LACKING_COUNTER)]
-    return b"".join(map(pickle.dumps, [(traceback, file.getvalue(), ""), *lacking]))
+    return pickle.dumps((traceback, file.getvalue(), ""))
 
 
 class _OutcomePickler(JobPickler):

@@ -8,7 +8,6 @@ from __future__ import annotations
 import csv
 import decimal
 import locale
-import logging
 import os
 import socket
 import sys
@@ -21,16 +20,16 @@ import msgspec
 
 from bloompy.base.os_compat import reload_time_zone
 from bloompy.runtime.machine import current_machine
-from bloompy_mr.jobs import task_context
-
-LACKING_COUNTER = "tasks without your "
-"""The start of the name of a counter. It counts the tasks on machines that lack a time zone, locale or variable of the caller."""
-LACKING_REMEDY = "if your functions depend on it, give it to all TaskTrackers, or pass it as an argument; name a time zone in TZ"
+from bloompy_mr.errors import JobError
 
 _LOCALE_CATEGORIES = ("LC_COLLATE", "LC_MONETARY", "LC_NUMERIC", "LC_TIME")
 """Only a program's own call of `setlocale` changes these. Python itself sets LC_CTYPE, to match the machine's files and terminal."""
 _NUMPY_DEFAULTS: dict[str, Any] = {"divide": "warn", "over": "warn", "under": "ignore", "invalid": "warn"}
-_log = logging.getLogger("bloompy.worker")
+
+
+def lack(setting: str, remedy: str) -> JobError:
+    """Return the error for a worker that lacks a setting of the caller. With its own setting, it might compute another result."""
+    return JobError(f"{socket.gethostname()} lacks your {setting}", hint=remedy)
 
 
 class DecimalSettings(msgspec.Struct, frozen=True):
@@ -82,7 +81,7 @@ class CallerState(msgspec.Struct, frozen=True):
     """The settings of the thread that submits a job or a call.
 
     Attributes:
-        zone: the local time zone, or None if workers keep their own.
+        zone: the local time zone, or None in a simulation, and in the jobs of 0.7.0 and earlier unless TZ was set.
         locales: the locale of each category, such as "LC_TIME".
         numpy_errors: the arguments of `numpy.errstate` that differ from the defaults.
         directory: the working directory, as bytes because its name may not be Unicode. If it is empty, workers keep their own.
@@ -99,10 +98,10 @@ class CallerState(msgspec.Struct, frozen=True):
 
     @classmethod
     def current(cls) -> Self:
-        """Return the settings that the caller has chosen. Its machine's time zone is not among them."""
+        """Return the settings of the caller."""
         return cls(
             decimals=DecimalSettings.current(),
-            zone=LocalZone.current() if "TZ" in os.environ else None,
+            zone=LocalZone.current() if current_machine().owns_interpreter else None,
             locales={category: locale.setlocale(getattr(locale, category)) for category in _LOCALE_CATEGORIES},
             numpy_errors=_changed_numpy_errors(),
             int_max_str_digits=sys.get_int_max_str_digits(),
@@ -112,7 +111,7 @@ class CallerState(msgspec.Struct, frozen=True):
 
     @classmethod
     def of_flow(cls) -> Self:
-        """Also return the machine's zone and the working directory. A flow has both if its input is small, since it then runs here."""
+        """Also return the working directory. A flow has that if its input is small, since it then runs here."""
         return msgspec.structs.replace(cls.current(), zone=LocalZone.current(), directory=os.fsencode(current_directory()))
 
     def fingerprint(self) -> bytes:
@@ -123,16 +122,14 @@ class CallerState(msgspec.Struct, frozen=True):
         return msgspec.json.encode(msgspec.structs.replace(self, directory=b"", recursion_limit=0))
 
     def run[T](self, function: Callable[[], T]) -> T:
-        """Call a function with these settings, and return its result. Count the settings that this machine lacks."""
+        """Call a function with these settings, and return its result."""
         with ExitStack() as undo:
-            for setting in self.apply(undo):
-                task_context.count(LACKING_COUNTER + setting)
+            self.apply(undo)
             return function()
 
-    def apply(self, undo: ExitStack) -> list[str]:
-        """Give this process the settings until `undo` is closed. Return those that this machine lacks, such as "locale de_DE".
+    def apply(self, undo: ExitStack) -> None:
+        """Give this process the settings until `undo` is closed. Raise JobError if this machine lacks the time zone or a locale.
 
-        A lack is only a warning, because most functions depend on neither the zone nor the locale.
         Closing `undo` also undoes the changes that other code has made to these settings meanwhile.
         """
         undo.enter_context(decimal.localcontext(self.decimals.context()))
@@ -140,14 +137,12 @@ class CallerState(msgspec.Struct, frozen=True):
             with suppress(OSError):  # Another machine may lack it. A function that opens a relative path then fails.
                 undo.enter_context(chdir(self.directory))
         if not current_machine().owns_interpreter:  # The process shares the other settings with the caller.
-            return []
+            return
         self._set_limits(undo)
         undo.callback(_set_numpy_errors, _changed_numpy_errors())
         _set_numpy_errors(self.numpy_errors)
-        lacking = [*self._set_zone(undo), *self._set_locales(undo)]
-        for setting in lacking:
-            _log.warning("%s lacks the caller's %s, and uses its own", socket.gethostname(), setting)
-        return lacking
+        self._set_zone(undo)
+        self._set_locales(undo)
 
     def _set_limits(self, undo: ExitStack) -> None:
         undo.callback(sys.set_int_max_str_digits, sys.get_int_max_str_digits())
@@ -157,29 +152,27 @@ class CallerState(msgspec.Struct, frozen=True):
         undo.callback(sys.setrecursionlimit, sys.getrecursionlimit())
         sys.setrecursionlimit(max(self.recursion_limit, sys.getrecursionlimit()))  # A lower limit might not fit the worker's own calls.
 
-    def _set_zone(self, undo: ExitStack) -> list[str]:
-        """Set the time zone. Return its description in a list if that fails."""
-        own_variable = os.environ.get("TZ")
-        undo.callback(_set_zone_variable, own_variable)
+    def _set_zone(self, undo: ExitStack) -> None:
+        undo.callback(_set_zone_variable, os.environ.get("TZ"))
         if self.zone is None or self.zone == LocalZone.current():
-            return []
-        _set_zone_variable(self.zone.name)
-        if LocalZone.current() == self.zone:
-            return []
-        _set_zone_variable(own_variable)
-        return [f"time zone {self.zone.name}".strip()]
+            return
+        if self.zone.name:
+            _set_zone_variable(self.zone.name)
+        elif self.zone.offsets_s == (0, 0):  # The caller's machine doesn't name its zone, as is usual in a container.
+            _set_zone_variable("UTC0")
+        if LocalZone.current().offsets_s != self.zone.offsets_s:
+            remedy = "install the time zones on all TaskTrackers, or set TZ to a zone that they have, such as UTC"
+            raise lack(f"time zone {self.zone.name}".strip(), remedy)
 
-    def _set_locales(self, undo: ExitStack) -> list[str]:
-        """Set the locales. Return the descriptions of those that are not installed."""
-        lacking = set()
+    def _set_locales(self, undo: ExitStack) -> None:
         for category_name, name in self.locales.items():
             category = getattr(locale, category_name)
             undo.callback(locale.setlocale, category, locale.setlocale(category))
             try:
                 locale.setlocale(category, name)
             except locale.Error:
-                lacking.add(f"locale {name}")
-        return sorted(lacking)
+                remedy = 'install it on all TaskTrackers, or call locale.setlocale(locale.LC_ALL, "C") before you submit'
+                raise lack(f"locale {name}", remedy) from None
 
 
 def current_directory() -> str:

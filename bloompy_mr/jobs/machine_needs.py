@@ -1,25 +1,20 @@
-"""Finds what a job's functions read from their machine and do not get from the caller: environment variables, and the machine's zone.
+"""Finds the environment variables that a job's functions read, since they don't get those from the caller.
 
-The client lists these needs, and each worker compares them with what it has. Only the names of variables travel, never their values.
+The client lists these needs, and a worker that lacks one fails. Only the names of variables travel, never their values.
 """
 
 from __future__ import annotations
 
 import os
 import time
-from datetime import tzinfo
 from typing import TYPE_CHECKING, Any
 
 import msgspec
 
+from bloompy_mr.jobs.caller_state import lack
+
 if TYPE_CHECKING:
     from bloompy.base.user_code.walk import Walk
-
-_ALWAYS_LOCAL = frozenset({
-    "time.localtime", "time.mktime", "time.ctime", "datetime.date.fromtimestamp", "datetime.date.today", "datetime.datetime.today",
-})  # fmt: skip
-_LOCAL_BY_DEFAULT = frozenset({"datetime.datetime.fromtimestamp"})
-"""These functions may get a zone. The walk does not see their arguments, so they count only if the code has no zone at all."""
 
 
 class MachineNeeds(msgspec.Struct, frozen=True):
@@ -27,32 +22,27 @@ class MachineNeeds(msgspec.Struct, frozen=True):
 
     Attributes:
         variables: the environment variables that the functions name, and that the caller has.
-        zone_offsets_s: the caller's offsets of winter and summer time, or None if the functions name no function of local time.
+        zone_offsets_s: only in the jobs of 0.7.0 and earlier that use local time without sending their zone: the caller's offsets.
     """
 
     variables: tuple[str, ...] = ()
     zone_offsets_s: tuple[int, int] | None = None
 
-    def lacking(self) -> list[str]:
-        """Describe each need that this process does not meet."""
-        lacking = [f"environment variable {name:.100}" for name in self.variables if name not in os.environ]
-        return lacking if self.zone_offsets_s in (None, (time.timezone, time.altzone)) else [*lacking, "time zone"]
+    def check(self) -> None:
+        """Raise JobError if this process doesn't meet a need."""
+        for name in self.variables:
+            if name not in os.environ:
+                raise lack(f"environment variable {name:.100}", "pass its value as an argument or param, or give it to all TaskTrackers")
+        if self.zone_offsets_s not in (None, (time.timezone, time.altzone)):
+            raise lack("time zone", "name your zone in the environment variable TZ, and submit again")
 
 
-def need_settings(walk: Walk, sends_zone: bool) -> dict[str, Any]:
+def need_settings(walk: Walk) -> dict[str, Any]:
     """Return the field `needs` for the code in a walk. If it needs nothing, return no field."""
-    from bloompy.base.user_code.impure_functions import full_name
-
     used = [reached for reached in walk.run().reached if not reached.is_internal]
     constants = [key for _, names in walk.code if names.mentions("environ") or names.mentions("getenv") for key in names.constants]
     for reached in used:  # Rules are not in `walk.code`.
         if reached.use is not None and {"environ", "getenv"}.intersection(reached.use.path):
             constants += reached.use.arguments or ()
     variables = tuple(sorted({key for key in constants if isinstance(key, str)}.intersection(os.environ)))
-    classes = (reached.value if issubclass(type(reached.value), type) else type(reached.value) for reached in used)
-    local_functions = _ALWAYS_LOCAL if any(issubclass(cls, tzinfo) for cls in classes) else _ALWAYS_LOCAL | _LOCAL_BY_DEFAULT
-    # Once a simulation has replaced `date.today`, only the name in the library identifies it.
-    functions = (name for reached in used for name in (full_name(reached.value), reached.library_name))
-    needs_zone = not sends_zone and not local_functions.isdisjoint(functions)
-    needs = MachineNeeds(variables, (time.timezone, time.altzone) if needs_zone else None)
-    return {"needs": needs} if variables or needs_zone else {}
+    return {"needs": MachineNeeds(variables)} if variables else {}

@@ -5,26 +5,27 @@ The samples in `calls/` are `packed(partial(pow, 2, 3), MachineNeeds(("USERS_KEP
 
 from __future__ import annotations
 
-import pickle
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from bloompy_mr.executor.serialization import outcome_of, unpacked
-from bloompy_mr.jobs import task_context
+from bloompy_mr.jobs import machine_needs
 
 CALLS = Path(__file__).with_name("calls")
-LACK = "tasks without your environment variable USERS_KEPT_RATE"
 
 
-def test_a_kept_outcome_gives_its_result_and_its_warning(caplog: pytest.LogCaptureFixture) -> None:
+def test_a_kept_outcome_gives_its_result() -> None:
     assert unpacked((CALLS / "outcome-0.4.0.bin").read_bytes(), ()) == (8, None)
-    assert LACK in caplog.text
 
 
-def test_a_kept_call_runs_and_earlier_clients_can_read_its_outcome() -> None:
-    outcome = outcome_of((CALLS / "call-0.4.0.bin").read_bytes(), Path.cwd())
-    task_context.forget()
-    traceback, result, problem = pickle.loads(outcome)
-    assert (traceback, pickle.loads(result), problem) == ("", 8, "")
-    assert LACK.encode() in outcome
+def test_a_kept_call_runs_once_its_needs_are_met(monkeypatch: pytest.MonkeyPatch) -> None:
+    def outcome() -> tuple[object, BaseException | None]:
+        return unpacked(outcome_of((CALLS / "call-0.4.0.bin").read_bytes(), Path.cwd()), ())
+
+    assert "lacks your environment variable USERS_KEPT_RATE" in str(outcome()[1])
+    monkeypatch.setenv("USERS_KEPT_RATE", "2")
+    assert "lacks your time zone" in str(outcome()[1])
+    monkeypatch.setattr(machine_needs, "time", SimpleNamespace(timezone=60, altzone=60))
+    assert outcome() == (8, None)

@@ -13,11 +13,9 @@ from uuid import uuid7
 
 import pytest
 
-from bloompy.base.user_code.walk import Walk
 from bloompy.errors import MisleadingRule, UnsupportedStatement
 from bloompy.testing.fault_search.campaign import campaign
 from bloompy.testing.fault_search.parallel.shared_state import CannotWatch
-from bloompy_mr.jobs.machine_needs import need_settings
 from bloompy_paxos import replicated
 from bloompy_paxos.replication.errors import NotReplicable
 from tests.base.user_code.conftest import without_users_modules  # noqa: F401 - this is a fixture
@@ -76,10 +74,7 @@ def test_today_is_simulated():
 
     assert simulated(main) == (date.fromtimestamp(5), datetime.fromtimestamp(5))
     assert date.today().year > 2020
-    for function in (lambda: date.today(), lambda: datetime.today()):  # noqa: PLW0108 - the walk must look up the simulated method
-        walk = Walk()
-        walk.add(function)
-        assert "needs" in need_settings(walk, sends_zone=False)
+
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,6 @@ import sys
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
-from datetime import UTC, datetime
 from decimal import Decimal
 from pathlib import Path
 
@@ -19,7 +18,9 @@ import numpy as np
 import pytest
 
 from bloompy import agg, interface, rule
+from bloompy.errors import BloomError
 from bloompy_mr import Flow, Job, LocalCluster, files
+from bloompy_mr.errors import JobError, JobFailed
 from bloompy_mr.jobs import jobfile
 from bloompy_mr.jobs.caller_state import CallerState, LocalZone
 from bloompy_mr.jobs.machine_needs import MachineNeeds
@@ -151,15 +152,29 @@ def test_each_call_has_the_settings_of_its_submit() -> None:
         assert executor.submit(observed).result() == observed()
 
 
-def test_the_client_warns_of_settings_that_a_machine_lacks(cluster: LocalCluster, text: Path, monkeypatch, caplog) -> None:
-    state = msgspec.structs.replace(CallerState.current(), zone=LocalZone("Moon/Base", (60, 60)), locales={"LC_TIME": "xx_XX"})
+@pytest.mark.parametrize(("changes", "lack"), [
+    ({"zone": LocalZone("Moon/Base", (60, 60))}, "time zone Moon/Base"),
+    ({"zone": LocalZone("", (60, 60))}, "time zone"),
+    ({"locales": {"LC_TIME": "xx_XX"}}, "locale xx_XX"),
+])
+@pytest.mark.slow
+def test_work_fails_on_a_machine_that_lacks_a_setting(changes, lack, cluster: LocalCluster, text: Path, monkeypatch) -> None:
+    state = msgspec.structs.replace(CallerState.current(), **changes)
     monkeypatch.setattr(CallerState, "current", lambda: state)
-    cluster.client.run(Job(map=lambda offset, line: ()), str(text), f"{text}.out")
-    assert "tasks without your time zone Moon/Base" in caplog.text
-    assert "tasks without your locale xx_XX" in caplog.text
+    with pytest.raises(JobFailed, match=f"lacks your {lack}"):
+        cluster.client.run(Job(map=lambda offset, line: ()), str(text), f"{text}.out")
+    with cluster.client.executor() as executor, pytest.raises(JobError, match=f"lacks your {lack}"):
+        executor.submit(abs, -1).result()
+
+
+@pytest.mark.slow
+def test_work_has_the_zone_of_the_callers_machine(cluster: LocalCluster, text: Path, monkeypatch) -> None:
+    monkeypatch.delenv("TZ", raising=False)
+    monkeypatch.setattr(LocalZone, "current", lambda: LocalZone("EAST-3", (-10_800, -10_800)))
+    cluster.client.run(Job(map=lambda offset, line: [("hour", time.localtime(0).tm_hour)]), str(text), f"{text}.out")
+    assert {line for part in Path(f"{text}.out").glob("part-*") for line in part.read_text().splitlines()} == {"hour\t3"}
     with cluster.client.executor() as executor:
-        assert list(executor.map(abs, [-1, -2])) == [1, 2]
-    assert caplog.text.count("an executor had tasks without your locale xx_XX") == 1
+        assert executor.submit(time.localtime, 0).result().tm_hour == 3
 
 
 class Rated(Flow):
@@ -172,44 +187,38 @@ class Rated(Flow):
 
 
 @pytest.mark.slow
-def test_the_client_warns_of_a_variable_that_tasks_lack(cluster: LocalCluster, text: Path, monkeypatch, caplog) -> None:
+def test_a_task_fails_without_a_variable_that_it_names(cluster: LocalCluster, text: Path, monkeypatch) -> None:
     monkeypatch.setenv("USERS_RATE", "2")
-    cluster.client.run(Job(map=lambda offset, line: [(os.getenv("USERS_RATE"), os.getenv("PATH"))]), str(text), f"{text}.out")
-    Rated(lines=text).run(small=0, on=cluster.client)
-    assert caplog.text.count("without your") == caplog.text.count("without your environment variable USERS_RATE") == 2
+    with pytest.raises(JobFailed, match="lacks your environment variable USERS_RATE"):
+        cluster.client.run(Job(map=lambda offset, line: [(os.getenv("USERS_RATE"), os.getenv("PATH"))]), str(text), f"{text}.out")
+    with pytest.raises(BloomError, match="lacks your environment variable USERS_RATE"):
+        Rated(lines=text).run(small=0, on=cluster.client)
 
 
-def test_an_executor_warns_of_a_variable_that_calls_lack(cluster: LocalCluster, monkeypatch, caplog) -> None:
+def test_a_call_fails_without_a_variable_that_it_names(cluster: LocalCluster, monkeypatch) -> None:
     monkeypatch.setenv("USERS_FEE", "2")
-    monkeypatch.setenv("USERS_TAX", "2")
     with cluster.client.executor() as executor:
-        list(executor.map(lambda _: (os.getenv("PATH"), os.getenv("USERS_UNSET"), time.localtime(0)), range(2), chunksize=2))
-        assert "without your" not in caplog.text
-        list(executor.map(lambda _: os.getenv("USERS_FEE"), range(4), chunksize=2))
-        executor.submit(lambda: os.environ.get("USERS_TAX")).result()
-    assert [caplog.text.count(f"without your environment variable {name}") for name in ("USERS_FEE", "USERS_TAX")] == [1, 1]
+        assert list(executor.map(lambda _: (bool(os.getenv("PATH")), os.getenv("USERS_UNSET")), range(2), chunksize=2)) == [(True, None)] * 2
+        with pytest.raises(JobError, match="lacks your environment variable USERS_FEE"):
+            list(executor.map(lambda _: os.getenv("USERS_FEE"), range(4), chunksize=2))
 
 
-@pytest.mark.parametrize(("function", "variables", "needs_zone"), [
-    (lambda key, line: os.environ.get("USERS_RATE", line), ("USERS_RATE",), False),
-    (lambda key, line: os.getenv("USERS_UNSET"), (), False),
-    (lambda key, line: "USERS_RATE", (), False),
-    (lambda key, line: time.localtime(key), (), True),
-    (lambda key, line: datetime.fromtimestamp(key), (), True),
-    (lambda key, line: datetime.fromtimestamp(key, UTC), (), False),
+@pytest.mark.parametrize(("function", "variables"), [
+    (lambda key, line: os.environ.get("USERS_RATE", line), ("USERS_RATE",)),
+    (lambda key, line: os.getenv("USERS_UNSET"), ()),
+    (lambda key, line: "USERS_RATE", ()),
 ])
-def test_a_job_names_what_it_reads_from_its_machine(function, variables, needs_zone, tmp_path, monkeypatch) -> None:
+def test_a_job_names_the_variables_that_it_reads(function, variables, tmp_path, monkeypatch) -> None:
     monkeypatch.setenv("USERS_RATE", "a secret")
-    monkeypatch.delenv("TZ", raising=False)
     settings = jobfile.make(Job(map=function), (), str(tmp_path / "out"), b"").settings
-    needs = jobfile.settings_of(settings).needs or MachineNeeds()
-    assert (needs.variables, needs.zone_offsets_s is not None, needs.lacking()) == (variables, needs_zone, [])
+    assert (jobfile.settings_of(settings).needs or MachineNeeds()) == MachineNeeds(variables)
     assert b"a secret" not in settings
 
 
 def test_the_stored_needs_of_a_job_are_read() -> None:
     sample = Path(__file__).parents[2] / "compat" / "job_settings" / "needs-0.4.0.json"
-    assert jobfile.settings_of(sample.read_bytes()).needs.lacking() == ["environment variable USERS_RATE", "time zone"]
+    needs = jobfile.settings_of(sample.read_bytes()).needs
+    assert (needs.variables, needs.zone_offsets_s is not None) == (("USERS_RATE",), True)
 
 
 def test_the_stored_settings_of_a_job_are_read() -> None:
