@@ -1,11 +1,10 @@
-"""Lets the `@bootstrap` rules of a replicated program run once in the life of its group, and warns a later version that relies on them."""
+"""Lets the `@bootstrap` rules of a replicated program run once in the life of its group, and refuses a later version that needs them."""
 
 from __future__ import annotations
 
-import logging
-
 from attrs import evolve
 
+from bloompy.errors import UsageError
 from bloompy.language.ir.migration_rules import is_once
 from bloompy.language.ir.nodes import Collection, Condition, Const, Member, Program, Rule, Select
 from bloompy.schema import parse_schema
@@ -13,8 +12,6 @@ from bloompy_paxos.replication.state.committed import CommittedState
 
 BOOTSTRAPPED = "bootstrapped"
 """The table that has a row once the bootstrap rules have run. Only programs with such rules get it."""
-
-_LOG = logging.getLogger("bloompy.node")
 
 
 def bootstrapping_once(program: Program) -> Program:
@@ -28,19 +25,16 @@ def bootstrapping_once(program: Program) -> Program:
     return evolve(program, collections=(*program.collections, table), rules=(*rules, mark))
 
 
-def warn_of_late_bootstraps(program: Program, state: CommittedState, member: str) -> None:
-    """Warn if a bootstrap rule should fill a table that the group does not have yet, and no migration does that instead."""
+def check_no_late_bootstraps(program: Program, state: CommittedState) -> None:
+    """Raise UsageError if a bootstrap rule should fill a table that the group does not have yet, and no migration does that instead."""
     if not (state.would_switch and BOOTSTRAPPED in program.by_name and state.tables.read(BOOTSTRAPPED)):
         return
     new_tables = state.declared.schemas.keys() - {table.name for table in state.codecs.values()}
     unfilled = new_tables - {rule.head for rule in program.rules if is_once(rule)}
-    for table, label in {rule.head: rule.label for rule in program.rules if _is_plain_bootstrap(rule) and rule.head in unfilled}.items():
-        _LOG.warning(
-            "%s: %s will not fill the new table %r, because the group has run its @bootstrap rules already; fill it in a @migration",
-            member,
-            label,
-            table,
-        )
+    for rule in program.rules:
+        if _is_plain_bootstrap(rule) and rule.head in unfilled:
+            message = f"{rule.place} would not fill the new table {rule.head!r}, because the group has run its @bootstrap rules already"
+            raise UsageError(message, hint="fill the table in a @migration")
 
 
 def _is_plain_bootstrap(rule: Rule) -> bool:

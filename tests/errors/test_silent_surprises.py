@@ -1,12 +1,13 @@
 """Rules that would lose data or never come to rest are reported once. Their correct neighbours are not."""
 
 import warnings
-from contextlib import closing
+from contextlib import closing, nullcontext
 
 import pytest
 
 from bloompy import exec_source
 from bloompy.engine.rows import endless_recursion_check
+from bloompy.errors import ParameterError
 from bloompy.sim import Simulation
 from tests.misleading import misleading_rules_accepted
 
@@ -89,10 +90,9 @@ def test_the_report_at_the_definition(declarations, statements, expected):
 )
 def test_nodes_that_differ_in_a_param_of_a_rule_between_them(part, scales, expected):
     program = program_of(LINKS, SHARE.format(part, ""))
-    with warnings.catch_warnings(record=True, action="always") as caught, closing(Simulation()) as sim:
+    with closing(Simulation()) as sim, pytest.raises(ParameterError, match="its param scale is 1 at a") if expected else nullcontext():
         for address, scale in zip("abc", scales, strict=True):
             sim.add(program, address, scale=scale)
-    assert sum("its param scale is 1 at a" in str(warning.message) for warning in caught) == expected
 
 
 @pytest.mark.slow

@@ -6,6 +6,7 @@ import pytest
 
 from bloompy import Bloom, bootstrap, invariant, migration, table
 from bloompy.commands.serving.group_directory import GroupDirectory
+from bloompy.errors import UsageError
 from bloompy_paxos.replication.repartitioning import repartition
 from bloompy_paxos.replication.replica import LogReplica
 from tests.groups.replicated_programs import followers, started
@@ -36,13 +37,19 @@ class MigratedTaxes(Taxes):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("later", "warns"), [(Taxes, True), (MigratedTaxes, False)])
-def test_a_bootstrap_rule_that_comes_too_late(caplog, later, warns):
+def test_a_bootstrap_rule_that_comes_too_late_is_refused():
     sim, group = started(replicated(Prices))
     sim.run(for_s=1.5)
-    sim.run_until(group.deploy(replicated(later)).done)
-    assert ("Taxes.first_taxes will not fill the new table 'tax'" in caplog.text) == warns == (not group.tax)
-    assert "first_prices" not in caplog.text
+    with pytest.raises(UsageError, match=r"Taxes\.first_taxes .* would not fill the new table 'tax'"):
+        sim.run_until(group.deploy(replicated(Taxes)).done)
+
+
+@pytest.mark.slow
+def test_a_migration_fills_a_new_table_instead():
+    sim, group = started(replicated(Prices))
+    sim.run(for_s=1.5)
+    sim.run_until(group.deploy(replicated(MigratedTaxes)).done)
+    assert list(group.tax) == [("tea", 1)]
 
 
 @pytest.mark.slow

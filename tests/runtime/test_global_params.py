@@ -1,4 +1,4 @@
-"""Real nodes warn if they differ in a param of a rule over several nodes."""
+"""Real nodes refuse each other if they differ in a param of a rule over several nodes."""
 
 import pytest
 
@@ -25,7 +25,7 @@ class Offers(Bloom):
 
 
 @pytest.mark.parametrize(
-    ("name", "first_value", "second_value", "warns"),
+    ("name", "first_value", "second_value", "is_refused"),
     [
         ("tag", 1, 2, True),
         ("tag", ("a", frozenset({1})), None, True),
@@ -35,7 +35,7 @@ class Offers(Bloom):
         ("password", "one", "two", False),
     ],
 )
-def test_each_node_warns_once_of_a_plain_param_of_a_global_rule(name, first_value, second_value, warns, caplog):
+def test_nodes_must_agree_on_a_plain_param_of_a_global_rule(name, first_value, second_value, is_refused, caplog):
     limits = Limits(recorded_bytes=0)
     with (
         Node(Offers(**{name: first_value}), listen="127.0.0.1:0", limits=limits) as first,
@@ -43,7 +43,9 @@ def test_each_node_warns_once_of_a_plain_param_of_a_global_rule(name, first_valu
     ):
         first.program.link.insert((first.address, second.address))
         second.program.link.insert((second.address, first.address))
-        until_sync(lambda: len(first.program.offer) and len(second.program.offer))
-    warnings = [message for message in caplog.messages if "Offers.offering spans several nodes" in message]
-    assert len(warnings) == (2 if warns else 0)
-    assert (f"{name} is {first_value!r} at {first.address} and has another value at {second.address}" in caplog.text) == warns
+        if is_refused:
+            until_sync(lambda: f"Offers.offering spans several nodes, but its param {name} is" in caplog.text)
+            assert not first.program.offer
+            assert not second.program.offer
+        else:
+            until_sync(lambda: len(first.program.offer) and len(second.program.offer))

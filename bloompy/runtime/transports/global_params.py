@@ -1,12 +1,12 @@
-"""Warns if a peer differs in a param of a rule over several nodes. The rule's result then depends on which node computes it."""
+"""Refuses a peer that differs in a param of a rule over several nodes. The rule's result would depend on who computes it."""
 
 from __future__ import annotations
 
-import logging
 from typing import TYPE_CHECKING
 
 from attrs import evolve
 
+from bloompy.errors import ParameterError
 from bloompy.language.analysis.dependencies import expressions
 from bloompy.language.analysis.private_data_flow import PrivacyAnalysis, has_private
 from bloompy.language.ir.nodes import Parameter, Rule
@@ -19,7 +19,6 @@ from bloompy.values.hashing import digest
 if TYPE_CHECKING:
     from bloompy.runtime.transports.connections.tcp_shared_state import TcpTransportBase
 
-_LOG = logging.getLogger("bloompy.node")
 _MOST_PARAMS = 24
 """A greeting has little room, so it names at most this many params."""
 
@@ -36,18 +35,16 @@ def compare_global_params(program: Bloom, transport: TcpTransportBase) -> None:
     # The label of the rule keeps the params of unrelated programs apart.
     names = {_checksum((rules[name].label, name)): name for name in comparable[:_MOST_PARAMS]}
     own_checksums = {key: _checksum(values[name]) for key, name in names.items()}
-    reported: set[tuple[str, int, int]] = set()
 
     def compare(peer: str, greeting: Greeting) -> None:
         for key, checksum in greeting.global_params:
-            if key in names and checksum != own_checksums[key] and (peer, key, checksum) not in reported:
-                reported.add((peer, key, checksum))
+            if key in names and checksum != own_checksums[key]:
                 name = names[key]
-                text = "%s spans several nodes, but its param %s is %.80r at %s and has another value at %s; %s"
-                _LOG.warning(text, rules[name].label, name, values[name], program.me, peer, REMEDY)
+                difference = f"its param {name} is {values[name]!r:.80} at {program.me} and has another value at {peer}"
+                raise ParameterError(f"{rules[name].label} spans several nodes, but {difference}", hint=REMEDY)
 
     transport.greeting = evolve(transport.greeting, global_params=tuple(own_checksums.items()))
-    transport.greeting_listeners.append(compare)
+    transport.greeting_checks.append(compare)
 
 
 @cached_per_class
