@@ -19,6 +19,7 @@ from bloompy.language.analysis.dataflow.graph_types import DataflowEdge, Vertex
 from bloompy.language.analysis.dataflow.layered_layout import layout
 from bloompy.language.analysis.dataflow.tree_layout import tree_sections
 from tests.language.analysis import carts
+from tests.misleading import misleading_rules_accepted
 from tests.random.programs import random_source
 
 
@@ -148,7 +149,8 @@ def test_without_cycles_arrows_lead_to_the_right():
 def test_random_programs_can_be_drawn(seeds):
     for seed in seeds:
         try:
-            flow = exec_source(random_source(Random(seed)).text, name="<random>")["P"].dataflow()
+            with misleading_rules_accepted():
+                flow = exec_source(random_source(Random(seed)).text, name="<random>")["P"].dataflow()
         except Unstratifiable:
             # Rarely, the value of a query uses a name of a recursive outer query. Such a text is not a program.
             assert not seeds.are_fixed or seed in seeds.regressions
