@@ -169,6 +169,8 @@ def _configure(context: click.Context, option: click.Parameter, value: str | Non
     if _KEY not in context.meta or context.get_parameter_source("config") is ParameterSource.COMMANDLINE:
         context.meta[_KEY] = Configuration.read(value)
     configuration = context.meta[_KEY]
+    if not isinstance(context.command, click.Group):  # After a group, --config may still follow.
+        configuration.check_trusted()
     path = path_of(context)
     if not configuration.files:
         return

@@ -66,7 +66,8 @@ def config(context: click.Context, command: tuple[str, ...], as_json: bool) -> N
         data_dir = "/var/lib/chunks"
 
     Your personal file is in ~/.config/bloompy/ on Linux, and in ~/Library/Application Support/bloompy/ on macOS. --config FILE or
-    BLOOMPY_CONFIG replaces both files, so you can pass /dev/null to use neither.
+    BLOOMPY_CONFIG replaces both files, so you can pass /dev/null to use neither. If the file in the working directory belongs to another
+    account than yours or root, commands refuse to run unless you name it in one of these ways.
 
     Write a flag as true or false, a repeatable option as a list, and --set NAME=VALUE as a section such as [fs.datanode.set]. Paths are
     relative to the file, and ~ is your home directory. Addresses such as `namenode` belong at the top level, because [fs.namenode] is the
