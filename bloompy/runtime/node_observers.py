@@ -70,7 +70,7 @@ class NodeObservers:
     def begin_monitor(self, driver: Driver, transport: Transport, about: ServerInfo) -> SelfMonitor:
         """Create and start the monitor and the alarms, and connect them to the driver and the recorder."""
         monitor = driver.runner.monitor = SelfMonitor(type(self._program), self._machine, self._counters, about)
-        monitor.redactor = redactor_for(type(self._program), getattr(transport, "secret", None))
+        monitor.redactor = redactor_for(type(self._program), transport)
         driver.results.replies = monitor.requests.replies
         if self.recorder is not None:
             monitor.event_detector.on_leadership_change = self.recorder.led

@@ -88,7 +88,7 @@ class Recorder:
         self._counting_transport = transport if hasattr(transport, "frame_no") else None
         self._ring = FileRing(directory, limits.recorded_bytes, limits.recorded_s)
         header = RecordingHeader.of(program, name)
-        redactor = redactor_for(type(program), getattr(transport, "secret", None))
+        redactor = redactor_for(type(program), transport)
         self.life = header.life
         self.kept_s = (1 - OPEN_SHARE) * limits.recorded_s
         self._writer = RecordingWriter(machine, header, self._ring, limits.recorded_share, redactor)

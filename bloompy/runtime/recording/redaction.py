@@ -7,13 +7,18 @@ None and empty values stay as they are.
 `PrivacyAnalysis` finds out where private values can be. It describes the rows of each collection by a tree of `ValueLocation`s.
 The root stands for the whole row, and has a child (a "part") for each column. A note is one entry of a recording; `event_tuple_format.py`
 lists its fields.
+
+A class of ours may also list columns in `__tls_keys__`. They hold keys for signatures, which exist only on a node with TLS. Only these very
+columns are hashed, because a signature doesn't reveal its key. Marking them `private` would hash whatever is connected to a signed reply,
+which in a NameNode is three quarters of all columns.
 """
 
 from __future__ import annotations
 
 import hmac
 import os
-from collections.abc import Iterable, Mapping
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Mapping
 from functools import cache
 from hashlib import blake2b
 from typing import Any
@@ -35,12 +40,15 @@ _PROCESS_KEY = os.urandom(32)
 
 _ALL_PRIVATE = ValueLocation("all")
 """A location that is private as a whole. It is used for the rows of a collection that the analysis does not know."""
+_QUOTING_COLUMNS = ("dead_letter.row", "dead_letter.error")
+"""These columns may quote any value."""
 _SCALARS = (str, bytes, int, float, type(None))
 
 
-def redactor_for(cls: type[Bloom], secret: bytes | None) -> Redactor | None:
-    """Return the redactor for a node of this class, or None if the class has no private column or param."""
-    return Redactor(cls, secret) if has_private(cls.program_ir, cls) else None
+def redactor_for(cls: type[Bloom], transport: Any) -> Redactor | None:
+    """Return the redactor for a node of this class with this transport, or None if the node has nothing to hide."""
+    key_columns = getattr(cls, "__tls_keys__", ()) if getattr(transport, "tls", None) else ()
+    return Redactor(cls, getattr(transport, "secret", None), key_columns) if key_columns or has_private(cls.program_ir, cls) else None
 
 
 @cached_per_class
@@ -54,26 +62,40 @@ class Redactor:
     Args:
         cls: the program's class.
         secret: the cluster's secret. Nodes with the same secret compute the same hashes.
+        key_columns: further columns to hash, each as "collection.column". Values that are computed from them stay visible.
     """
 
-    def __init__(self, cls: type[Bloom], secret: bytes | None) -> None:
+    def __init__(self, cls: type[Bloom], secret: bytes | None, key_columns: Collection[str] = ()) -> None:
         self._key = hmac.digest(secret, b"bloompy private values", "sha256") if secret else _PROCESS_KEY
-        self._privacy = _privacy_of(cls)
         self._schemas = cls.program_ir.schemas
+        self._rows = {name: ValueLocation() for name in self._schemas}
+        self._parameters = defaultdict[str, ValueLocation](ValueLocation)
+        if has_private(cls.program_ir, cls):
+            privacy = _privacy_of(cls)
+            self._rows |= privacy.rows
+            self._parameters |= privacy.parameters
+        for column in (*key_columns, *_QUOTING_COLUMNS):
+            collection, _, name = column.rpartition(".")
+            # The analysis is shared by all nodes of the class, so we replace its location instead of marking it.
+            parts = [
+                _ALL_PRIVATE if other == name else self._rows[collection].part(at)
+                for at, other in enumerate(self._schemas[collection].names)
+            ]
+            self._rows[collection] = ValueLocation(parts=dict(enumerate(parts)))
         # The collections that cannot contain private values.
-        self._public = {name for name, location in self._privacy.rows.items() if not location.holds()}
+        self._public = {name for name, location in self._rows.items() if not location.holds()}
         self._holds_private = cache(ValueLocation.holds)
 
     def header(self, header: RecordingHeader) -> RecordingHeader:
         """Return the header with its private params hashed. Its field `private` lists the hashed columns and params."""
-        locations = self._privacy.parameters
+        locations = self._parameters
         hashed = {name: self._redact(value, locations[name]) for name, value in header.parameters.items() if locations[name].holds()}
         # During a replay, functions may receive these bytes. The class `Withheld` tells them that the bytes are a hash, and not the real
         # value.
         marked = {name: Withheld(value) if isinstance(value, bytes) else value for name, value in hashed.items()}
         private_columns = [
             f"{collection}.{column}"
-            for collection, row_location in self._privacy.rows.items()
+            for collection, row_location in self._rows.items()
             for position, column in enumerate(self._schemas[collection].names)
             if row_location.part(position).holds()
         ]
@@ -81,7 +103,7 @@ class Redactor:
 
     def row(self, collection: str, row: Any) -> Any:
         """Return the row with its private values hashed."""
-        return row if collection in self._public else self._redact(row, self._privacy.rows.get(collection, _ALL_PRIVATE))
+        return row if collection in self._public else self._redact(row, self._rows.get(collection, _ALL_PRIVATE))
 
     def rows(self, collection: str, rows: Iterable[PlainRow]) -> Any:
         """Return a tuple of the rows with their private values hashed. For a public collection, return `rows` itself."""
@@ -135,7 +157,7 @@ class Redactor:
         """Redact the keys of a table, so that they match the keys of its redacted rows."""
         if table in self._public:
             return keys
-        locations = [*map(self._privacy.rows[table].part, self._schemas[table].key_indexes)]
+        locations = [*map(self._rows[table].part, self._schemas[table].key_indexes)]
         # A key of one column is a bare value, and not a tuple.
         only_location = locations[0] if len(locations) == 1 else None
         return [
