@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import secrets
 import webbrowser
 from collections.abc import Callable, Sequence
 from contextlib import closing
@@ -60,7 +59,7 @@ def ui(
 
     For a running cluster (--connect), the page is read-only, and shows the leader, the nodes that are down, and each node's tables. If the
     cluster has a secret, open the printed address, which contains an access key. With --listen 0.0.0.0:8080, other machines can open the
-    page too, using the secret as the password.
+    page too, if they have that key.
 
     FILE.run is an incident, which is a recording of a real cluster. Opening it never runs code from the file, so to explain the rows of
     your own programs, bloompy needs their classes. Name each one with --program, as MODULE:CLASS or FILE.py:CLASS. With --connect, bloompy
@@ -146,28 +145,16 @@ def _serve(site: PageSite, listen: str, secret: Secret, opens: bool, first: Call
     """Serve a page and print its URL, until Ctrl-C or SIGTERM.
 
     Args:
-        listen: the address to serve at. If other machines can reach it, the page asks for the secret as its password.
+        listen: the address to serve at. If other machines can reach it, the page requires the key in the printed URL.
         opens: whether to open a browser.
         first: called once the server is listening, before the URL is printed.
         locked: whether a page at a loopback address requires the key in the printed URL.
     """
-    from bloompy.inspection.ui.authentication import PUBLIC, AuthenticatedSite, with_key
-    from bloompy.runtime.transports.addresses import is_loopback, split_address
-    from bloompy.runtime.transports.credentials import credentials_of
-    from bloompy.runtime.web.background_server import BackgroundServer
-    from bloompy.runtime.web.server import WebServer
+    from bloompy.inspection.ui.authentication import PageServer
 
-    is_local = is_loopback(split_address(listen)[0])
-    protected_site = AuthenticatedSite(site) if locked and is_local else None
-    if protected_site is None:
-        web = WebServer(site, listen, secret=None if is_local else secret, option="--listen")
-    else:
-        # Nothing leaves this machine, so the page needs no TLS. The browser would not trust the cluster's certificate authority anyway.
-        password = credentials_of(secret).secrets or secrets.token_hex(16)
-        web = WebServer(protected_site, listen, secret=password, public=PUBLIC, key=protected_site.keys.lasting)
-    with StopSignal() as stop, BackgroundServer(web) as server:
+    with StopSignal() as stop, PageServer(site, listen, secret, locked=locked) as server:
         first()
-        click.echo(server.url if protected_site is None else with_key(server.url, protected_site.keys.lasting))
+        click.echo(server.url)
         if opens:
-            webbrowser.open(server.url if protected_site is None else with_key(server.url, protected_site.keys.passing()))
+            webbrowser.open(server.one_time_url())
         stop.wait()

@@ -79,7 +79,7 @@ class ServedDirectory(LocalCluster):
         web: "host:port" for HTTP. None and port 0 have the same meaning as for `listen`.
         hdfs: "host:port" for `hdfs://`; None: do not serve it. Port 0 picks a free port the first time, and reuses that port later.
         secret: the secret or the `Credentials` that all servers share. It is required for any host other than loopback.
-        authentication: if True, `hdfs://` clients must be on this machine. WebHDFS clients must then give the secret, if there is one.
+        authentication: whether `hdfs://` and WebHDFS check their clients; see `HdfsSettings` and `HttpSettings`.
         options: further command-line options for all processes.
         program, datanode_program: the user's subclasses of `NameNode` and `DataNode`, or None.
         datanode_parameters: values for the params that `datanode_program` adds.
@@ -151,7 +151,7 @@ class ServedDirectory(LocalCluster):
             exposed = [address for address in (*self.web, *self.hdfs) if not is_loopback(split_address(address)[0])]
         if exposed:
             log.warning("anyone who can reach %s can read, change and delete all files, as any user", ", ".join(exposed))
-        if self.credentials and (local := [address for address in self.hdfs if address not in exposed]):
+        if not self._authentication and (local := [address for address in self.hdfs if address not in exposed]):
             log.warning(WITHOUT_AUTHENTICATION, ", hdfs://".join(local), "every user of this machine")
         # Even if this start does not serve `hdfs://`, keep the saved `hdfs://` addresses, so that a later start can reuse them.
         self._served = ServedAddresses("" if self._plan else self._alone, self.web, saved.datanodes, self.hdfs or saved.hdfs)

@@ -14,6 +14,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from bloompy_fs.hdfs.rpc_port_settings import HdfsSettings
     from bloompy_fs.testing.cluster import HdfsCluster
     from bloompy_fs.testing.contract import check_files
 else:
@@ -21,7 +22,12 @@ else:
 
     # Import each name on first use. Every start of pytest imports this package, so that import must be cheap.
     __getattr__, __dir__ = lazy_exports(
-        __name__, {"bloompy_fs.testing.cluster": ["HdfsCluster"], "bloompy_fs.testing.contract": ["check_files"]}
+        __name__,
+        {
+            "bloompy_fs.hdfs.rpc_port_settings": ["HdfsSettings"],
+            "bloompy_fs.testing.cluster": ["HdfsCluster"],
+            "bloompy_fs.testing.contract": ["check_files"],
+        },
     )
 
-__all__ = ["HdfsCluster", "check_files"]
+__all__ = ["HdfsCluster", "HdfsSettings", "check_files"]

@@ -1,11 +1,12 @@
 # A whole cluster on one machine: three NameNodes that work as one, three DataNodes, a JobTracker and a TaskTracker.
 #
 #   cd docs/operating
-#   echo "BLOOMPY_SECRET=$(openssl rand -hex 32)" > .env
+#   (umask 077 && printf 'BLOOMPY_SECRET=%s\nWEB_PASSWORD=%s\n' \
+#       "$(openssl rand -hex 32)" "$(openssl rand -hex 16)" > .env)
 #   docker compose up --build --wait
 #   docker compose exec jobtracker bloompy fs health
 #
-# Open http://127.0.0.1:7070 to watch it. The password is the secret.
+# Open http://127.0.0.1:7070 to watch it. The password is WEB_PASSWORD in .env, with any user name.
 
 name: bloompy
 
@@ -19,6 +20,13 @@ x-server: &server
     BLOOMPY_SECRET: ${BLOOMPY_SECRET:?put BLOOMPY_SECRET=… into .env}
     BLOOMPY_NAMENODE: namenode1:8001,namenode2:8001,namenode3:8001
     BLOOMPY_JOBTRACKER: jobtracker:9001
+    BLOOMPY_WEB_SECRET_FILE: /run/secrets/web-password
+  secrets:
+    - {source: web-password, uid: "999", mode: 0400}  # 999 is the user in the Dockerfile.
+
+# HTTP sends a password in clear text, so the pages have another one than the cluster's secret.
+secrets:
+  web-password: {environment: WEB_PASSWORD}
 
 services:
   namenode1:

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import re
 import shutil
+import subprocess
 import tempfile
+import textwrap
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
@@ -53,9 +55,34 @@ def all_servers(servers: Servers) -> Servers:
 def _start(found: Servers, *names: str, members: str = MEMBERS) -> None:
     for name, (command, environment) in composed(names).items():
         given = {variable: value.replace(MEMBERS, members) for variable, value in environment.items()}
+        given["BLOOMPY_WEB_SECRET_FILE"] = str(_mounted_password(found.directory, name, given["BLOOMPY_WEB_SECRET_FILE"]))
         found.start(name, [word.replace(MEMBERS, members) for word in command], **given | {"BLOOMPY_SECRET": SECRET})
     for server in found.running.values():
         server.until(healthy=True)
+
+
+def _mounted_password(directory: Path, service: str, path: str) -> Path:
+    """Return a file in place of the one that Docker mounts at `path`, after checking that it would."""
+    compose = yaml.safe_load((FILES / "compose.yaml").read_text())
+    [secret] = compose["services"][service]["secrets"]
+    assert path == f"/run/secrets/{secret['source']}"
+    assert f"useradd --system --uid {secret['uid']} " in (FILES / "Dockerfile").read_text()
+    file = directory / f"{service}.password"
+    assert compose["secrets"][secret["source"]] == {"environment": "WEB_PASSWORD"}
+    file.write_text("a password of the tests")
+    file.chmod(secret["mode"])
+    return file
+
+
+@pytest.mark.skipif(shutil.which("openssl") is None, reason="the manual's commands need the program openssl")
+def test_docker_gets_a_secret_and_another_password_in_a_private_file(tmp_path: Path) -> None:
+    [command] = re.findall(r"^cd docs/operating\n(.*?)\ndocker ", PAGE.read_text(), re.DOTALL | re.MULTILINE)
+    assert textwrap.indent(command, "#   ") in (FILES / "compose.yaml").read_text()
+    subprocess.run(["bash", "-ec", f"umask 022\n{command}"], cwd=tmp_path, check=True)
+    assert (tmp_path / ".env").stat().st_mode & 0o777 == 0o600
+    variables = dict(line.split("=") for line in (tmp_path / ".env").read_text().splitlines())
+    assert list(variables) == ["BLOOMPY_SECRET", "WEB_PASSWORD"]
+    assert len({value for value in variables.values() if len(value) >= 32}) == 2
 
 
 def _start_by_unit(found: Servers) -> None:

@@ -76,7 +76,7 @@ def serving_options(command: Callable[..., Any]) -> Callable[..., Any]:
         click.option("--server-name", "--name", "name", default="", callback=_check_name, help=_NAME_HELP),
         click.option("--max-connections", type=click.IntRange(1), metavar="N", help=_CONNECTIONS_HELP),
         click.option("--web", metavar="HOST:PORT", help="Serve /metrics, /health, the cluster's page and (for files) WebHDFS here."),
-        click.option("--web-secret-file", type=path, help="A file with the password for --web.  [default: the secret]"),
+        click.option("--web-secret-file", type=path, help="A file with the password for --web.  [default: the secret, on loopback only]"),
         click.option("--log-format", type=click.Choice(FORMS), default="text", show_default=True, help="Log as plain text or as JSON."),
         click.option("--log-level", type=click.Choice(LEVELS), default="warning", show_default=True, help="Log this level and above."),
     ]):  # fmt: skip
@@ -90,7 +90,7 @@ class ServerOptions:
 
     Attributes:
         web: the "host:port" of the monitoring server, or None for no monitoring.
-        web_secret_file: the file with the monitoring password. If it is None, the cluster's secret is the password.
+        web_secret_file: the file with the monitoring password. If it is None, the cluster's secret is the password on loopback.
         log: the log of this process.
         name: the name of the server, or "" for none.
     """
@@ -106,7 +106,7 @@ class ServerOptions:
             raise click.UsageError("--web-secret-file needs --web HOST:PORT")
 
     def password(self) -> bytes | None:
-        """Return the monitoring password, or None if the cluster's secret serves as the password."""
+        """Return the monitoring password, or None if the user has set none."""
         return read_secret(self.web_secret_file) if self.web_secret_file else None
 
     @contextmanager

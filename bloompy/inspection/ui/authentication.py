@@ -1,5 +1,7 @@
 """Access control for the page: a browser may see data only if it has the secret key from the page's address.
 
+A page on loopback needs no key if the kernel can keep other accounts away, which is the case on Linux.
+
 The key follows the "#" in the address. Browsers do not send that part to servers, so the key appears in no log and no referrer. The page
 exchanges this key for a second key, and keeps the second key in the browser's storage for its origin.
 The page uses no cookie, because a browser would send the cookie to every server on this machine, whoever runs that server.
@@ -10,8 +12,13 @@ from __future__ import annotations
 from attrs import Factory, frozen
 
 from bloompy.inspection.ui.request_routing import PageSite
-from bloompy.runtime.web.access_control import KEY_REQUIRED, PageAccessKeys
+from bloompy.runtime.transports import own_account
+from bloompy.runtime.transports.addresses import is_loopback, split_address
+from bloompy.runtime.transports.credentials import Secret, credentials_of
+from bloompy.runtime.web.access_control import KEY_REQUIRED, PageAccessKeys, port_credentials
+from bloompy.runtime.web.background_server import BackgroundServer
 from bloompy.runtime.web.messages import HttpRequest, HttpResponse, as_json
+from bloompy.runtime.web.server import WebServer
 
 PUBLIC = ("/", "/api/key")
 """The paths that need no authentication: the page without any data, and the key exchange."""
@@ -35,3 +42,41 @@ class AuthenticatedSite:
 def with_key(url: str, key: str) -> str:
     """Return the URL with an access key in its fragment."""
     return f"{url}#key={key}"
+
+
+class PageServer(BackgroundServer):
+    """Serves a page in a background thread. Its `url` includes the key, if the page needs one.
+
+    Args:
+        site: the page.
+        listen: "host:port". Other machines always need the key, or with TLS the certificate of a server.
+        secret: the credentials of the cluster, without which the page stays on loopback. There, a script may send the secret as a password
+            in place of the key.
+        locked: whether a page on loopback needs the key even for its own account.
+    """
+
+    def __init__(self, site: PageSite, listen: str = "127.0.0.1:0", secret: Secret = None, *, locked: bool = False) -> None:
+        credentials = credentials_of(secret)
+        if is_loopback(split_address(listen)[0]):
+            # Nothing leaves this machine, so the page needs no TLS. The browser would not trust the cluster's certificate authority anyway.
+            credentials = credentials_of(credentials.secrets or None)
+            needs_key = locked or not own_account.KNOWS_OWNERS
+        else:
+            needs_key = credentials.authenticates  # Otherwise `WebServer` refuses to listen there.
+            credentials = port_credentials(credentials, None, listen)
+        self._keys = PageAccessKeys() if needs_key else None
+        if self._keys is None:
+            web = WebServer(site, listen, option="--listen")
+        else:
+            keyed_site = AuthenticatedSite(site, self._keys)
+            web = WebServer(keyed_site, listen, secret=credentials, public=PUBLIC, key=self._keys.lasting, option="--listen")
+        super().__init__(web)
+
+    @property
+    def url(self) -> str:
+        """The address to print. Reading it starts the server if necessary."""
+        return super().url if self._keys is None else with_key(super().url, self._keys.lasting)
+
+    def one_time_url(self) -> str:
+        """Return an address to start a browser with. Its key works only once, because other users can see the browser's command line."""
+        return super().url if self._keys is None else with_key(super().url, self._keys.passing())

@@ -49,7 +49,7 @@ def announce(shown: Shown) -> Shown:
     if not _is_prompt():
         print(f"the run is at {shown.url} until this program ends; add .wait() to keep it until Ctrl-C", file=sys.stderr, flush=True)
         if has_screen():
-            open_in_browser(shown.url)
+            open_in_browser(shown._server.one_time_url())
     return shown
 
 
@@ -88,16 +88,15 @@ class Shown:
 
     def __init__(self, site: PageSite, run: SimulationCore | Bloom | Incident | RunHistory) -> None:
         # Imported here, because the server needs httptools. Python in a browser lacks that, and uses only `live_site`.
-        from bloompy.runtime.web.background_server import BackgroundServer
-        from bloompy.runtime.web.server import WebServer
+        from bloompy.inspection.ui.authentication import PageServer
 
         self._site = site
         self._run = run
-        self._server = BackgroundServer(WebServer(site))
+        self._server = PageServer(site)
 
     @property
     def url(self) -> str:
-        """The address for the browser."""
+        """The address for the browser. Only your own account can open it on Linux, and elsewhere it includes a key."""
         return self._server.url
 
     def wait(self) -> None:

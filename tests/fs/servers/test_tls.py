@@ -33,6 +33,7 @@ from bloompy_fs.dataport.connection import WireFault
 from bloompy_fs.dataport.packets import COPY, NO_ACCESS
 from bloompy_fs.errors import FsError, FsTimeout
 from bloompy_fs.files import Holder
+from bloompy_fs.hdfs.rpc_port_settings import HdfsSettings
 from bloompy_fs.rules.several.partitioned import ReplicatedPartition
 from bloompy_fs.servers import DataNodeServer, namenode_server
 from bloompy_fs.servers.user_message_filter import FOR_HDFS, user_may_send
@@ -404,6 +405,8 @@ def test_clients_of_hdfs_need_the_tickets_of_their_namenode(secured: Secured) ->
 
 
 @pytest.mark.slow
-def test_a_namenode_says_that_hdfs_has_no_authentication(certificates: Certificates, caplog: pytest.LogCaptureFixture) -> None:
-    with caplog.at_level(logging.WARNING), LocalCluster(0, tls=certificates.server(), hdfs=True) as cluster:
-        assert f"hdfs://{cluster.hdfs[0]} has no authentication and no encryption" in caplog.text
+@pytest.mark.parametrize("authentication", [True, False])
+def test_a_namenode_says_if_hdfs_has_no_authentication(certificates: Certificates, caplog: pytest.LogCaptureFixture, authentication: bool) -> None:
+    hdfs = HdfsSettings("127.0.0.1:0", authentication)
+    with caplog.at_level(logging.WARNING), LocalCluster(0, tls=certificates.server(), hdfs=hdfs) as cluster:
+        assert (f"hdfs://{cluster.hdfs[0]} has no authentication and no encryption" in caplog.text) != authentication

@@ -250,7 +250,9 @@ def test_with_a_secret_a_ticket_is_for_one_thing() -> None:
 
 def test_on_loopback_files_ask_for_the_password_that_there_is() -> None:
     ports = [http_server.WebHdfsServer(HttpSettings(HERE), None), http_server.WebHdfsServer(HttpSettings(HERE), SECRET), http_server.WebHdfsServer(HttpSettings(HERE, "of those who watch"), None)]
-    assert [one.requires_authentication for one in (*ports, http_server.WebHdfsServer(HttpSettings(HERE, None, False), SECRET))] == [False, True, True, False]
+    ports.append(http_server.WebHdfsServer(HttpSettings(HERE, None, False), SECRET))
+    assert [one.admits(HttpRequest("GET", V1, is_own_account=True)) for one in ports] == [True, False, False, True]
+    assert [one.admits(HttpRequest("GET", V1)) for one in ports] == [False, False, False, True]
 
 
 @pytest.mark.slow
