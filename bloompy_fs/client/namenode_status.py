@@ -8,7 +8,7 @@ from contextlib import suppress
 
 from attrs import evolve
 
-from bloompy.errors import IncompatibleVersion, UsageError
+from bloompy.errors import AuthenticationError, IncompatibleVersion, UsageError
 from bloompy.runtime.clients.peer import ProtocolPeer
 from bloompy.runtime.machine import machine_for
 from bloompy.runtime.transports.client_transport import ClientTransport
@@ -45,7 +45,7 @@ async def namenode_statuses(groups: Groups, secret: Secret, timeout_s: float = S
         async def ask(address: str) -> Status:
             row = None
             for _ in range(_ATTEMPTS):
-                with suppress(TimeoutError, IncompatibleVersion):  # The status names the reason, as `trouble`.
+                with suppress(TimeoutError, IncompatibleVersion, AuthenticationError):  # The status names the reason, as `trouble`.
                     row = await peer.call("status_request", (address, peer.address, 0), reply="status", timeout_s=timeout_s / _ATTEMPTS)
                     break
             return status_of(address, row, transport.greeting_of(address), transport.trouble(address))

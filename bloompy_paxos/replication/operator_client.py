@@ -14,7 +14,7 @@ from typing import Any
 
 from bloompy.base.human_readable_text import counted
 from bloompy.commands.route_query import route_query
-from bloompy.errors import CallTimeout, GroupMismatch, IncompatibleVersion, UsageError
+from bloompy.errors import AuthenticationError, CallTimeout, GroupMismatch, IncompatibleVersion, UsageError
 from bloompy.runtime.clients.route_query import RouteQuery
 from bloompy.runtime.groups.addresses import members_of
 from bloompy.runtime.groups.program_version import has_other_address
@@ -86,7 +86,7 @@ class OperatorClient:
 
     async def order(self, member: str, operation: str = "status", argument: Any = None) -> Any:
         """Send an order to one replica. Return its status, or None if it does not answer."""
-        with suppress(CallTimeout, IncompatibleVersion):
+        with suppress(CallTimeout, IncompatibleVersion, AuthenticationError):
             row = (member, self._peer.address, next(self._numbers), operation, argument)
             return await self._peer.call(f"{LOG}.order", row, reply=f"{LOG}.status", timeout_s=_ANSWER_S)
         return None

@@ -36,7 +36,7 @@ class Sender(Bloom):
 
     @rule
     def send(self):
-        self.pay <~ (("b", "ann", f"bob {n:02}", n) for g in self.go for n in range(g.count))
+        self.pay < ~(("b", "ann", f"bob {n:02}", n) for g in self.go for n in range(g.count))
 
 
 CODEC = FrameCodec(Sender.program_ir, 1000)
@@ -53,9 +53,10 @@ def test_a_frame_without_names_matches_by_position():
     assert dict(CODEC.decode(FRAME, never)) == LETTERS
 
 
-def test_datagrams_in_both_directions():
+def test_datagrams_in_both_directions(monkeypatch):
     came, went = [], []
-    transport = UdpTransport("127.0.0.1:0", secret="s", address="127.0.0.1:2")
+    monkeypatch.setattr("bloompy.runtime.transports.udp.user_secret", lambda: b"s")
+    transport = UdpTransport("127.0.0.1:0", address="127.0.0.1:2")
     transport._receiver = SimpleNamespace(receive=lambda *given: came.append(given), refuse=never)
     transport._socket = SimpleNamespace(sendto=lambda datagram, target: went.append(datagram))
     transport.take(DATAGRAM, "peer")
@@ -88,7 +89,7 @@ class Payer(Bloom):
 
     @rule
     def send(self):
-        self.pay <~ (row(o, to="b") for o in self.order)
+        self.pay < ~(row(o, to="b") for o in self.order)
 
 
 class Bank(Bloom):

@@ -100,7 +100,9 @@ def test_a_door_that_is_used_would_be_found() -> None:
 
 RUN_IN_SIMULATIONS = ["engine", "language/analysis", "language/ir", "sim", "std", "lattices", "program", "schema", "values"]
 RUN_IN_SIMULATIONS += [f"testing/fault_search/{name}" for name in ("nemesis", "lineage", "time_travel.py")]
-RUN_IN_SIMULATIONS += [f"runtime/{name}" for name in ("calls", "clients", "observing", "ticks", "stores", "transports", "recording/trace_events.py")]
+RUN_IN_SIMULATIONS += [
+    f"runtime/{name}" for name in ("calls", "clients", "observing", "ticks", "stores", "transports", "recording/trace_events.py")
+]
 RUN_IN_SIMULATIONS += [f"runtime/{path.name}" for path in (ROOT / "bloompy" / "runtime").glob("*.py")]
 REAL_WORLD = {"time", "random", "os", "socket", "threading", "asyncio", "secrets", "uuid", "subprocess", "ssl", "anyio", "sqlite3"}
 REAL_WORLD |= {"signal", "selectors"}
@@ -120,6 +122,7 @@ ALLOWED = {
     "runtime/transports/client_transport.py", "runtime/transports/connections/return_paths.py", "runtime/transports/encryption/tls_files.py", "runtime/transports/encryption/tls_renewal.py",  # real sockets and certificates
     "runtime/transports/connections/link_watch.py", "runtime/transports/connections/transfer_progress.py", "runtime/transports/lost_stores.py",  # the same
     "runtime/transports/connections/dialing.py", "runtime/transports/listening.py", "runtime/transports/loopback_names.py",  # real host names
+    "runtime/transports/own_account.py", "runtime/transports/user_secret.py",  # real accounts
     "runtime/transports/peer_reports.py",  # runs on the event loop that it is given
     "runtime/observing/disk_watch.py", "runtime/stores/store_lock.py",  # real disks
     "runtime/callback_runner.py", "engine/coroutine_callbacks.py",  # start callbacks in a real loop; a simulation has its own

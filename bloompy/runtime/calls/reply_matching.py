@@ -21,6 +21,7 @@ from bloompy.runtime.calls.call_lines import CallLines, Prober
 from bloompy.runtime.calls.outbox import Outbox
 from bloompy.runtime.calls.pending_call import AMBIGUITY_HINT, PendingCall, ReplyColumns, ReplyFuture, short_repr
 from bloompy.runtime.interfaces import Clock
+from bloompy.runtime.transports.own_account import OtherAccount
 from bloompy.schema import PlainRow
 
 _RETRY_ADVICE = "call again only if its rules ignore a repeated request, and give the same key"
@@ -204,9 +205,10 @@ class PendingCalls:
     def note_refusal(self, peer: str, reason: str, error: Exception) -> None:
         """Take note of a rejected connection, or of a rejected message, which may have been a reply.
 
-        The calls to an incompatible peer fail at once. The calls that wait while a message is rejected will mention it if they time out.
+        The calls to an incompatible peer, or to that of another account, fail at once. The calls that wait while a message is rejected
+        will mention it if they time out.
         """
-        if isinstance(error, IncompatibleVersion):
+        if isinstance(error, IncompatibleVersion | OtherAccount):
             for call in [call for call in self._unanswered if self._outbox.is_locked_out(call, peer)]:
                 call.fail(type(error)(f"{peer}: {error.message}", hint=error.hint))
         if self._unanswered and reason in ("oversized", "malformed", "unfit"):

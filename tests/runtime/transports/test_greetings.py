@@ -7,7 +7,6 @@ import pytest
 from bloompy import Node
 from bloompy.base.version import version
 from bloompy.errors import IncompatibleVersion, UsageError
-from bloompy.runtime.transports import UdpTransport
 from bloompy.runtime.transports.greeting import Greeting, version_fault
 from bloompy.runtime.transports.greeting_probe import greetings_at
 from tests.runtime.programs import KeyValue, Protocol, put
@@ -61,16 +60,14 @@ STEPS = ["old", ["old", "new"], ["new", "old"], "new"]
 
 
 @pytest.mark.parametrize(("ours", "theirs"), [*zip(STEPS, STEPS[1:], strict=False), *zip(STEPS[1:], STEPS, strict=False)])
-@pytest.mark.parametrize("kind", ["tcp", "udp"])
-async def test_a_secret_can_be_changed_one_node_at_a_time(kind, ours, theirs):
-    def options(secret):
-        return {"listen": LOCAL, "secret": secret} if kind == "tcp" else {"transport": UdpTransport(LOCAL, secret=secret)}
-
-    async with Node(KeyValue(), **options(ours)) as server, Node(Protocol(), **options(theirs)) as client:
+async def test_a_secret_can_be_changed_one_node_at_a_time(ours, theirs):
+    async with Node(KeyValue(), LOCAL, secret=ours) as server, Node(Protocol(), LOCAL, secret=theirs) as client:
         await put(client, server)
 
 
-@pytest.mark.parametrize(("secret", "is_let_in"), [("old", True), ("new", True), ("other", False), (["other", "third"], False), (None, False)])
+@pytest.mark.parametrize(
+    ("secret", "is_let_in"), [("old", True), ("new", True), ("other", False), (["other", "third"], False), (None, False)]
+)
 async def test_a_node_with_two_secrets_lets_in_those_who_know_either(secret, is_let_in):
     async with Node(KeyValue(), LOCAL, secret=["old", "new"]) as server, Node(Protocol(), LOCAL, secret=secret) as client:
         client.send("put", (server.address, client.address, 1, "k", "v"))

@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import socket
 import sys
 from contextlib import closing
 
@@ -13,7 +12,6 @@ import pytest
 
 from bloompy import Node
 from bloompy.runtime.certificates.authority import Authority
-from bloompy.runtime.transports import UdpTransport
 from bloompy.runtime.transports.addresses import local_host_towards, own_address, split_address
 from bloompy.runtime.transports.credentials import credentials_of
 from bloompy.runtime.transports.loopback_names import is_own_name_on_loopback
@@ -86,15 +84,6 @@ async def test_an_alias_of_localhost_stays_on_loopback(host, is_warned, caplog):
         assert not is_open_to_others(server.address)
     remedy = f"pass --listen 0.0.0.0:PORT --address {host}:PORT"
     assert [remedy in warning for warning in warnings_in(caplog)] == [True] * is_warned
-
-
-@pytest.mark.usefixtures("debian")
-async def test_datagrams_arrive_on_every_interface():
-    transport = UdpTransport("h1:0", secret="ours")
-    async with Node(Echo(), transport=transport) as server:
-        assert server.address.startswith("h1:")
-        with socket.socket(type=socket.SOCK_DGRAM) as rival, pytest.raises(OSError, match="in use"):
-            rival.bind((OTHER_INTERFACE, split_address(server.address)[1]))
 
 
 @pytest.mark.usefixtures("debian")

@@ -61,8 +61,9 @@ def join(request: pytest.FixtureRequest) -> Any:
 sockets = pytest.mark.parametrize("join", [joining("tcp"), joining("udp")], ids=["tcp", "udp"])
 
 
-@pytest.mark.parametrize("secret", [None, "a secret", b"a secret"])
-async def test_a_request_arrives_and_its_reply(join: Any, secret: Any) -> None:
+@pytest.mark.parametrize(("kind", "secret"), [("udp", None), ("memory", None), ("tcp", None), ("tcp", "a secret"), ("tcp", b"a secret")])
+async def test_a_request_arrives_and_its_reply(kind: str, secret: Any) -> None:
+    join = joining(kind)
     async with Node(KeyValue(), **join(secret=secret)) as server, Node(Protocol(), **join(secret=secret)) as client:
         value = (1, frozenset({2}))
         assert await put(client, server, value=value) == (client.address, server.address, 1, value)
@@ -104,9 +105,9 @@ async def test_a_row_that_does_not_fit_is_set_aside_by_its_sender(join: Any) -> 
 
 
 @pytest.mark.slow
-@sockets
 @pytest.mark.parametrize(("ours", "theirs"), [("a", "b"), ("a", None), (None, "b")])
-async def test_nodes_of_different_secrets_do_not_talk(join: Any, ours: str | None, theirs: str | None) -> None:
+async def test_nodes_of_different_secrets_do_not_talk(ours: str | None, theirs: str | None) -> None:
+    join = joining("tcp")
     async with Node(KeyValue(), **join(secret=ours)) as server, Node(Protocol(), **join(secret=theirs)) as client:
         with pytest.raises(CallTimeout):
             await put(client, server, timeout_s=0.2)
@@ -117,8 +118,8 @@ async def test_nodes_of_different_secrets_do_not_talk(join: Any, ours: str | Non
             await put(friend, server)
 
 
-@sockets
-async def test_an_address_that_others_reach_needs_a_secret_and_a_name(join: Any) -> None:
+async def test_an_address_that_others_reach_needs_a_secret_and_a_name() -> None:
+    join = joining("tcp")
     for listen in ("0.0.0.0:0", "[::]:0", "192.0.2.1:4000"):
         with pytest.raises(AuthenticationError, match="can be reached from other machines") as caught:
             await start_and_stop(KeyValue(), **join(listen))
@@ -181,7 +182,7 @@ def test_a_transport_has_its_own_settings() -> None:
 
 async def test_datagrams_have_bounds_and_are_for_one_node() -> None:
     join, taken = joining("udp"), list[bytes]()
-    async with Node(KeyValue(), **join(secret="s")) as server, Node(KeyValue(), **join(secret="s")) as client:
+    async with Node(KeyValue(), **join()) as server, Node(KeyValue(), **join()) as client:
         take = server._transport.take  # type: ignore[attr-defined]
         server._transport.take = lambda datagram, peer: (taken.append(datagram), take(datagram, peer))  # type: ignore[attr-defined]
         client.send("put", *((server.address, client.address, number, f"k{number}", "x" * 50) for number in range(60)))
@@ -192,12 +193,13 @@ async def test_datagrams_have_bounds_and_are_for_one_node() -> None:
         assert client.counters.refused == {"malformed": 1}
 
 
-@pytest.mark.parametrize(("data", "reason"), [(b"", "unauthenticated"), (b"x" * 99, "unauthenticated"), (bytes(16) + b"\x05", "malformed")])
+@pytest.mark.parametrize(("data", "reason"), [(b"", "unauthenticated"), (bytes(16) + b"\x05", "unauthenticated"), (b"\x05", "malformed")])
 async def test_any_datagram_is_survived(data: bytes, reason: str) -> None:
     join = joining("udp")
     async with Node(KeyValue(), **join()) as server, Node(Protocol(), **join()) as client:
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as stranger:
-            stranger.sendto(data, split_address(server.address))
+            tag = server._transport._tag(data) if reason == "malformed" else b""  # type: ignore[attr-defined]
+            stranger.sendto(tag + data, split_address(server.address))
         await until(lambda: server.counters.refused)
         assert server.counters.refused == {reason: 1}
         await put(client, server)
@@ -330,7 +332,9 @@ class Guest:
 
 def test_who_has_to_go_when_too_many_come(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("bloompy.runtime.transports.descriptor_budget.open_files_limit", lambda: 65_536)
-    monkeypatch.setattr("bloompy.runtime.transports.connections.connection_admission.BUDGET", DescriptorBudget())  # these guests never leave
+    monkeypatch.setattr(
+        "bloompy.runtime.transports.connections.connection_admission.BUDGET", DescriptorBudget()
+    )  # these guests never leave
     door = AdmissionControl(3)
     guests = [Guest(door, known=True), Guest(door), Guest(door), Guest(door)]
     assert [one.here for one in guests] == [True, False, True, True], "the oldest stranger"

@@ -15,7 +15,7 @@ from typing import Any, Self
 
 from attrs import evolve
 
-from bloompy.errors import CallTimeout, IncompatibleVersion, UsageError
+from bloompy.errors import AuthenticationError, CallTimeout, IncompatibleVersion, UsageError
 from bloompy.inspection.ui.cluster.event_log.collector import EventLogCollector, PollAnswer
 from bloompy.inspection.ui.cluster.explainer_warmup import LEADERS, ExplainerWarmup
 from bloompy.inspection.ui.cluster.failure_detector import PATIENCE, REFUSED, PollFailureDetector
@@ -182,7 +182,7 @@ class ClusterPoller:
         row = (address, self._peer.address, next(self._numbers), question, tuple(params.items()))
         try:
             answer = await self._call(address, row, timeout_s)
-        except CallTimeout, IncompatibleVersion:
+        except CallTimeout, IncompatibleVersion, AuthenticationError:
             raise CallTimeout(f"{address} does not answer", hint=self._transport.trouble(address) or None) from None
         decoded = json.loads(answer.answer)
         if isinstance(decoded, dict) and "error" in decoded:
