@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import os
 import socket
 import threading
 import time
-from collections import defaultdict
 from contextlib import suppress
 from dataclasses import dataclass, field
 
@@ -33,18 +31,12 @@ class Link:
 class Proxy:
     """Forwards a free port of this machine to `target`. Use it in a `with` block.
 
-    With `owner`, the connections to `target` belong to the account with that user id, which only root can arrange.
-
     Attributes:
         bytes_per_s: the bandwidth of each connection, in each direction.
         links: all connections so far.
-        seen: all bytes that have passed, in each direction of each connection. They are kept only if `keeps_bytes` is true.
     """
 
-    def __init__(self, target, bytes_per_s=float("inf"), *, owner=None, keeps_bytes=False):
-        self.seen = defaultdict(bytearray)
-        self._owner = owner
-        self._keeps_bytes = keeps_bytes
+    def __init__(self, target, bytes_per_s=float("inf")):
         self.bytes_per_s = bytes_per_s
         self.links = []
         self._target = split_address(target)
@@ -97,21 +89,13 @@ class Proxy:
             except TimeoutError:
                 continue
             try:
-                link = Link(caller, self._connect())
+                link = Link(caller, socket.create_connection(self._target))
             except OSError:
                 caller.close()
                 continue
             self.links.append(link)
             for direction, source, sink in (("forward", link.caller, link.listener), ("back", link.listener, link.caller)):
                 threading.Thread(target=self._pump, args=(link, direction, source, sink), daemon=True).start()
-
-    def _connect(self):
-        if self._owner is None:
-            return socket.create_connection(self._target)
-        connection = socket.socket()
-        os.fchown(connection.fileno(), self._owner, -1)
-        connection.connect(self._target)
-        return connection
 
     def _pump(self, link, direction, source, sink):
         with suppress(OSError):
@@ -120,8 +104,6 @@ class Proxy:
                     time.sleep(pause_s)  # This is the throttle; no test waits for a result by it.
                 if direction not in link.silent:
                     link.carried_bytes[direction] += len(data)
-                    if self._keeps_bytes:
-                        self.seen[id(link), direction] += data
                     sink.sendall(data)
         with suppress(OSError):
             if direction not in link.silent:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from attrs import frozen
 
 from bloompy.errors import UsageError
-from bloompy.runtime.transports import own_account
 from bloompy.runtime.transports.addresses import check_listen_type, is_loopback, split_address
+from bloompy.runtime.transports.own_account import can_check_accounts
 
 WITHOUT_AUTHENTICATION = "hdfs://%s has no authentication and no encryption: %s can read, change and delete all files, as any user"
 """The warning that a server without authentication logs at its start. The placeholders are the address, and who can reach it."""
@@ -35,7 +35,7 @@ class HdfsSettings:
                 f"clients of hdfs:// do not prove who they are, so anyone who can reach {self.listen} could change all files",
                 hint="listen on loopback, such as 127.0.0.1:9000; or accept that with --no-authentication, in a network that you trust",
             )
-        if self.authentication and not own_account.KNOWS_OWNERS:
+        if self.authentication and not can_check_accounts():
             raise UsageError(
                 "clients of hdfs:// do not prove who they are, and this system cannot tell which account a client belongs to",
                 hint="to let every user of this machine change all files, pass --no-authentication, "

@@ -12,9 +12,9 @@ from __future__ import annotations
 from attrs import Factory, frozen
 
 from bloompy.inspection.ui.request_routing import PageSite
-from bloompy.runtime.transports import own_account
 from bloompy.runtime.transports.addresses import is_loopback, split_address
 from bloompy.runtime.transports.credentials import Secret, credentials_of
+from bloompy.runtime.transports.own_account import can_check_accounts
 from bloompy.runtime.web.access_control import KEY_REQUIRED, PageAccessKeys, port_credentials
 from bloompy.runtime.web.background_server import BackgroundServer
 from bloompy.runtime.web.messages import HttpRequest, HttpResponse, as_json
@@ -60,7 +60,7 @@ class PageServer(BackgroundServer):
         if is_loopback(split_address(listen)[0]):
             # Nothing leaves this machine, so the page needs no TLS. The browser would not trust the cluster's certificate authority anyway.
             credentials = credentials_of(credentials.secrets or None)
-            needs_key = locked or not own_account.KNOWS_OWNERS
+            needs_key = locked or not can_check_accounts()
         else:
             needs_key = credentials.authenticates  # Otherwise `WebServer` refuses to listen there.
             credentials = port_credentials(credentials, None, listen)

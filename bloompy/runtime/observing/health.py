@@ -18,8 +18,8 @@ class Health:
 
     Attributes:
         healthy: whether the server can take requests.
-        why: the problem, or something worth knowing, in one sentence. Anyone can read it, so do not include data. Other accounts and machines
-            see "HOST:PORT" in place of each address, unless they give the password.
+        why: the problem, or something worth knowing, in one sentence. Anyone can read it, so do not include data. Other accounts and
+            machines see "HOST:PORT" in place of each address, unless they give the password.
         private: further details, only for the server's own account, and for readers with the password.
     """
 

@@ -32,6 +32,8 @@ class ByHand:
         self.send(MESSAGES["Call"].encode(kind=2, op=0, number=number, client=self.client, retry=retry), MESSAGES["Method"].encode(name=method, protocol=PROTOCOL, version=1),
                   ASKED[method].encode(**said) if method in ASKED else b"")
         frame = self.take(int.from_bytes(self.take(4), "big"))
+        if not frame:
+            raise ConnectionError("the NameNode has hung up")
         header, place = part_at(frame, 0)
         reply = MESSAGES["Reply"].decode(header)
         assert reply["number"] == number

@@ -140,7 +140,7 @@ def test_the_check_of_a_replica_does_not_change_how_it_ticks(tmp_path: Path) -> 
 
 
 def test_other_machines_need_the_password_to_see_addresses(replicas: Replicas, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(http_endpoints, "is_loopback", lambda host: False)
+    monkeypatch.setattr("bloompy.runtime.web.connection._is_own_account", lambda transport: False)
     url = replicas.start(0)
     says(url, f"cannot reach {replicas.at[1]} and", password="s")
     for password in ("", "wrong"):

@@ -23,8 +23,7 @@ from bloompy.sim import Simulation
 from bloompy_fs.testing import HdfsSettings
 from bloompy_fs.webhdfs.http_server import HttpSettings, WebHdfsServer
 from tests.fs.http import asked
-from tests.other_account import NOBODY, needs_other_account
-from tests.proxy import Proxy
+from tests.relay import Relay, needs_other_account
 
 SECRET, PASSWORD = "of the cluster", "of the page"
 LOOPBACK = "127.0.0.1:0"
@@ -40,11 +39,11 @@ CLIENTS = ["owner", pytest.param("other", marks=needs_other_account), "unknown"]
 @contextmanager
 def client_of(server, kind):
     """Yield a function that sends a request, with a password or a key, and returns the answer."""
-    with Proxy(f"127.0.0.1:{urlsplit(server.url).port}", owner=NOBODY if kind == "other" else None) as proxy:
+    with Relay(f"127.0.0.1:{urlsplit(server.url).port}", foreign_to="server" if kind == "other" else "") as relay:
 
         def ask(path, password="", key=""):
             authorization = f"Bearer {key}" if key else "Basic " + b64encode(f"ann:{password}".encode()).decode()
-            return asked(proxy.address, "GET", path, **({"Authorization": authorization} if password or key else {}))
+            return asked(relay.address, "GET", path, **({"Authorization": authorization} if password or key else {}))
 
         yield ask
 
