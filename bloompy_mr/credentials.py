@@ -1,7 +1,7 @@
 """The secrets and TLS certificates with which a MapReduce process authenticates itself to the cluster and to file systems.
 
-A single secret without TLS is represented as plain bytes. The functions import the TLS modules only when they are called.
-So a worker process that needs only a plain secret starts without loading `ssl`.
+A single secret without TLS is represented as plain bytes. The functions import the TLS modules only when they are called,
+so a process that needs only a plain secret, such as a simulation, starts without loading them.
 """
 
 from __future__ import annotations

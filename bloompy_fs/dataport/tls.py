@@ -19,7 +19,7 @@ _PIECE_BYTES = 256 * 1024
 
 
 class TlsStream(PacketStream):
-    """A packet stream that is unencrypted until `shake_hands` is called, and uses TLS from then on. TLS failures raise CertificateError."""
+    """A packet stream that is unencrypted until `shake_hands` is called, and uses TLS from then on. Failures raise AuthenticationError."""
 
     def __init__(self, timeout_s: float, connection: socket.socket | None = None) -> None:
         super().__init__(timeout_s, connection)

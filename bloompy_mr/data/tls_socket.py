@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import io
 import socket
-import ssl
 from typing import Any
 
 from bloompy.runtime.transports.encryption import blocking_tls
@@ -22,23 +21,21 @@ class BlockingTlsSocket(io.RawIOBase):
 
     Args:
         connection: a connected socket, which `close` closes.
-        context, server_side, host: the TLS settings, whether this end is the TLS server, and the host name that a client expects.
+        encryption: a new session.
         peer: how error messages name the other end, such as "the executor".
 
     Attributes:
         session: gives access to the certificate of the other end.
 
     Raises:
-        CertificateError: one end rejects the other, or the data was tampered with. `recv` can raise this error too.
+        AuthenticationError: one end rejects the other, or the data was tampered with. `recv` can raise this error too.
         OSError: the connection broke.
     """
 
-    def __init__(
-        self, connection: socket.socket, context: ssl.SSLContext, peer: str, *, server_side: bool, host: str | None = None
-    ) -> None:
+    def __init__(self, connection: socket.socket, encryption: TlsSession, peer: str) -> None:
         self._connection = connection
         self._peer = peer
-        self._encryption = TlsSession(context, server_side=server_side, host=host)
+        self._encryption = encryption
         self.session = self._encryption.session
         self._plain = memoryview(blocking_tls.shake_hands(self._encryption, self._receive_handshake, connection.sendall, peer))
 

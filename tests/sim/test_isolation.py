@@ -122,7 +122,7 @@ ALLOWED = {
     "runtime/transports/client_transport.py", "runtime/transports/connections/return_paths.py", "runtime/transports/encryption/tls_files.py", "runtime/transports/encryption/tls_renewal.py",  # real sockets and certificates
     "runtime/transports/connections/link_watch.py", "runtime/transports/connections/transfer_progress.py", "runtime/transports/lost_stores.py",  # the same
     "runtime/transports/connections/dialing.py", "runtime/transports/listening.py", "runtime/transports/loopback_names.py",  # real host names
-    "runtime/transports/own_account.py", "runtime/transports/user_secret.py",  # real accounts
+    "runtime/transports/own_account.py", "runtime/transports/user_secret.py", "runtime/transports/encryption/secret_tls.py",  # real accounts and networks
     "runtime/transports/peer_reports.py",  # runs on the event loop that it is given
     "runtime/observing/disk_watch.py", "runtime/stores/store_lock.py",  # real disks
     "runtime/callback_runner.py", "engine/coroutine_callbacks.py",  # start callbacks in a real loop; a simulation has its own

@@ -52,7 +52,9 @@ class Port:
     def tell(self, *event: Any) -> None:
         self.told.append(event)
 
-    async def write(self, chunk: int, data: bytes = DATA, chain: tuple[ChainHop, ...] = (), base: int = -1, length: int = 0) -> StoredReplicas:
+    async def write(
+        self, chunk: int, data: bytes = DATA, chain: tuple[ChainHop, ...] = (), base: int = -1, length: int = 0
+    ) -> StoredReplicas:
         pipeline = ChainSender(5.0)
 
         def send() -> StoredReplicas:
@@ -169,7 +171,9 @@ async def test_a_chain_goes_on_without_a_datanode_that_is_absent_or_fails_in_the
     assert [await second.read(5), await second.read(6)] == [DATA, DATA]
 
 
-async def test_an_idle_writer_keeps_no_thread_and_only_what_it_flushed_is_read_and_kept(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_an_idle_writer_keeps_no_thread_and_only_what_it_flushed_is_read_and_kept(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("bloompy_fs.dataport.hdfs_receiver._IDLE_S", 0.01)
     async with serving(tmp_path, timeout_s=3600.0, streams=1) as port:
         async with port.pipeline(5) as pipeline:
@@ -220,7 +224,13 @@ HOSTILE: dict[str, Callable[[AuthenticatedStream], bytes]] = {
 }
 
 
-async def test_what_is_not_sealed_or_no_operation_ends_its_connection_only(port: Port, tmp_path: Path) -> None:
+async def test_what_is_not_sealed_or_no_operation_ends_its_connection_only(
+    port: Port, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The client doesn't encrypt, as in release 0.7.0."""
+    monkeypatch.setattr(
+        "bloompy_fs.dataport.authentication.ClientHandshake", lambda *given, **_: ClientHandshake(*given, is_simulated=True)
+    )
     port.plane._timeout_s = 3600.0  # it is not time that ends them
     for name, hostile in HOSTILE.items():
         async with port.stream() as stream:
@@ -346,7 +356,9 @@ async def test_a_chunk_that_is_absent_or_damaged_is_said_to_be_and_the_rules_are
 
 
 @pytest.mark.parametrize("secret", [None, SECRET])
-async def test_a_disk_that_fails_within_a_chunk_is_damage_to_reader_and_rules(tmp_path: Path, secret: bytes | None, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_disk_that_fails_within_a_chunk_is_damage_to_reader_and_rules(
+    tmp_path: Path, secret: bytes | None, monkeypatch: pytest.MonkeyPatch
+) -> None:
     def failing(call: Callable[..., Any]) -> Callable[..., Any]:
         def fails(*arguments: Any) -> Any:
             if arguments[2] >= data_offset(BLOCK_BYTES):

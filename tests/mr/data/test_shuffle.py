@@ -115,7 +115,9 @@ class Money:
 # -- all of it, through map, spill, merge and reduce
 
 
-def shuffled(pairs: list[tuple[Any, Any]], directory: Path, *, spill_every: int = 3, in_memory: bool = False, **functions: Any) -> Iterator[tuple[Any, list[Any]]]:
+def shuffled(
+    pairs: list[tuple[Any, Any]], directory: Path, *, spill_every: int = 3, in_memory: bool = False, **functions: Any
+) -> Iterator[tuple[Any, list[Any]]]:
     """What reduce gets of pairs that two map tasks emit."""
     functions = {"reduce": lambda key, values: (), "partition": lambda key, reduces: 0, **functions}
     job = Job(map=lambda key, value: [pairs[key]], **functions)
@@ -183,8 +185,12 @@ def test_a_value_that_is_changed_after_it_was_emitted_arrives_as_it_was(tmp_path
             yield "k", row
 
     (tmp_path / "in").write_text("a\n")
-    index = run_map(Job(map=map, reduce=lambda key, values: ()), LocalFiles(), Split(str(tmp_path / "in"), 0, 2), 1, tmp_path / "map", TaskProgress())
-    assert [values for _, values in sorted_run_format.SortedRunReader(sorted_run_format.segment(tmp_path / "map", *index[0]))] == [[[0], [0, 1], [0, 1, 2]]]
+    index = run_map(
+        Job(map=map, reduce=lambda key, values: ()), LocalFiles(), Split(str(tmp_path / "in"), 0, 2), 1, tmp_path / "map", TaskProgress()
+    )
+    assert [values for _, values in sorted_run_format.SortedRunReader(sorted_run_format.segment(tmp_path / "map", *index[0]))] == [
+        [[0], [0, 1], [0, 1, 2]]
+    ]
 
 
 def test_combine_gets_what_reduce_gets(tmp_path: Path):
@@ -267,7 +273,14 @@ def test_what_is_not_a_number_is_one_key_after_all_numbers(tmp_path: Path, in_me
     def nan() -> float:
         return float("nan")
 
-    kinds: list[Callable[[], Any]] = [nan, lambda: Decimal("NaN"), lambda: (1, nan()), lambda: ((nan(),), "x"), lambda: np.float64("nan"), lambda: np.datetime64("NaT", "s")]
+    kinds: list[Callable[[], Any]] = [
+        nan,
+        lambda: Decimal("NaN"),
+        lambda: (1, nan()),
+        lambda: ((nan(),), "x"),
+        lambda: np.float64("nan"),
+        lambda: np.datetime64("NaT", "s"),
+    ]
     keys = [*map(float, range(50)), "text", (1, 2.5), (1, "x")]
     pairs = [(key, "a key") for key in keys] * 3 + [(kind(), number) for _ in range(3) for number, kind in enumerate(kinds)]
     random.Random(1).shuffle(pairs)
@@ -386,7 +399,25 @@ def test_keys_in_keys_have_one_order_and_arrive_as_they_are(depth: int, seeds: S
             assert repr(found) == repr([(key, [value]) for key in ordered(keys, MIXED)])
 
 
-PARTS = [1, "a", None, 2.5, True, (), ("a", 1), ((1, "a"), (2, "b")), (((1,),),), ((((1,),),),), b"x", 2**70, "\ud800", [1], (1, [2]), (b"x",), ((2**70,),)]
+PARTS = [
+    1,
+    "a",
+    None,
+    2.5,
+    True,
+    (),
+    ("a", 1),
+    ((1, "a"), (2, "b")),
+    (((1,),),),
+    ((((1,),),),),
+    b"x",
+    2**70,
+    "\ud800",
+    [1],
+    (1, [2]),
+    (b"x",),
+    ((2**70,),),
+]
 
 
 @pytest.mark.campaign(size=200)
@@ -550,7 +581,7 @@ def test_runs_are_fetched_only_with_the_secret(output: Path, port: Any, monkeypa
     for missing in ((1, 0), (0, 7)):
         with pytest.raises(FetchFailed, match="has no output"):
             fetcher.fetch(server.address, 1, 0, *missing)
-    with pytest.raises(FetchFailed, match="closed"):
+    with pytest.raises(FetchFailed, match="does not know the secret"):
         ShuffleFetcher(b"guess", timeout_s=60).fetch(server.address, 1, 0, 0, 0)
     server.close()
     with pytest.raises(FetchFailed, match="cannot be fetched"):
@@ -567,7 +598,7 @@ def test_announced_runs_are_those_that_are_fetched(output: Path, port: Any) -> N
     with pytest.raises(FetchFailed, match="has no output"):
         fetcher.fetch(*missing)
     assert [fetcher.fetch(*there) for _ in range(2)] == [run, run]
-    fetcher._open[server.address][0].shutdown(socket.SHUT_RDWR)
+    fetcher._open[server.address].connection._connection.shutdown(socket.SHUT_RDWR)
     fetcher.announce([missing])
     assert fetcher.fetch(*there) == run
 

@@ -221,7 +221,8 @@ class Raw:
         self.writer.write(with_length_prefix(frame))
 
     async def prove(self, secret: bytes | None = None) -> FrameAuthenticator:
-        caller = ClientHandshake(secret, "127.0.0.1:9")
+        """Shake hands without TLS, as release 0.7.0 does."""
+        caller = ClientHandshake(secret, "127.0.0.1:9", is_simulated=True)
         self.send(caller.hello)
         proof, seal = caller.answer(await self.frame())
         self.send(proof)

@@ -9,7 +9,7 @@ import ssl
 from collections.abc import Callable
 from contextlib import suppress
 
-from bloompy.runtime.transports.encryption.tls_session import TlsSession, certificate_error
+from bloompy.runtime.transports.encryption.tls_session import TlsSession
 
 
 def shake_hands(session: TlsSession, receive: Callable[[], bytes], send: Callable[[bytes], None], peer: str) -> bytes:
@@ -21,13 +21,13 @@ def shake_hands(session: TlsSession, receive: Callable[[], bytes], send: Callabl
 
 
 def decrypt(session: TlsSession, data: bytes, send: Callable[[bytes], None], peer: str) -> bytes:
-    """Pass received bytes to TLS, send any reply that it produces, and return the plaintext. Raise CertificateError if TLS fails."""
+    """Pass received bytes to TLS, send any reply, and return the plaintext. A failure raises AuthenticationError."""
     try:
         plain = session.decrypt(data)
     except ssl.SSLError as error:
         with suppress(OSError):  # Try to send the TLS alert, which tells the peer what went wrong.
             send(session.take_output())
-        raise certificate_error(error, peer) from None
+        raise session.explain(error, peer) from None
     if output := session.take_output():
         send(output)
     return plain
