@@ -171,7 +171,7 @@ def test_an_intermediate_authority_works_or_is_refused(extension, works):
 @needs_openssl
 @pytest.mark.slow
 def test_the_recipe_of_the_manual_and_our_own_certificates_pass_strict_verification():
-    page = (Path(__file__).parents[2] / "docs/security.md").read_text()
+    page = (Path(__file__).parents[2] / "docs/certificates.md").read_text()
     [recipe] = [block for block in re.findall(r"```bash\n(.*?)```", page, re.DOTALL) if "openssl req -x509" in block]
     shell(recipe)
     for name in ("h1", "bob", "h", "ann"):
