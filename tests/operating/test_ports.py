@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from bloompy.errors import AuthenticationError
+from bloompy.runtime.transports.own_account import can_check_accounts
 from bloompy_fs.dataport.client import ReplicaFailed
 from bloompy_mr.errors import FetchFailed
 from tests.operating.ports import MARK, NO_PORTS, PORTS, SECRET, Site, Visitor, Wire
@@ -24,6 +25,8 @@ REFUSALS = (AuthenticationError, PermissionError, ConnectionError, FetchFailed, 
 @pytest.fixture(scope="module")
 def sites(tmp_path_factory):
     """A cluster without a secret, and one with."""
+    if not can_check_accounts():
+        pytest.skip("needs a kernel that names the account of a peer")
     with ExitStack() as stack:
         yield {secret: Site(tmp_path_factory.mktemp("site"), secret, stack) for secret in (None, SECRET)}
 
