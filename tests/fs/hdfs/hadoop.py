@@ -117,6 +117,7 @@ def spark_submit(folder: Path, *words: str) -> subprocess.Popen[str]:
     home = spark_home()
     variables = {"SPARK_HOME": str(home), "HADOOP_CONF_DIR": str(folder), "PYSPARK_PYTHON": sys.executable, "SPARK_LOCAL_IP": "127.0.0.1"}
     variables["JAVA_TOOL_OPTIONS"] = " ".join(_SHORT_LIVED)
+    variables["PYTHONWARNINGS"] = "ignore::FutureWarning"  # Spark warns of pandas 3, and mixes that into what the script prints.
     command = [str(home / "bin" / "spark-submit"), "--master", "local[2]", "--conf", "spark.ui.enabled=false", *words]
     with (folder / "spark.log").open("w") as log:
         return subprocess.Popen(command, cwd=folder, env=os.environ | variables, stdout=subprocess.PIPE, stderr=log, text=True)
