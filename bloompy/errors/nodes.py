@@ -37,7 +37,8 @@ class TransportError(BloomError):
 class AuthenticationError(BloomError):
     """A peer does not have the shared secret, or you tried to let a node without a secret listen for other machines.
 
-    Give all nodes the same `secret`, or give them TLS contexts that require certificates.
+    Give all nodes the same `secret`, or give them TLS contexts that require certificates. Without either, a server is only for the account
+    that started it, and a `call` between two accounts raises this error at once.
 
     Example:
         with Node(Bloom(), listen="192.0.2.1:4000"):

@@ -55,8 +55,8 @@ def secured(certificates: Certificates, homes: FsCluster) -> Iterator[LocalClust
 
 
 @pytest.fixture
-def unsecured() -> Iterator[LocalCluster]:
-    """A cluster without TLS for the tap. The shared one would not do: another file of tests may have started it on uvloop."""
+def with_secret() -> Iterator[LocalCluster]:
+    """A cluster with only a secret for the tap. The shared one would not do: another file of tests may have started it on uvloop."""
     with LocalCluster(2, map_slots=1, reduce_slots=1, heartbeat_s=0.2, **PATIENT) as cluster:
         yield cluster
 
@@ -110,10 +110,17 @@ def traffic(monkeypatch: pytest.MonkeyPatch) -> list[bytes]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("with_tls", [True, False])
-def test_no_port_has_data_in_clear(with_tls: bool, request: pytest.FixtureRequest, traffic: list[bytes], tmp_path: Path) -> None:
-    """Without TLS, the tap finds each of the words. So it listens in the right places."""
-    client = request.getfixturevalue("client_of")("ann") if with_tls else request.getfixturevalue("unsecured").client
+@pytest.mark.parametrize("key", ["certificate", "secret", None])
+def test_no_port_has_data_in_clear(
+    key: str | None, request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, traffic: list[bytes], tmp_path: Path
+) -> None:
+    """If this process doesn't encrypt, the tap finds each of the words. So it listens in the right places."""
+    if key is None:
+        monkeypatch.setattr(
+            "bloompy.runtime.transports.connections.authentication_handshake.encrypts_with_secret", lambda credentials: False
+        )
+        monkeypatch.setattr(ShuffleFetcher, "_encrypted_with", lambda fetcher, secret, nonce, connection: connection)
+    client = request.getfixturevalue("client_of")("ann") if key == "certificate" else request.getfixturevalue("with_secret").client
     (tmp_path / "in").write_text(f"{WORD}-record\n" * 40)
     job = evolve(printing_job(), name=f"{WORD}-name")
     status = client.run(job, str(tmp_path / "in"), str(tmp_path / "out"), split_bytes=100)
@@ -124,7 +131,7 @@ def test_no_port_has_data_in_clear(with_tls: bool, request: pytest.FixtureReques
         assert executor.submit(bytes.hex, bytes(700_000)).result() == "00" * 700_000
     everything = b"".join(traffic)
     words = [f"{WORD}-name", f"{WORD}-record", f"{WORD}-call", f"{WORD}-call".upper()]
-    assert [word.encode() in everything for word in words] == [not with_tls] * len(words)
+    assert [word.encode() in everything for word in words] == [key is None] * len(words)
 
 
 class Words(Flow):
@@ -168,7 +175,9 @@ def test_by_default_no_user_submits() -> None:
 
 
 @pytest.mark.slow
-def test_the_jobs_of_others_are_unknown(client_of: Callable[..., Client], secured: LocalCluster, certificates: Certificates, tmp_path: Path) -> None:
+def test_the_jobs_of_others_are_unknown(
+    client_of: Callable[..., Client], secured: LocalCluster, certificates: Certificates, tmp_path: Path
+) -> None:
     ann, other = client_of("ann"), client_of("carl", "analysts")
     (tmp_path / "in").write_text(WORD)
     jobid = ann.submit(waiting_job(tmp_path / "go"), str(tmp_path / "in"), str(tmp_path / "out"))
@@ -250,7 +259,9 @@ def test_a_user_sends_only_requests_and_only_in_the_own_name() -> None:
         return user_may_send(ann, channel, schema.row.make(tuple(columns.get(name, "ann@h:1") for name in schema.names)))
 
     def submits(user: str = "ann", **settings: Any) -> bool:
-        return allowed("submit", user=user, settings=jobfile.make(wordcount.make(), (), "/out", b"", **{"user": "ann", **settings}).settings)
+        return allowed(
+            "submit", user=user, settings=jobfile.make(wordcount.make(), (), "/out", b"", **{"user": "ann", **settings}).settings
+        )
 
     channels = {one.name for one in program.collections if one.kind == "channel"} - {"submit"}
     assert {name for name in channels if allowed(name)} == set(REQUESTS) - {"submit"} < channels
@@ -287,7 +298,9 @@ def test_executor_and_worker_check_each_other(certificates: Certificates, execut
     with socket.create_server(("127.0.0.1", 0)) as server, ThreadPoolExecutor(2) as threads:
         ends = [
             threads.submit(lambda: ExecutorConnection(server.accept()[0], near, "name", serves=True)),
-            threads.submit(lambda: ExecutorConnection(socket.create_connection(server.getsockname()), far, "name", serves=False, owner="ann")),
+            threads.submit(
+                lambda: ExecutorConnection(socket.create_connection(server.getsockname()), far, "name", serves=False, owner="ann")
+            ),
         ]
         errors = [one.exception() for one in ends]
     assert all(errors)
@@ -297,7 +310,9 @@ def test_executor_and_worker_check_each_other(certificates: Certificates, execut
 @pytest.mark.slow
 def test_the_commands(certificates: Certificates, text: Path, tmp_path: Path) -> None:
     def server(*arguments: str) -> str:
-        process = stack.enter_context(subprocess.Popen([*MR, *arguments, "--tls", certificates.server()], stdout=subprocess.PIPE, text=True))
+        process = stack.enter_context(
+            subprocess.Popen([*MR, *arguments, "--tls", certificates.server()], stdout=subprocess.PIPE, text=True)
+        )
         stack.callback(process.terminate)
         return process.stdout.readline().split()[-1]
 

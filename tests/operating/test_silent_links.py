@@ -147,24 +147,26 @@ def test_a_reduce_task(tmp_path):
         with closing(ShuffleFetcher(b"ours", timeout_s=PATIENCE_S)) as fetcher:
             fetcher.log(proxy.address, 1, 0, 0)
             proxy.go_silent()
-            silent = fetcher._open[proxy.address].connection
+            silent = fetcher._open[proxy.address].connection._connection
             assert silent.gettimeout() == PATIENCE_S
             silent.settimeout(0.1)  # The connection that replaces it has the whole limit.
             assert fetcher.log(proxy.address, 1, 0, 0) == b"text"
 
 
 def test_a_tasktracker_waits_for_a_slow_reduce_task(tmp_path, monkeypatch):
-    monkeypatch.setattr(shuffle_transfer, "IDLE_TIMEOUT_S", 0.3)
     answer_requests = ShuffleServer._answer_requests
 
     def answer_late_requests_too(server, connection, *arguments):
         """The short limit stays on the socket, but the server reads only when the request is there."""
 
         def receive(count):
-            REAL_MACHINE.wait_until_readable(connection, PATIENCE_S)
+            if not connection._plain:
+                REAL_MACHINE.wait_until_readable(connection._connection, PATIENCE_S)
             return connection.recv(count)
 
-        answer_requests(server, SimpleNamespace(sendall=connection.sendall, recv=receive), *arguments)
+        monkeypatch.setattr(shuffle_transfer, "IDLE_TIMEOUT_S", 0.3)
+        connection._connection.settimeout(0.3)
+        answer_requests(server, SimpleNamespace(recv=receive), *arguments)
 
     monkeypatch.setattr(ShuffleServer, "_answer_requests", answer_late_requests_too)
     data = bytes(6_000_000)

@@ -220,12 +220,17 @@ def test_a_peer_with_another_secret_is_turned_away(executor: Executor) -> None:
 def lines() -> Iterator[tuple[ExecutorConnection, ExecutorConnection]]:
     with socket.create_server(("127.0.0.1", 0)) as server, ThreadPoolExecutor(1) as thread:
         served = thread.submit(lambda: ExecutorConnection(server.accept()[0], SECRET, "name", serves=True))
-        with closing(ExecutorConnection(socket.create_connection(server.getsockname()), SECRET, "name", serves=False)) as near, closing(served.result()):
+        with (
+            closing(ExecutorConnection(socket.create_connection(server.getsockname()), SECRET, "name", serves=False)) as near,
+            closing(served.result()),
+        ):
             yield near, served.result()
 
 
 @pytest.mark.parametrize("changed", [0, TAG_BYTES, TAG_BYTES + 8, -1, "repeated", "reflected"])
-def test_a_message_that_is_not_as_it_was_sent_is_rejected(changed: Any) -> None:
+def test_a_message_that_is_not_as_it_was_sent_is_rejected(changed: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The ends don't encrypt, as in release 0.7.0."""
+    monkeypatch.setattr("bloompy.runtime.transports.connections.authentication_handshake.encrypts_with_secret", lambda credentials: False)
     with lines() as (near, far):
         near.send(content := pickle.dumps(1))
         message = bytearray(far._connection.recv(8 + 2 * TAG_BYTES + len(content), socket.MSG_WAITALL))
@@ -262,7 +267,11 @@ def test_dask_uses_it(executor: Executor) -> None:
 
 @pytest.mark.slow
 def test_a_secret_may_be_text() -> None:
-    with LocalCluster(map_slots=1, secret="sésame".encode()) as own, Client(own.address, secret="sésame") as client, client.executor() as executor:
+    with (
+        LocalCluster(map_slots=1, secret="sésame".encode()) as own,
+        Client(own.address, secret="sésame") as client,
+        client.executor() as executor,
+    ):
         assert executor.submit(abs, -1).result() == 1
 
 

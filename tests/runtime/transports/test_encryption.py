@@ -126,10 +126,11 @@ def greeted():
 
 
 def test_two_connections_cannot_be_spliced():
-    (caller, listener), (_, other_listener) = greeted(), greeted()
+    caller, listener = greeted()
     shake_hands(listener.encryption, caller.encryption)
+    (caller, _), (_, other_listener) = greeted(), greeted()
     with pytest.raises(AuthenticationError):
-        shake_hands(other_listener.encryption, greeted()[0].encryption)
+        shake_hands(other_listener.encryption, caller.encryption)
 
 
 # --- the protocols ----------------------------------------------------------------------------------------------
@@ -278,6 +279,14 @@ def test_unencrypted_bytes_before_tls_count_for_nothing(turn, forged, tmp_path):
 
     with messages("s", tmp_path) as (address, get), Relay(address, alter=append) as relay:
         assert get(relay.address, "s") == MARK
+        assert MARK not in relay.passed
+
+
+def test_an_unencrypted_fetch_needs_the_whole_nonce(tmp_path):
+    """The server still answers release 0.7.0. Removing the mark doesn't make it send the output of an old job unencrypted, though."""
+    with map_output("s", tmp_path) as (address, _), Relay(address, alter=without_mark) as relay:
+        with pytest.raises(FetchFailed, match="closed without an answer"):
+            ShuffleFetcher(b"s", PATIENCE_S, must_encrypt=False).log(relay.address, 1, 0, 0)
         assert MARK not in relay.passed
 
 
