@@ -87,6 +87,16 @@ def test_a_session_is_tls_1_3_with_either_secret(secret):
         assert client.session.group().lower() == "x25519"
 
 
+def test_nothing_piles_up_after_the_peer_has_closed_the_session():
+    client, server = ours("client"), ours("server")
+    shake_hands(client, server)
+    last_words = client.encrypt(MARK)
+    with pytest.raises(ssl.SSLWantReadError):
+        client.session.unwrap()
+    assert server.decrypt(last_words + client.take_output()) == MARK
+    assert (server.decrypt(bytes(100_000)), server._received.pending) == (b"", 0)
+
+
 TLS_1_2 = ssl.TLSVersion.TLSv1_2
 MISMATCHES = {
     "another secret": lambda _: (ours("client", b"t"), ours("server")),

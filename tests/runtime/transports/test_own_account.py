@@ -108,6 +108,13 @@ def test_a_sandbox_switches_to_the_file_but_a_shortage_lets_nobody_in(number, ca
 # --- the ports --------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.parametrize(("own_id", "id_map", "is_shared"), [(NOBODY, b"0 0 4294967295", False), (NOBODY, b"", True), (1000, b"", False)])
+def test_a_user_namespace_may_give_strangers_our_id(own_id, id_map, is_shared, monkeypatch):
+    monkeypatch.setattr(own_account, "user_id", lambda: own_id)
+    monkeypatch.setattr(own_account.Path, "read_bytes", lambda path: id_map)
+    assert own_account._shares_id_with_strangers() == is_shared
+
+
 def call_node(address):
     with Node(Protocol()) as client:
         client.call_sync("put", (address, client.address, 1, "k", "v"), reply="stored", timeout_s=NEVER_S)
