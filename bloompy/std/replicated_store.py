@@ -5,15 +5,17 @@ From "Logic and Lattices for Distributed Programming" (Conway, Marczak, Alvaro, 
 
 from typing import Any
 
-from bloompy import channel, interface, param, periodic, row, rule, scratch, table
-from bloompy.lattices import ByType  # noqa: F401  (named in schemas)
+from bloompy import channel, interface, invariant, param, periodic, row, rule, scratch, table
 from bloompy.std.kvs import KeyValueProtocol, Served
+from bloompy.std.mixed_values import ByType, merges_by_type  # noqa: F401  (named in schemas)
 
 
 class ReplicatedStore(KeyValueProtocol):
     """A replica that answers puts and gets by itself. All values of a key are merged, both within a replica and between replicas.
 
     Values merge by their type. Numbers and strings merge by maximum, booleans by `or`, sets by union, and `lattice.Map`s key by key.
+    A put fails if its value doesn't merge with the one that the replica has. If two replicas have accepted such values for a key, such
+    as 5 and "5", the same one wins at all replicas.
 
     A get returns this replica's value, which may lack puts that other replicas have not sent yet. Once no more puts arrive, all replicas
     that can reach each other converge to the same values.
@@ -98,6 +100,11 @@ class ReplicatedStore(KeyValueProtocol):
         # Another replica has every value that it has acknowledged or sent. `holds` need not be durable: losing it only causes resends.
         self.holds <+ (row(a, address=a.src) for a in self.ack)
         self.holds <+ (row(r, address=r.src) for r in self.replicate)
+
+    @invariant
+    def __puts_keep_the_type(self) -> None:
+        """A put has a value of the same type as the one that is stored for its key."""
+        (row(p, stored=s.value) for p in self.put for s in self.store(p.key) if not merges_by_type(s.value, p.value))
 
     @staticmethod
     def __remembers__(protocol: Any, me: str, peer: str) -> bool:
