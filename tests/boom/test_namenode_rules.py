@@ -3,12 +3,18 @@
 import random
 import subprocess
 import sys
+from contextlib import suppress
+from itertools import product
+from zlib import crc32
 
 import pytest
 
 from bloompy.commands.rule_count_command import count_class, total
 from bloompy.errors import UsageError
+from bloompy.sim import Simulation
+from bloompy_fs import LocalCluster
 from bloompy_fs.boom import BoomNameNode, BoomPartitions, BoomReplicas
+from bloompy_fs.common.directory_removal import ONLY_DIRECTORY
 from bloompy_fs.common.operation_catalog import catalog_of
 from bloompy_fs.rules.boom.requests import Requests
 from tests.boom.namenode_shapes import DATA, ON_EACH_LOG, OnBoomPaxos, Split, files_on, refused, wait_for_equal_replicas
@@ -83,6 +89,34 @@ def test_a_resent_write_happens_once_however_late():
     assert server.send(1, "mkdir", "/a") == []
     assert "/a" not in server.node.fqpath
     assert len(server.node.answered) == 1
+
+
+def test_rmdir_removes_only_a_directory():
+    server = Stepped()
+    server.ask("mkdir", "/directory")
+    server.ask("create", "/file", 1)
+    assert [server.ask("rm", path, False, ONLY_DIRECTORY)[0] for path in ("/directory", "/file", "/none")] == ["", "ENOTDIR", "ENOENT"]
+    assert server.ask("rm", "/file", False, "another session")[0] == "ENOTSUP"
+    assert server.ask("rm", "/file", False)[0] == ""
+
+
+class Hashed(BoomPartitions, BoomNameNode):
+    def partition_of(self, path):
+        return crc32(path.encode()) % self.partitions
+
+
+@pytest.mark.slow
+def test_a_hash_as_partition_of_hides_no_name():
+    ways = {"create": lambda fs, path: fs.create(path), "mkdir": lambda fs, path: fs.mkdir(path), "put": lambda fs, path: fs.put(b"", path)}
+    with LocalCluster(1, partitions=2, program=Hashed, sim=Simulation()) as cluster, cluster.client(replication=1) as fs:
+        for directory in ("/", "/data/"):
+            made = set()
+            for way, number in product(ways, range(8)):
+                with suppress(OSError):
+                    ways[way](fs, f"{directory}{way}{number}")
+                    made.add(f"{way}{number}")
+            assert made
+            assert {entry.name for entry in fs.ls(directory)} - {"data", "home"} == made
 
 
 def test_an_upload_with_a_permission_is_refused():

@@ -11,6 +11,7 @@ from bloompy.errors import DeclarationError
 from bloompy.language.declarations.hooks import hook
 from bloompy.language.ir.nodes import Program
 from bloompy.stages import stated
+from bloompy_fs.common.directory_removal import removes_only_directory
 from bloompy_fs.common.extension_checks import errno_name, verdict_for, verdict_without_result
 from bloompy_fs.common.operation_catalog import OperationCatalog, catalog_of, feature_of_class
 from bloompy_fs.common.operation_description import Operation
@@ -99,7 +100,8 @@ class DeclaredOperations(Bloom, stages=[classmethod(declared_rules)]):
         if op not in self._ops.of_clients:
             return "ENOTSUP", f"BoomNameNode has no operation {op!r:.80}; use the full NameNode, or a subclass that declares it"
         operation = self._ops.operations[op]
-        if op not in self._ops.of_users and _has_further_options(operation, request.args):
+        options = request.args[:1] if removes_only_directory(op, request.args) else request.args
+        if op not in self._ops.of_users and _has_further_options(operation, options):
             return "ENOTSUP", f"BoomNameNode has no permissions, appends or other options for {op}; use the full NameNode"
         code = self._ops.request_fault(request.session, request.reqid, request.acked, op, request.path, request.args)
         if code or len(request.client) > TEXT_LIMIT:
