@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from copy import copy
 from pathlib import Path
 
+from bloompy.base.user_code.ownership import is_ours
 from bloompy.language.collection_options.durability import TableHistory
 from bloompy.program import Bloom
 from bloompy.program.class_cache import cached_per_class
@@ -26,6 +27,7 @@ class ProgramTables(dict[str, Schema]):
         program: the name of that class, followed by the names of its base classes, each as "module.Class".
         histories: the history of each table: its former names (`was=`), and the values for its added columns (`added=`).
         volatile_names: the names of the program's tables that are not durable.
+        users_names: the names of the collections that the user's classes add, including those of their inner modules.
         plain: two texts of a table's schema: as the program wrote it, and with type aliases resolved.
             Only tables whose two texts differ are listed.
         migrations: the checksums of the rules of each migration, by its full name.
@@ -41,6 +43,8 @@ class ProgramTables(dict[str, Schema]):
         self.volatile_names = frozenset(
             collection.name for collection in program.program_ir.collections if collection.kind == "table" and not collection.durable
         )
+        ours = {name for base in program.__mro__ if is_ours(base) for name in vars(base)}
+        self.users_names = frozenset(name for name in program.program_ir.by_name if name.partition(".")[0] not in ours)
         self.migrations = migration_checksums(single_node_class(program).program_ir)
         self.generic: frozenset[str] = frozenset()
         self.misses_subclasses: bool = getattr(program, "__misses_subclasses__", False)

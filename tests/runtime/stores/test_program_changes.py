@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import logging
-import re
 import sqlite3
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -88,9 +87,6 @@ STORIES: dict[str, list[tuple[type[Bloom], dict[str, Any], Any]]] = {
         (program("Library", module="library", book=BOOK, seen=scratch("n"), start=starting), {}, "it has rows in item, and"),
     ],
     "a store without rows is anybody's": [(Shop, {}, {}), (Library, {"book": {("Emma",)}}, {"book": {("Emma",)}})],
-    "a program without durable tables has no store of its own": [
-        (Shop, BOTH, BOTH), (program("Passing", note=table("text")), {}, {}), (Shop, {}, BOTH)
-    ],
     "a renamed table takes its rows along once": [
         (Shop, BOTH, BOTH),
         (Renamed, {"good": WINE}, {"good": ITEMS | WINE, "order": ORDERS}),
@@ -128,11 +124,13 @@ STORIES: dict[str, list[tuple[type[Bloom], dict[str, Any], Any]]] = {
     ],
     "two tables with rows are not mixed": [
         (Shop, BOTH, BOTH),
-        (program("Shop", good=ITEM, order=ORDER), {"good": WINE}, {}),
+        (program("Shop", item=ITEM, good=ITEM, order=ORDER), {"good": WINE}, {}),
         (Renamed, {}, "'good' was 'item', but both have rows.*@migration"),
     ],
     "a table that began empty by mistake is still mended": [
-        (Shop, BOTH, BOTH), (program("Shop", good=ITEM, order=ORDER), {}, {"good": set()}), (Renamed, {}, {"good": ITEMS, "order": ORDERS})
+        (program("Shop", item=ITEM, good=ITEM, order=ORDER), BOTH, BOTH),
+        (program("Shop", good=ITEM, order=ORDER), {}, {"good": set()}),
+        (Renamed, {}, {"good": ITEMS, "order": ORDERS})
     ],
     "two tables cannot have been one": [
         (Shop, BOTH, BOTH), (program("Shop", a=was("item"), b=was("item")), {}, "'a' and 'b' both say that they were 'item'")
@@ -174,11 +172,10 @@ def test_stories_of_a_store(store: Any, story: str) -> None:
         program("Market", item=ITEM, order=ORDER, book=BOOK),
         program("Shop", item=ITEM, book=BOOK),
         program("Shop", module="elsewhere", order=ORDER, book=BOOK),
-        program("Shop", book=BOOK),
         program("BigShop", Shop, book=BOOK),
         program("Shop", program("Items", item=ITEM), program("Orders", order=ORDER)),
     ],
-    ids=["moved", "renamed", "renamed and less", "renamed and more", "one other", "moved, and one other", "others", "subclass", "mixins"],
+    ids=["moved", "renamed", "renamed and less", "renamed and more", "one other", "moved, and one other", "subclass", "mixins"],
 )
 def test_a_program_that_has_changed_is_the_same(store: Any, later: type[Bloom]) -> None:
     store.run(Shop, **BOTH)
@@ -208,23 +205,49 @@ def test_a_store_that_does_not_say_whose_it_is(tmp_path: Path) -> None:
     assert store.run(program("Market", item=ITEM, book=BOOK))["item"] == ITEMS
 
 
+@migration
+def discarding(self):
+    self.old <- self.old
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("later", "told"),
+    ("later", "refusal"),
     [
-        (program("Shop", good=ITEM, order=ORDER), "'good' is empty, and 'item', which .* has rows of the same columns.*was='item'"),
-        (program("Shop", item=table(ITEM), order=ORDER), "'item' has rows, but starts empty: .* no longer declares it durable=True"),
+        (program("Shop", good=ITEM, order=ORDER), "'good' would start empty, but 'item', which .* has rows that fit it.*was='item'"),
+        (program("Shop", good="name -> price: int | None", order=ORDER), "'good' would start empty"),
+        (program("Shop", inner=module(program("Inner", item=ITEM)), order=ORDER), "'inner.item' would start empty"),
+        (program("Shop", item=table(ITEM), order=ORDER), "'item' has rows, but would start empty, because .* durable=True"),
         (program("Shop", good="name -> amount: int"), r"has rows only in item, order, which shop\.Shop does not declare"),
-        (program("Shop", order=ORDER, book=BOOK), ""),  # dropped on purpose
     ],
 )
-def test_a_table_that_begins_empty_by_mistake_is_told(store: Any, later: type[Bloom], told: str, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_table_does_not_start_empty_by_mistake(store: Any, later: type[Bloom], refusal: str) -> None:
     store.run(Shop, **BOTH)
-    with caplog.at_level(logging.WARNING, "bloompy.store"):
+    with pytest.raises(StoreError, match=f"(?s){refusal}"):
         store.run(later)
-    said = [one.getMessage() for one in caplog.records if one.name == "bloompy.store"]
-    assert len(set(said)) == bool(told)
-    assert re.search(told, "".join(said))
+    assert store.run(Shop) == BOTH
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("members", [{"good": ITEM}, {"item": table(ITEM)}])
+def test_the_refusal_says_how_to_discard_the_rows(store: Any, members: dict[str, Any]) -> None:
+    store.run(Shop, **BOTH)
+    store.run(program("Shop", order=ORDER, old=was("item"), discarding=discarding, **members))
+    assert store.run(program("Shop", order=ORDER, **members))["order"] == ORDERS
+
+
+@pytest.mark.slow
+def test_a_table_that_is_merely_empty_is_no_renamed_one(store: Any) -> None:
+    store.run(program("Shop", item=ITEM, offer=ITEM), item=ITEMS)
+    assert not store.run(program("Shop", offer=ITEM)).get("offer")
+
+
+@pytest.mark.slow
+def test_a_program_without_durable_tables_leaves_a_store_as_it_was(store: Any) -> None:
+    store.run(Shop, **BOTH)
+    with suppress(StoreError):  # Only a file is refused.
+        store.run(program("Passing", note=table("text")))
+    assert store.run(Shop) == BOTH
 
 
 def test_a_module_s_own_param_of_that_name_is_its_param() -> None:

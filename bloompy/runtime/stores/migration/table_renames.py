@@ -21,7 +21,7 @@ from bloompy.errors import StoreError
 from bloompy.language.collection_options.durability import TableHistory
 from bloompy.language.ir.migration_rules import is_migrations_table
 from bloompy.runtime.stores.durable_table_schemas import ProgramTables
-from bloompy.runtime.stores.migration.orphan_tables import warn_of_missing_classes, warn_of_orphans
+from bloompy.runtime.stores.migration.orphan_tables import check_orphans, warn_of_missing_classes
 from bloompy.runtime.stores.migration.program_identity import check_program, check_server
 from bloompy.runtime.stores.migration.schema_changes import SchemaMigration, plan_migration
 from bloompy.schema import Schema
@@ -122,7 +122,7 @@ def plan(place: str, tables: Mapping[str, Schema], stored: Mapping[str, StoredTa
             A plain mapping, unlike `ProgramTables`, has no former names, so only current names match.
         stored: the tables of the store, by name.
         notes: the notes of the store.
-        adopt: accept the store even if another program wrote it.
+        adopt: accept the store even if another program wrote it, or if a table seems to have been renamed.
 
     Raises:
         StoreError: if the store belongs to another program, or its rows cannot be assigned or converted automatically.
@@ -136,12 +136,11 @@ def plan(place: str, tables: Mapping[str, Schema], stored: Mapping[str, StoredTa
     sources = _find_sources(place, tables, stored, former)
     # Any program may have the table that lists finished migrations. It says nothing about the owner of the store, so leave it out.
     filled = {name: table.schema for name, table in stored.items() if table.filled and not is_migrations_table(name)}
-    if program and not adopt:
-        generic = tables.generic if isinstance(tables, ProgramTables) else frozenset()
-        declared = {name for name in tables if not is_migrations_table(name)} - generic
-        common = sum(bool(sources[name]) for name in declared)
-        check_program(place, program, notes.get("program", ()), declared, filled.keys() - generic, common)
-    warn_of_orphans(place, tables, filled, sources)
+    if isinstance(tables, ProgramTables) and program and not adopt:
+        declared = {name: sources[name] for name in tables if not is_migrations_table(name) and name not in tables.generic}
+        own_filled = {name: schema for name, schema in filled.items() if name not in tables.generic}
+        check_program(place, program, notes.get("program", ()), declared.keys(), own_filled.keys(), sum(map(bool, declared.values())))
+        check_orphans(place, tables, own_filled, declared)
     warn_of_missing_classes(place, tables, notes.get("program", ()))
     origins = []
     for name, source in sources.items():
