@@ -12,7 +12,7 @@ from bloompy.runtime.counters import Counters
 from bloompy.runtime.driver import Driver
 from bloompy.runtime.groups.addresses import layout_of
 from bloompy.runtime.groups.membership import Membership, partition_of_member
-from bloompy.runtime.groups.partition_checks import check_stored_rows, warn_of_unchecked_invariants
+from bloompy.runtime.groups.partition_checks import check_invariants_are_local, check_stored_rows
 from bloompy.runtime.groups.routing_channels import Route
 from bloompy.runtime.groups.shape import shape_of
 from bloompy.runtime.groups.store_witness import StoreWitness, check_own_store, neighbours_of
@@ -45,9 +45,11 @@ class MemberStart:
 
     Raises:
         GroupMismatch: the group's address does not fit the program, or does not list `address`.
+        NotPartitionable: an invariant needs the rows of several partitions.
     """
 
     def __init__(self, program: Bloom, address: str | None, joins: int | None, adopt: bool) -> None:
+        check_invariants_are_local(type(program))
         self._program = program
         self._joins = joins
         self._adopt = adopt
@@ -69,7 +71,6 @@ class MemberStart:
         layout = layout_of(program.me) or ((program.me,),)
         is_alone = layout == ((program.me,),) and self._joins is None
         self.membership = Membership(program, layout, program.me if is_alone else address, self._joins)
-        warn_of_unchecked_invariants(self.membership)
         if (create_replica := self.membership.shape.create_replica) is not None:
             self.replica = create_replica(self.membership, limits, self._adopt)
 

@@ -1,4 +1,4 @@
-"""A group warns where it behaves otherwise than one node would, and stays silent where it does not."""
+"""A group warns or refuses where it behaves otherwise than one node would, and stays silent where it does not."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import pytest
 
 from bloompy import Bloom, bootstrap, invariant, migration, table
 from bloompy.commands.serving.group_directory import GroupDirectory
+from bloompy.errors import NotPartitionable
 from bloompy_paxos.replication.repartitioning import repartition
 from bloompy_paxos.replication.replica import LogReplica
 from tests.groups.replicated_programs import followers, started
@@ -88,17 +89,26 @@ class Homes(Bloom):
     def named(self):
         (h for h in self.home if not h.user)
 
+
+class DistinctHomes(Homes):
     @invariant
     def distinct_notes(self):
         ((a.user, b.user) for a in self.home for b in self.home if a.note == b.note and a.user < b.user)
 
 
+@pytest.mark.parametrize("partitions", [1, 2])
+def test_an_invariant_over_all_partitions_keeps_a_real_one_from_starting(tmp_path, partitions):
+    refusal = pytest.raises(NotPartitionable, match=r"can't check DistinctHomes\.distinct_notes, because")
+    with Group.new(tmp_path, partitions=partitions) as group, refusal:
+        group.start(partitioned(DistinctHomes, by="home.user"))
+    assert not group.store_of(group.members[0]).exists()
+
+
 @pytest.mark.slow
-def test_an_invariant_over_all_partitions_and_an_old_address_in_a_row(tmp_path, caplog):
+def test_an_old_address_in_a_row(tmp_path, caplog):
     program = partitioned(Homes, by="home.user")
     with Group.new(tmp_path / "old", partitions=2) as group:
         group.start(program)
-    assert "does not check Homes.distinct_notes, because" in caplog.text
 
     stores = [group.store_of(member) for member in group.members]
     repartition(program, stores, GroupDirectory(tmp_path / "same", group.address))
