@@ -91,7 +91,8 @@ def replica_server(
         WrongProgram: if the directory holds a key-value store and the program is none, or the other way round.
 
     Starting the node raises LostStore if the directory has lost the replica's votes, and WrongProgram if the program lacks a class that
-    the group uses. With an empty directory, the node starts, and ends with LostStore as soon as a member remembers its former store.
+    the group uses. It raises ParameterError if the state depends on a param for which the group has recorded another value.
+    With an empty directory, the node starts, and ends with LostStore as soon as a member remembers its former store.
     """
     check_listen_type(listen)
     replica_class = replica_class_of(program)

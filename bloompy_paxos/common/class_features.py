@@ -11,6 +11,8 @@ VERDICTS = "verdicts"
 """The feature with which a log entry can fail (`rules/wings/verdicts.py`). Only replicas of a user's class announce it."""
 REQUIRED_ROWS = "required-rows"
 """The feature with which a log entry can raise `MissingRow`. Only replicas of a class that has such a statement announce it."""
+EXACT_PUTS = "exact-puts"
+"""The feature with which an `ExtensibleStore` rejects a put that would leave an equal value of another type, as 0 for False."""
 
 
 def class_feature(cls: type) -> str:

@@ -63,6 +63,18 @@ class LocalCauses:
                 message = f"{effect}, but depends on {cause}, which differs between replicas"
                 yield MisleadingRule(message, rule.span, hint=self._remedy(rule, cause))
 
+    def deciding_rules(self) -> Iterator[Rule]:
+        """Yield the rules that change the replicated state, or decide the outcome of a write."""
+        yield from (rule for rule in self._program.rules if rule.head in self._changes)
+        for rule in self.rules_for_writes():
+            # An invariant fails the write that breaks it, even if it reads only the state.
+            if self._decides_writes(rule) or not (rule.head or self._cause_in(rule)):
+                yield rule
+
+    def rules_for_writes(self) -> list[Rule]:
+        """Return the user's rules that may apply in the tick of a write. The log's rules only choose the writes and their order."""
+        return [rule for rule in self._rules if rule.module.partition(".")[0] != "log" and not self._served.serves_only_reads(rule)]
+
     def _writing_inputs(self, state: Set[str]) -> set[str]:
         """Return the inputs by which our inner modules change replicated tables, such as `kvs.put`."""
         rules = [rule for rule in self._program.rules if rule.module and is_our_file(rule.span.file)]

@@ -9,7 +9,8 @@ from bloompy import rule, scratch
 from bloompy.lattices import Map
 from bloompy.sim import Simulation
 from bloompy.std import KeyValueClient, KeyValueServer, KeyValueStore, VersionedStore
-from bloompy_paxos import SimulatedGroup
+from bloompy_paxos import ExtensibleStore, RequestRefused, SimulatedGroup
+from bloompy_paxos.protocol import Service
 
 FAMILIES = [
     (0, False, 0.0, -0.0),
@@ -108,6 +109,45 @@ def test_replicas_after_snapshots_and_restarts(copies):
             assert [exactly(replica.kvs.store[key].value) for key in pairs] == [exactly(second) for _, second in pairs.values()]
         for replica in group.replicas:
             replica.restart()
+
+
+class Copying(ExtensibleStore):
+    def fits(self, kind, command):
+        return command == "copy" or super().fits(kind, command)
+
+    @rule
+    def copying(self):
+        self.to_put <= (("k", self.stored["source"].value) for c in self.command if c.command == "copy")
+
+
+@pytest.mark.slow
+def test_an_extensible_store_rejects_what_it_could_not_return():
+    group = SimulatedGroup(Copying, members="a")
+    for first, second in PAIRS:
+        for key, value in (("k", first), ("source", second)):
+            group.ask("ann", "write", ("delete", key))
+            group.put("ann", key, value)
+        for command in (("put", "k", second), "copy"):
+            with pytest.raises(RequestRefused, match="equal value of another type"):
+                group.ask("ann", "write", command)
+        group.put("ann", "k", first)
+        assert exactly(group.get("bob", "k")) == exactly(first)
+
+
+@pytest.mark.slow
+def test_a_rejected_put_leaves_the_others_in_its_slot_alone():
+    group = SimulatedGroup(ExtensibleStore, members="a", window=1)
+    group.put("ann", "k", 0)
+    leader = group.elect()
+    ticks = []
+    leader.entry.on_insert(lambda entry: ticks.append(entry.time))
+    client = group.sim.add(Service, "many")
+    puts = [("put", "k", False) if number % 2 else ("put", number, number) for number in range(20)]
+    answers = [client.call("request", ("a", "many", "many", number, 0, "write", put), reply="reply") for number, put in enumerate(puts)]
+    group.sim.run_until(lambda: all(answer.done() for answer in answers))
+    assert len(set(ticks)) < len(puts) / 2, "the puts have shared slots"
+    assert [bool(answer.result().code) for answer in answers] == [False, True] * 10
+    assert [exactly(group.get("bob", key)) for key in ("k", 2, 18)] == ["0", "2", "18"]
 
 
 class Described(KeyValueStore):

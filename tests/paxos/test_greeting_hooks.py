@@ -32,7 +32,7 @@ def check_hooks(order: tuple[str, ...]) -> None:
     heard: list[str] = []
     installers = {
         "fence": lambda: GroupFence(log, transport),
-        "features": lambda: FeatureHandshake(log, adoption, transport, lambda: True),
+        "features": lambda: FeatureHandshake(log, adoption, transport, lambda: True, lambda greeting: ()),
         "own": lambda: setattr(transport, "on_greeting", lambda address, greeting: heard.append(address)),
     }
     for name in order:

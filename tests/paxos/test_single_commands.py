@@ -3,6 +3,7 @@
 import pytest
 
 from bloompy import rule, table
+from bloompy.errors import ParameterError
 from bloompy_paxos import ReplicatedState, SimulatedGroup
 from bloompy_paxos.protocol import Service
 
@@ -27,5 +28,5 @@ def test_no_update_gets_lost():
     group.sim.run(for_s=0.2)
     assert [replica.total[()].n for replica in group.replicas] == [30] * 3
 
-    with pytest.warns(RuntimeWarning, match="batch_commands=5 lets several commands share a tick"):
+    with pytest.raises(ParameterError, match="batch_commands=5 lets several commands share a tick"):
         Counter(batch_commands=5)

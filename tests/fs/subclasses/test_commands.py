@@ -42,7 +42,8 @@ def restored(source, store, replicated, program, *options):
     """Restore a single NameNode or a group of one. Yield a client of it."""
     [address] = free_addresses(1)
     done("fs", "restore", source, store, *options, *(["--listen", address, "--members", address] if replicated else []))
-    with namenode_server(address, store, members=address if replicated else (), program=program), Client(address) as fs:
+    params = {"epitaph": "007"} if program else {}
+    with namenode_server(address, store, members=address if replicated else (), program=program, **params), Client(address) as fs:
         yield fs
 
 

@@ -5,16 +5,21 @@ from pathlib import Path
 
 import pytest
 
+from bloompy import param
 from bloompy.commands.serving.launchers import free_addresses
 from bloompy.runtime.transports import peer_reports
 from bloompy_paxos import AsyncClient, ReplicasDiffer, ReplicatedKeyValueStore
 from bloompy_paxos.clients.client_session import ReplicaSession
 from bloompy_paxos.comparison.state_comparison import FEATURE
 from bloompy_paxos.node import replica_node
-from tests.paxos.comparison.programs import Till
+from tests.paxos.comparison import programs
 from tests.runtime.waiting import until
 
 pytestmark = [pytest.mark.anyio, pytest.mark.slow]
+
+
+class Till(programs.Till):
+    fee = param(0, private=True)  # Replicas would reject a peer with another value for any other param.
 
 
 @pytest.fixture
