@@ -19,6 +19,7 @@ from bloompy.runtime.machine import current_machine
 from bloompy.runtime.node import Node
 from bloompy.runtime.oversized_replies import report_oversized_replies
 from bloompy.runtime.stores.members.owner_file import OwnedStore
+from bloompy.runtime.stores.memory import MemoryStore
 from bloompy.runtime.transports.addresses import is_unspecified, split_address
 from bloompy.runtime.transports.credentials import Credentials
 from bloompy_fs.common.namenode_addresses import Groups
@@ -115,7 +116,7 @@ def full_node(
     else:
         limits = evolve(limits, linger_s=_LINGER_S)
         node = current_machine().node(
-            Node, namenode, listen=listen, store=durable_store, secret=credentials, users=user_may_send, limits=limits
+            Node, namenode, listen=listen, store=durable_store or MemoryStore(), secret=credentials, users=user_may_send, limits=limits
         )
     if len(partitions) > 1:
         announce_partition(node, label_of(partitions, owner.partition), owner.is_replica)

@@ -386,7 +386,10 @@ finally:
 """,
     "bloompy.runtime.node.Node": f"""{_ECHO}
 import asyncio
-program = Echo()
+from bloompy import table
+class Store(Echo):
+    data = table("k -> v", durable=True)
+program = Store()
 async def main():
     SAMPLE
 asyncio.run(main())

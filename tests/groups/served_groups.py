@@ -17,6 +17,7 @@ from bloompy.commands.serving.launchers import free_addresses, wait_for
 from bloompy.errors import CallTimeout
 from bloompy.runtime.groups.addresses import group_address
 from bloompy.runtime.stores.backup import check
+from bloompy.runtime.stores.durable_table_schemas import tables_of
 from tests.groups.served_programs import Messages
 from tests.paxos.backups.disasters import run
 
@@ -91,7 +92,7 @@ class Group:
     def start(self, program: type[Bloom], *members: str, params: dict[str, Any] | None = None, **options: Any) -> None:
         """Start some members, or all."""
         for member in members or self.members:
-            arguments = {"store": self.store_of(member), "limits": UNRECORDED, **self._options, **options}
+            arguments = {"store": self.store_of(member) if tables_of(program) else None, "limits": UNRECORDED, **self._options, **options}
             self.nodes[member] = Node(program(me=self.address, **params or {}), member, **arguments).__enter__()
 
     def stop(self, *members: str) -> None:

@@ -9,6 +9,7 @@ import pytest
 from bloompy import Bloom, rule, scratch, table
 from bloompy.commands.serving.launchers import wait_for
 from bloompy.errors import GroupMismatch, StoreError
+from bloompy.runtime.stores import MemoryStore
 from bloompy.stages import partitioned
 from bloompy.values.partition_hash import partition_of
 from bloompy_paxos import replicated
@@ -33,7 +34,7 @@ def test_an_empty_store_is_refused_until_it_is_adopted(group):
     for _ in range(2):
         group.stop(member)
         group.store_of(member).unlink()
-        for store in (group.store_of(member), None):
+        for store in (group.store_of(member), MemoryStore()):
             with pytest.raises(StoreError, match=f"partition 3 at {member} has lost its store(.|\n)*--adopt"):
                 group.start(Split, member, store=store)
         assert not group.store_of(member).exists()

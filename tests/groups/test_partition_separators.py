@@ -35,7 +35,7 @@ def test_members_and_clients_may_differ_and_change_at_a_restart(program, tmp_pat
         with ExitStack() as stack:
             for number, member in enumerate(members):
                 instance = partitioned(program, by="add.key")(me=separators[number].join(members))
-                stack.enter_context(Node(instance, member, store=tmp_path / f"{number}.db"))
+                stack.enter_context(Node(instance, member, store=tmp_path / f"{number}.db" if program is Counters else None))
                 assert instance.me == "/".join(members)
             client = stack.enter_context(Node(Wire()))
             for times, separator in enumerate(separators, 1):

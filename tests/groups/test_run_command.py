@@ -119,6 +119,8 @@ def test_a_server_over_tls_keeps_its_rows_after_kill_9(tmp_path: Path) -> None:
         ("Store --store .", "it is a directory"),
         ("Store --local", "no group to start"),
         ("Store --group 127.0.0.1:1,127.0.0.1:2", "runs on a single node"),
+        ("Store", "declares item, latest as durable, but the node has no store"),
+        ("Both --local", "would be lost when this command ends: give --store"),
         ("Both", "give --local, or give --group"),
         ("Both --local --listen 127.0.0.1:1", "chooses the addresses itself"),
         ("Both --local --set offset=many", "pass a number"),

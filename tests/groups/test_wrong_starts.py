@@ -15,6 +15,7 @@ from bloompy.commands.serving.group_directory import GROUP_FILE, GroupDirectory
 from bloompy.commands.serving.launchers import free_addresses, wait_for
 from bloompy.errors import GroupMismatch, StoreError
 from bloompy.runtime.groups.addresses import group_address
+from bloompy.runtime.stores import MemoryStore
 from bloompy.runtime.stores.backup import check
 from bloompy.stages import partitioned
 from tests.groups import served_programs as programs
@@ -128,7 +129,10 @@ def test_a_partition_of_another_group_or_with_a_migration_that_fails(partitions:
     check_refused(partitions, programs.SplitDividing, owner, "by zero")
     partitions.start(programs.Split, owner, params={"offset": 1})
     [third] = free_addresses(1)
-    with pytest.raises(GroupMismatch, match="2 partitions, and not of 3"), Node(programs.Split(me=f"{partitions.address}/{third}"), third):
+    with (
+        pytest.raises(GroupMismatch, match="2 partitions, and not of 3"),
+        Node(programs.Split(me=f"{partitions.address}/{third}"), third, store=MemoryStore()),
+    ):
         pass
     assert partitions.items() == ITEMS
 
@@ -184,7 +188,7 @@ def test_a_replica_that_has_lost_its_store(replicas: Group) -> None:
     *others, lost = replicas.members
     replicas.start(programs.Replicated, *others)
     replicas.store_of(lost).unlink()
-    for store in (replicas.store_of(lost), None):
+    for store in (replicas.store_of(lost), MemoryStore()):
         with pytest.raises(StoreError, match=f"has had a store before(.|\n)*bloompy group remove {lost}"):
             replicas.start(programs.Replicated, lost, store=store)
     assert not replicas.store_of(lost).exists()

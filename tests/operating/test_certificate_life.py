@@ -22,6 +22,7 @@ from bloompy.inspection.monitoring import Monitor
 from bloompy.inspection.monitoring.metrics import exposition
 from bloompy.inspection.monitoring.node_metrics import node_metrics
 from bloompy.runtime.certificates.authority import Authority
+from bloompy.runtime.stores import MemoryStore
 from bloompy.runtime.transports import TLS, tcp
 from bloompy.runtime.transports.encryption import tls_files, tls_renewal
 from bloompy.runtime.transports.encryption.revocations import Revocations
@@ -48,7 +49,7 @@ def authority(certificates, tmp_path, monkeypatch):
 
 @pytest.fixture
 def server(authority):
-    with Node(Shop(), "127.0.0.1:0", tls="h", users=lambda user, channel, row: True) as node:
+    with Node(Shop(), "127.0.0.1:0", tls="h", users=lambda user, channel, row: True, store=MemoryStore()) as node:
         yield node
 
 
@@ -164,7 +165,7 @@ def test_an_intermediate_authority_works_or_is_refused(extension, works):
     result = cert("server 127.0.0.1 h1 --authority team --out h1")
     assert (result.exit_code == 0) == Path("h1").exists() == works, result.output
     if works:
-        with Node(Shop(), "127.0.0.1:0", tls="h1") as node:
+        with Node(Shop(), "127.0.0.1:0", tls="h1", store=MemoryStore()) as node:
             assert is_served(node, "h1")
 
 

@@ -41,7 +41,7 @@ COMMANDS = {
         "tasktracker localhost",
     ),
     "replica": ("paxos serve replica --listen localhost:4041 --members localhost:4041 --web localhost:4042", "listening on"),
-    "run": ("run tests.groups.shop:Shop --listen localhost:4051 --web localhost:4052", "listening on"),
+    "run": ("run tests.groups.shop:Shop --store shop.db --listen localhost:4051 --web localhost:4052", "listening on"),
     "serve": ("fs serve files --datanodes 1 --listen localhost:4061 --web localhost:4062 --hdfs localhost:4063", "\nhdfs://"),
     "ui": ("ui --no-browser --connect localhost:4001 --listen localhost:4071", "http://"),
 }

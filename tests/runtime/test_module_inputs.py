@@ -7,6 +7,7 @@ import pytest
 
 from bloompy import Bloom, Node, interface, loopback, module, rule, table
 from bloompy.errors import InvariantViolation
+from bloompy.runtime.stores import MemoryStore
 from bloompy.sim import Simulation
 from bloompy.stages import partitioned
 from bloompy_paxos import replicated
@@ -54,7 +55,7 @@ def diary_with(journal_class):
 def test_a_module_gets_rows_in_turn_or_says_that_they_may_share_a_tick(place, journal_class, way, numbers):
     diary = diary_with(journal_class)
     if place == "node":
-        with Node(diary()) as node:
+        with Node(diary(), store=MemoryStore()) as node:
             words = node.program.words
             getattr(words, way).insert("a b")
             until_sync(lambda: len(words.journal.entry) == 2)

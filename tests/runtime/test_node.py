@@ -185,8 +185,6 @@ async def test_tables_survive_whatever_evaluates_the_rules(evaluator: str, tmp_p
             assert node.program.data.rows() == node.program.copy.rows() == {(f"k{one}", (one,)) for one in range(number)}
             await put(node, node, number, f"k{number}", (number,))
     assert not caplog.text
-    async with Node(KeyValue()):
-        assert "data, copy would be durable" in caplog.text
 
 
 @pytest.mark.parametrize(("mode", "kept"), [("raise", {(5,)}), ("log", {(5,), (50,)})])

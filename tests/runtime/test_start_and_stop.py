@@ -79,8 +79,8 @@ def test_a_row_inserted_while_the_node_is_stopped_is_stored_after_the_next_start
 
 
 def test_a_start_that_failed_can_be_repeated():
-    with Node(Notes(), LOCAL) as other:
-        node = Node(Notes(), other.address)
+    with Node(Notes(), LOCAL, store=MemoryStore()) as other:
+        node = Node(Notes(), other.address, store=MemoryStore())
         with pytest.raises(TransportError):
             node.start()
     assert node.start().state == "running"
@@ -99,7 +99,7 @@ def test_stop_raises_the_error_that_ended_the_node():
 
 
 def test_a_callback_stops_its_own_node():
-    node = Node(Notes(), LOCAL).start()
+    node = Node(Notes(), LOCAL, store=MemoryStore()).start()
 
     async def stop(new):
         await node.stop()
@@ -113,7 +113,7 @@ def test_a_callback_stops_its_own_node():
 
 async def test_after_an_awaited_start_callbacks_run_in_the_callers_loop(monkeypatch):
     monkeypatch.setattr("bloompy.runtime.node_lifecycle._AWAIT_WITHIN_S", 1000)
-    node = await Node(Notes(), LOCAL).start()
+    node = await Node(Notes(), LOCAL, store=MemoryStore()).start()
     plain, awaited = asyncio.Queue(), asyncio.Queue()
     node.program.note.on_insert(lambda new: plain.put_nowait(threading.current_thread()))
     node.program.note.on_insert(awaited.put)
@@ -132,7 +132,7 @@ async def test_after_an_awaited_start_callbacks_run_in_the_callers_loop(monkeypa
 
 async def test_async_with_ends_in_another_task_or_by_stop():
     stack = AsyncExitStack()
-    nodes = [await asyncio.create_task(stack.enter_async_context(Node(Notes(), LOCAL))) for _ in range(3)]
+    nodes = [await asyncio.create_task(stack.enter_async_context(Node(Notes(), LOCAL, store=MemoryStore()))) for _ in range(3)]
     assert (await nodes[0].stop()).state == "stopped"
     assert (await asyncio.to_thread(nodes[1].stop)).state == "stopped"
     await add(nodes[2], 1)

@@ -8,6 +8,7 @@ import anyio
 import pytest
 
 from bloompy import Bloom, Node, interface, module, rule, table
+from bloompy.runtime.stores import MemoryStore
 from bloompy.sim import Faults, Simulation
 from bloompy.std import BestEffortDelivery, CausalDelivery, Delivery, FifoDelivery, ReliableDelivery
 from tests.campaigns.seeds import Seeds
@@ -70,8 +71,8 @@ def test_what_is_derived_from_a_message_is_on_disk_with_it(protocol: type[Delive
 
 async def over_tcp(protocol: type[Delivery]) -> set:
     async with (
-        Node(mailing(protocol)(), listen="127.0.0.1:0") as a,
-        Node(mailing(protocol)(), listen="127.0.0.1:0") as b,
+        Node(mailing(protocol)(), listen="127.0.0.1:0", store=MemoryStore()) as a,
+        Node(mailing(protocol)(), listen="127.0.0.1:0", store=MemoryStore()) as b,
     ):
         a.program.post.insert((b.address, 1, "one"), (b.address, 2, "two"))
         await until(lambda: len(b.program.inbox) == 2 and len(a.program.posted) == 2)

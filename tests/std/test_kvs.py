@@ -5,13 +5,14 @@ from __future__ import annotations
 import anyio
 
 from bloompy import Node
+from bloompy.runtime.stores import MemoryStore
 from bloompy.std import KeyValueClient, KeyValueServer
 
 
 async def over_tcp() -> list:
     async with (
-        Node(KeyValueServer(), listen="127.0.0.1:0") as server,
-        Node(KeyValueClient(), listen="127.0.0.1:0") as client,
+        Node(KeyValueServer(), listen="127.0.0.1:0", store=MemoryStore()) as server,
+        Node(KeyValueClient(), listen="127.0.0.1:0", store=MemoryStore()) as client,
     ):
         values = []
         for no, (op, value) in enumerate([("get", None), ("put", "v"), ("get", None), ("delete", None), ("get", None)]):

@@ -5,6 +5,7 @@ import pytest
 from bloompy import Node
 from bloompy.lattices import Map
 from bloompy.runtime import Limits
+from bloompy.runtime.stores import MemoryStore
 from bloompy.std import CausalDelivery, FifoDelivery, ReliableDelivery, ReliableMulticast, ReplicatedStore, VersionedStore
 from tests.runtime.waiting import until_sync
 
@@ -12,7 +13,7 @@ DELIVERIES = [ReliableDelivery, FifoDelivery, CausalDelivery]
 
 
 def node_of(program, store, address="127.0.0.1:0"):
-    return Node(program, listen=address, store=store, limits=Limits(recorded_bytes=0))
+    return Node(program, listen=address, store=store or MemoryStore(), limits=Limits(recorded_bytes=0))
 
 
 def send(sender, receiver, no):

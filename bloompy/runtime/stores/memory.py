@@ -12,7 +12,9 @@ from bloompy.schema import Schema
 
 
 class MemoryStore:
-    """A `Store` in memory, for tests. If you pass the same store to a new node, that node starts with the stored rows.
+    """A `Store` in memory, for tests, and for a node whose durable rows may be lost.
+
+    If you pass the same store to a new node, that node starts with the stored rows.
 
     Args:
         adopt: use the rows even if they seem to belong to another program.
@@ -32,6 +34,11 @@ class MemoryStore:
         self._rows: dict[str, dict[Any, PlainRow]] = {}  # by table and key
         self._pending_ticks: list[DurableChanges] = []  # the ticks that wait for `sync`
         self._open = False
+
+    @property
+    def is_new(self) -> bool:
+        """Whether no node has stored a table here yet."""
+        return not self._stored_schemas
 
     def open(self, tables: Mapping[str, Schema]) -> None:
         """Lock the store, and convert its rows to the tables of the program."""

@@ -14,6 +14,7 @@ from bloompy.runtime.driver import Driver
 from bloompy.runtime.node_requests import ask_node, call_node, checked_messages, send_from_node
 from bloompy.runtime.observing.server_info import ServerInfo
 from bloompy.runtime.stores.embedded import EmbeddedStore
+from bloompy.runtime.stores.memory import MemoryStore
 from bloompy.runtime.transports.credentials import GivenTLS, Secret
 from bloompy.runtime.transports.tcp import TcpTransport
 from bloompy.sim.machines.endpoints import Endpoint
@@ -63,6 +64,8 @@ class ServerNode:
         self.limits = limits or host.sim.limits
         self.about = ServerInfo(host=host.name)
         self.peer_reports = SimulatedPeerReports(lambda: self.state == "running" and not self.about.shortage(), lambda: self.endpoint)
+        if isinstance(store, MemoryStore):
+            store = None  # Its rows end with the process.
         self.store: EmbeddedStore | None = store if store is None or isinstance(store, EmbeddedStore) else EmbeddedStore(store)
         self.transport = transport or TcpTransport(secret=secret, tls=tls, limits=limits)
         self.transport.address = host.address

@@ -6,6 +6,7 @@ import pytest
 
 from bloompy import Node, rule, table
 from bloompy.engine.rows import packed_pages
+from bloompy.runtime.stores import MemoryStore
 from bloompy_fs import Client
 from bloompy_fs.common.paths import ROOT, signed_key
 from bloompy_fs.rules.namenode import NameNode
@@ -61,7 +62,7 @@ def test_a_subclass_sees_the_entries_of_a_listing():
         def audit(self):
             self.audited <= ((p.name, p.turn) for p in self.page)
 
-    with Node(Auditing(), "127.0.0.1:0") as node, Client(node.address) as files:
+    with Node(Auditing(), "127.0.0.1:0", store=MemoryStore()) as node, Client(node.address) as files:
         files.mkdir("/b")
         files.mkdir("/a")
         assert len(list(files.ls("/"))) == 2

@@ -19,6 +19,7 @@ from bloompy.inspection.ui.incident.view import IncidentView
 from bloompy.runtime.observing import incident_triggers
 from bloompy.runtime.recording.incident_autosave import FILES, KEPT_S, save_incident, saved_incidents, trim
 from bloompy.runtime.recording.reader import RecordingReader
+from bloompy.runtime.stores import MemoryStore
 from tests.inspection.incidents.shops import Trader, trader
 
 
@@ -62,7 +63,7 @@ def test_a_starved_machine_only_delays_the_file(tmp_path: Path, monkeypatch: pyt
     monkeypatch.setattr(incident_triggers, "AFTER_S", 0.0)
     monkeypatch.setattr(incident_triggers, "RETRY_S", 0.0)
     ahead_s = [0.0]
-    with Node(Trader(clock=lambda: time.time() + ahead_s[0]), "127.0.0.1:0", recording=tmp_path) as shop:
+    with Node(Trader(clock=lambda: time.time() + ahead_s[0]), "127.0.0.1:0", recording=tmp_path, store=MemoryStore()) as shop:
         poison(shop, 1)
         if trouble == "no processor time":
             wait_for(lambda: shop._observers.alarms._savers, "the process")
@@ -142,7 +143,7 @@ def test_a_node_that_an_error_ends_saves_it(tmp_path: Path) -> None:
 def test_a_node_without_a_directory_leaves_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
     monkeypatch.setattr(incident_triggers, "AFTER_S", 0.0)
-    with Node(Trader(), "127.0.0.1:0") as shop:
+    with Node(Trader(), "127.0.0.1:0", store=MemoryStore()) as shop:
         poison(shop, 1)
         assert shop._observers.alarms is None
     assert os.listdir(tmp_path) == []

@@ -23,6 +23,7 @@ from bloompy.inspection.monitoring import Health, Monitor, http_endpoints
 from bloompy.inspection.ui.cluster.site import cluster_site
 from bloompy.program import machine_of
 from bloompy.runtime.observing.server_info import ServerInfo
+from bloompy.runtime.stores import MemoryStore
 from bloompy.runtime.stores.embedded import EmbeddedStore
 from bloompy.runtime.transports.connections.outbound_connection import OutboundConnection
 from bloompy.runtime.transports.credentials import Secret, credentials_of
@@ -328,7 +329,7 @@ def test_a_health_check_that_raises_is_unhealthy_and_ends_nothing() -> None:
     def health() -> Health:
         raise KeyError("till")
 
-    with Node(Shop(), "127.0.0.1:0") as node, Monitor(node, "127.0.0.1:0", health=health) as shown:
+    with Node(Shop(), "127.0.0.1:0", store=MemoryStore()) as node, Monitor(node, "127.0.0.1:0", health=health) as shown:
         says(shown.url, "its health check raised KeyError: 'till'")
         with closing(cluster_site([node.address])) as site:
             until_sync(lambda: any("raised KeyError" in one["why"] for one in site.cluster.overview(0)["nodes"]))

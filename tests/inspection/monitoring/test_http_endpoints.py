@@ -19,6 +19,7 @@ from bloompy.inspection.monitoring import Health, Monitor, counter, gauge, http_
 from bloompy.inspection.monitoring.hang_responder import HangResponder
 from bloompy.inspection.monitoring.metrics import exposition
 from bloompy.program import machine_of
+from bloompy.runtime.stores import MemoryStore
 from bloompy.runtime.web.messages import HttpRequest, HttpResponse, text
 from bloompy.runtime.web.server import WebServer
 
@@ -50,7 +51,7 @@ def numbers(text: str) -> dict[tuple[str, str], float]:
 
 @pytest.fixture
 def node() -> Node[Shop]:
-    return Node(Shop(), listen="127.0.0.1:0")
+    return Node(Shop(), listen="127.0.0.1:0", store=MemoryStore())
 
 
 def test_a_node_is_shown_from_before_its_start_to_its_end(node: Node[Shop]) -> None:

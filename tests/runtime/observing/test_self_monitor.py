@@ -17,6 +17,7 @@ from bloompy.runtime.counters import Counters
 from bloompy.runtime.observing import event_log
 from bloompy.runtime.observing.self_monitor import BEAT_S, SelfMonitor
 from bloompy.runtime.observing.server_info import ServerInfo
+from bloompy.runtime.stores import MemoryStore
 from tests.runtime.observing.test_introspection import watching
 from tests.runtime.waiting import until
 
@@ -246,12 +247,12 @@ def test_a_name_is_a_short_printable_text(name: Any) -> None:
 @pytest.mark.anyio
 async def test_a_live_node_tells_its_name_and_requests_and_is_the_same_at_another_port(tmp_path: Path) -> None:
     said = []
-    async with watching() as ask, Node(Desk(), "127.0.0.1:0") as client:
+    async with watching() as ask, Node(Desk(), "127.0.0.1:0", store=MemoryStore()) as client:
         for store in ("a.db", "a.db", "b.db"):
             async with Node(Desk(), "127.0.0.1:0", store=tmp_path / store, name="desk1") as node:
                 said.append(await ask(node.address, "who", stories="0"))
                 assert (await ask(node.address, "stories")) == said[-1]["stories"]
-        async with Node(Desk(), "127.0.0.1:0") as node:
+        async with Node(Desk(), "127.0.0.1:0", store=MemoryStore()) as node:
             await client.call("ask", (node.address, client.address, 1, ("put", "k1")), reply="answer")
             assert node._driver is not None
             watch = node._driver.runner.monitor

@@ -12,6 +12,7 @@ from bloompy import Node
 from bloompy.commands.commands import main
 from bloompy.runtime.recording.crash_copies import crash_copies
 from bloompy.runtime.recording.file_ring import files_of
+from bloompy.runtime.stores import MemoryStore
 from tests.groups.shop import Shop
 
 pytestmark = pytest.mark.anyio
@@ -20,7 +21,7 @@ HOUR_S = 3_600
 
 async def run(directory, killed_ago_s=None):
     """Run a node. With `killed_ago_s`, leave its files as a kill would have left them so long ago."""
-    async with Node(Shop(), recording=directory) as node:
+    async with Node(Shop(), recording=directory, store=MemoryStore()) as node:
         for key in ("coffee", "tea"):
             await node.call("restock", (key, 1), reply="stock")
         node.recorder.flush()

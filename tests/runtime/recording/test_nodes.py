@@ -19,6 +19,7 @@ from bloompy.commands.serving.launchers import wait_for
 from bloompy.errors import BloomError, InvariantViolation
 from bloompy.runtime.recording.reader import RecordingReader
 from bloompy.runtime.recording.replay import instance_of
+from bloompy.runtime.stores import MemoryStore
 from bloompy_paxos.cluster import LocalCluster
 from bloompy_paxos.kvs import ReplicatedKeyValueStore
 from tests.runtime.recording.recorded import check_replays
@@ -56,14 +57,17 @@ def test_both_ends_give_a_frame_the_same_number(tmp_path: Path) -> None:
 
 
 def test_the_rows_of_a_frame_may_take_several_ticks(tmp_path: Path) -> None:
-    with Node(Echo(), "127.0.0.1:0") as a, Node(Echo(), "127.0.0.1:0", recording=tmp_path, limits=Limits(tick_rows=2)) as b:
+    with (
+        Node(Echo(), "127.0.0.1:0", store=MemoryStore()) as a,
+        Node(Echo(), "127.0.0.1:0", recording=tmp_path, limits=Limits(tick_rows=2), store=MemoryStore()) as b,
+    ):
         a.program.go.insert(*((b.address, n) for n in range(5)))
         wait_for(lambda: len(a.program.heard) == 5, "the answers")
     assert [sorted(row[2] for row in one.rows["ping"]) for one in RecordingReader(tmp_path).windows()[0].received] == [[0, 1, 2, 3, 4]]
 
 
 def test_a_temporary_directory_goes_with_its_node() -> None:
-    with Node(Echo()) as node:
+    with Node(Echo(), store=MemoryStore()) as node:
         wait_for(lambda: node.recorder.directory, "the first file")
     assert not node.recorder.directory.exists()
 

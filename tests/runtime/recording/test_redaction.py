@@ -20,6 +20,7 @@ from bloompy.runtime.recording.event_tuple_format import ENDED
 from bloompy.runtime.recording.reader import RecordingReader
 from bloompy.runtime.recording.redaction import Redactor, redactor_for
 from bloompy.runtime.recording.replay import instance_of
+from bloompy.runtime.stores import MemoryStore
 from tests.random.user_classes import VALUE_TYPES, ValueType
 from tests.runtime.recording.recorded import Stepped, check_replays, first_difference
 
@@ -127,7 +128,7 @@ def test_errors_and_dead_letters_do_not_quote_private_values(tmp_path: Path) -> 
 
 
 def test_the_page_of_a_live_node_shows_hashes() -> None:
-    with Node(Login(), "127.0.0.1:0") as node:
+    with Node(Login(), "127.0.0.1:0", store=MemoryStore()) as node:
         node.program.account.insert(("ann", SECRET))
         wait_for(lambda: len(node.program.account), "the account")
         for _ in range(5):

@@ -18,7 +18,6 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from bloompy import Bloom, Node, table
 from bloompy.engine.rows.tick_types import DurableChanges
 from bloompy.errors import StoreError, UsageError, WireError
 from bloompy.runtime.interfaces import Store
@@ -222,7 +221,7 @@ def test_a_file_may_have_any_name(name: str, tmp_path: Path, monkeypatch: pytest
     assert os.listdir(tmp_path) == [name]
 
 
-def test_a_place_where_no_store_can_be_is_named(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_place_where_no_store_can_be_is_named(tmp_path: Path) -> None:
     (tmp_path / "locked").mkdir()
     (tmp_path / "locked" / "state.db-log").mkdir()  # cannot be read as a file, which the error says with its path
     for path, message in [
@@ -233,8 +232,6 @@ def test_a_place_where_no_store_can_be_is_named(tmp_path: Path, caplog: pytest.L
     ]:
         with pytest.raises(StoreError, match=f"(?s){message}"):
             opened(path)
-    with Node(type("Passing", (Bloom,), {"item": table("name")})(), store=tmp_path / "state.db"):
-        assert "the store stays empty: no table of" in caplog.text
 
 
 @pytest.mark.parametrize("protected", ["state.db", ""])

@@ -8,6 +8,7 @@ import pytest
 
 from bloompy import Node
 from bloompy.errors import UsageError
+from bloompy.runtime.stores import MemoryStore
 from bloompy.sim import Faults, Simulation
 from bloompy.testing.fault_search.random_clients import Ask, Clients, Refused
 from bloompy.testing.histories import Recorder, linearizable, models
@@ -106,7 +107,7 @@ def test_calls_of_a_real_node_are_recorded():
             with recorder.operation(name, "get", key) as operation:
                 operation.ok(node.call_sync("get", (node.address, node.address, 2 * number + 1, key), reply="found", timeout_s=60).value)
 
-    with Node(Store(), listen="127.0.0.1:0") as node:
+    with Node(Store(), listen="127.0.0.1:0", store=MemoryStore()) as node:
         threads = [threading.Thread(target=work, args=(node, f"thread {i}", 100 * i)) for i in range(3)]
         for thread in threads:
             thread.start()
