@@ -23,10 +23,17 @@ MOST_LIMITED = 3
 UNSTORABLE = object()
 
 
+class Edition:
+    """Stands for the code of a replica. A group would record a bool and refuse the other value, but of an object it knows only the class."""
+
+    def __init__(self, is_mended: bool) -> None:
+        self.is_mended = is_mended
+
+
 class Labels(NameNode):
     """A label such as "view 1" makes that part fail at that partition. No partition can have a label twice."""
 
-    is_mended = param(False)
+    edition = param(Edition(is_mended=False))
     file_label = per_file("fid: int, text: str")
     by_label = scratch("text -> fid")
     quotient_of = scratch("text -> quotient")
@@ -36,7 +43,7 @@ class Labels(NameNode):
     to_divide = read(SOMETHING, needs=ANYONE, text=str)
 
     def divisor(self, part, text):
-        return int(self.is_mended or text != f"{part} {self.partition}")
+        return int(self.edition.is_mended or text != f"{part} {self.partition}")
 
     @rule
     def labelling(self):
@@ -175,7 +182,7 @@ def test_a_rehearsal_holds_until_the_commit_despite_restarts_and_other_writes(wo
 
     # A mended replica fails the write that has waited, too.
     for address in laggards:
-        cluster.start_namenode(address, is_mended=True)
+        cluster.start_namenode(address, edition=Edition(is_mended=True))
         sim.must(lambda node=cluster.namenodes[address]: len(node.file_label) >= 2, within_s=30)
     assert world.labels() == {(0, "twin"), (1, "twin"), (1, "harmless")}
 
@@ -203,7 +210,7 @@ def test_a_commit_waits_for_a_class_that_has_broken_since_its_rehearsal(world: W
 
     def restart(is_mended: bool) -> None:
         cluster.kill_namenode(participant)
-        cluster.start_namenode(participant, is_mended=is_mended)
+        cluster.start_namenode(participant, edition=Edition(is_mended))
 
     restart(is_mended=True)
     transaction = world.begin("/0", "write 1")
