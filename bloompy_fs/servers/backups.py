@@ -6,7 +6,6 @@ In all functions here, `program` is the user's subclass of `NameNode`, or None.
 
 from __future__ import annotations
 
-import logging
 import time
 from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
@@ -49,16 +48,14 @@ from bloompy_fs.servers.shared_chunks import check_can_share
 from bloompy_fs.servers.store_owner import NameNodeStoreOwner, owner_file_of, owner_of, program_of, save_owner
 from bloompy_paxos.backups.errors import BackupFailed, WrongRestore
 from bloompy_paxos.backups.file_format import PARTITIONED, has_partitions, read_backup, write_backup
-from bloompy_paxos.backups.offline_backup import survivor_backup
+from bloompy_paxos.backups.offline_backup import check_params, survivor_backup
 from bloompy_paxos.backups.online_backup import RunningGroup, check_may_fetch, fetch_backup
 from bloompy_paxos.backups.restored_group import STORE_ENDINGS, RestoredGroup, write_store
 from bloompy_paxos.backups.snapshot_data_types import Backup, BackupOrigin, Tables, last_change_s, state_in, unknown_tables
 from bloompy_paxos.common.boxed_rows import RowBoxes
 from bloompy_paxos.common.class_features import CLASS, class_feature, users_classes
-from bloompy_paxos.common.program_checks import added_params, adopted_in, check_fits_backup
+from bloompy_paxos.common.program_checks import adopted_in, check_fits_backup
 from bloompy_paxos.status import Status
-
-log = logging.getLogger(__name__)
 
 SYSTEM = "file system"
 _ADOPTED = "adoption.adopted"
@@ -240,8 +237,7 @@ def _store_backup(source: Path, program: type[NameNode] | None, parameters: Mapp
             hint += f"; give a --program that declares {unknown_tables(contents.rows, tables_of(rules))}"
         raise BackupFailed(f"{source} is not the store of a NameNode of this version", hint=hint)
     if is_replica:
-        if unset := ", ".join(name for name in added_params(rules) if name not in (parameters or {})):
-            log.warning("applying the log of %s with the default of %s; if its NameNode had other values, add --set", source, unset)
+        check_params(rules, tables, str(source), parameters or {}, trusts_defaults=False)
         backup = survivor_backup(rules, tables, SYSTEM, str(source), parameters)
     else:
         backup = _backup_of(tables, str(source), began_s)

@@ -27,7 +27,7 @@ from bloompy.runtime.transports.credentials import Secret
 from bloompy_paxos.addresses import replica_address_file as local
 from bloompy_paxos.backups.errors import BackupFailed, WrongRestore
 from bloompy_paxos.backups.file_format import read_backup, write_backup
-from bloompy_paxos.backups.offline_backup import survivor_backup
+from bloompy_paxos.backups.offline_backup import check_params, survivor_backup
 from bloompy_paxos.backups.online_backup import RunningGroup, check_may_fetch, fetch_backup
 from bloompy_paxos.backups.restored_group import STORE_ENDINGS, RestoredGroup, restored_group_of, write_store
 from bloompy_paxos.backups.snapshot_data_types import Backup, unknown_tables
@@ -103,6 +103,7 @@ def backup_at(source: Path, program: type[ReplicatedState] | None = None, parame
     if identity is not None and (unset := [name for name in identity.own_params if name not in (parameters or {})]):
         hint = f"give the same values: {' '.join(f'--set {name}=VALUE' for name in unset)}"
         raise UsageError(f"the replica in {source} ran with {', '.join(unset)} set, which may change what its log means", hint=hint)
+    check_params(replica_class, tables, str(source), parameters or {}, trusts_defaults=identity is not None)
     return survivor_backup(replica_class, tables, SYSTEM, str(source), parameters)
 
 

@@ -15,11 +15,33 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from bloompy.errors import UsageError
 from bloompy.program import Bloom
 from bloompy_paxos.backups.errors import BackupFailed
 from bloompy_paxos.backups.log_replay import Entry, replayed, with_snapshot_installed
 from bloompy_paxos.backups.snapshot_data_types import Backup, BackupOrigin, Tables, last_change_s
+from bloompy_paxos.common.param_features import changed_params, param_name
+from bloompy_paxos.common.program_checks import adopted_in
 from bloompy_paxos.quorums import both
+from bloompy_paxos.servers.member_settings import MemberSettings
+
+
+def check_params(program: type[Any], tables: Tables, source: str, parameters: Mapping[str, Any], *, trusts_defaults: bool) -> None:
+    """Raise UsageError unless the params on which the state depends are known to have the values with which the member ran.
+
+    Args:
+        trusts_defaults: whether we know that the member had the default of each param that `parameters` lacks. This matters only
+            if its group hasn't recorded the value yet.
+    """
+    features = MemberSettings(program(**parameters)).param_features
+    recorded = set(adopted_in(tables))
+    names = changed_params(recorded, features)
+    if not (names or trusts_defaults):
+        unrecorded = (param_name(feature) for feature in features if feature not in recorded)
+        names = [name for name in unrecorded if name not in parameters]
+    if names:
+        message = f"the log in {source} means what it does only with its replica's values for {', '.join(names)}"
+        raise UsageError(message, hint=f"give those values: {' '.join(f'--set {name}=VALUE' for name in names)}")
 
 
 def survivor_backup(program: type[Bloom], tables: Tables, system: str, source: str, parameters: Mapping[str, Any] | None = None) -> Backup:

@@ -22,6 +22,12 @@ def param_feature(name: str, value_hash: int) -> str:
     return f"{PARAM}{name}={value_hash:x}"
 
 
+def param_name(feature: str) -> str:
+    """Return the name of the param that a feature stands for."""
+    [name] = _hashes_in([feature])
+    return name
+
+
 def changed_params(adopted: Iterable[str], features: Iterable[str]) -> list[str]:
     """Return the params for which a replica with these `features` has other values than its group has `adopted`.
 

@@ -1,16 +1,17 @@
 """A group records the params on which its state depends, and no replica applies an entry with another value."""
 # ruff: noqa: B015
 
-from contextlib import closing
+from contextlib import closing, nullcontext
 
 import pytest
 
 import bloompy_fs
 from bloompy import Bloom, interface, invariant, module, param, periodic, row, rule, scratch, table
-from bloompy.errors import IncompatibleVersion, ParameterError
+from bloompy.errors import IncompatibleVersion, ParameterError, UsageError
 from bloompy.sim import Simulation
 from bloompy_fs.servers.programs import served_class
 from bloompy_paxos import ExtensibleStore, LocalCluster, ReplicatedState
+from bloompy_paxos.backups.offline_backup import check_params
 from bloompy_paxos.common.param_features import param_feature
 from bloompy_paxos.rules.wings.adoption import Adoption
 from bloompy_paxos.server import replica_class_of
@@ -183,3 +184,23 @@ def test_a_restore_keeps_the_value_unless_it_retires_the_param(tmp_path):
     with LocalCluster(1, tmp_path / "new", program=Scaled, factor=3, **CALM) as cluster, cluster.client() as client:
         client.command(1)
         assert client.query(None) == "5"
+
+
+@pytest.mark.parametrize(
+    ("recorded", "given", "trusts_defaults", "is_refused"),
+    [
+        (2, {"factor": 2}, False, False),
+        (2, {"factor": 3}, True, True),
+        (2, {}, True, True),
+        (1, {}, False, False),
+        (None, {}, False, True),
+        (None, {}, True, False),
+        (None, {"factor": 2}, False, False),
+    ],
+)
+def test_a_backup_applies_a_log_only_with_the_values_of_its_replica(recorded, given, trusts_defaults, is_refused):
+    program = replica_class_of(Scaled)
+    features = () if recorded is None else MemberSettings(program(factor=recorded)).param_features
+    tables = {"adoption.adopted": [(feature,) for feature in features]}
+    with pytest.raises(UsageError, match="--set factor=VALUE") if is_refused else nullcontext():
+        check_params(program, tables, "the store", given, trusts_defaults=trusts_defaults)
