@@ -1,4 +1,4 @@
-"""Warns if a partition without replicas runs with an older copy of its store. It would deny files and directories that others rely on.
+"""Stops a partition without replicas that runs with an older copy of its store. It would deny files and directories that others rely on.
 
 Such partitions tell their neighbours the last log index that they have used. A neighbour keeps it in its owner file, and repeats it
 in its greetings. Each start skips many indexes, so an older copy never uses that index, however long it has run alone.
@@ -8,7 +8,6 @@ A restore or a move writes owner files without indexes. Copies of all stores and
 
 from __future__ import annotations
 
-import logging
 from contextlib import suppress
 from math import inf
 from pathlib import Path
@@ -25,14 +24,11 @@ from bloompy.runtime.node import Node
 from bloompy.runtime.transports.greeting import Greeting
 from bloompy.runtime.transports.tcp import TcpTransport
 from bloompy_fs.common.partition_labels import label_in, label_of
+from bloompy_fs.servers.errors import StoreGone
 from bloompy_fs.servers.store_owner import NameNodeStoreOwner, owner_of, save_owner
 
-log = logging.getLogger(__name__)
 _SAVE_EVERY_S = 60.0
-_OLDER_COPY = (
-    "%s is an older copy: %s has seen later changes of partition %d, so files and directories may be missing; "
-    "put its newest store back, or the stores and owner files of all NameNodes from one moment"
-)
+_HINT = "put its newest store back, or restore all partitions from one moment, as `bloompy fs restore` does"
 
 
 class IndexReport(Struct, frozen=True):
@@ -58,7 +54,6 @@ class OlderPartitionCheck:
         self._saved: dict[int, int] = {}  # those in the owner file
         self._sent: dict[str, int] = {}  # the last index that we have reported to each neighbour
         self._unchecked: dict[str, int] = {}  # the index of ours that a neighbour has named in its greeting
-        self._has_warned = False
         self._saved_at = -inf
         node.peer_reports.add(self)
         node.before_open.append(self._load)
@@ -72,9 +67,10 @@ class OlderPartitionCheck:
         """Check what the neighbours remember. Only then report to them, because a report replaces that."""
         while self._unchecked:
             address, index = self._unchecked.popitem()
-            if self._last_used_index(index) != index and not self._has_warned:
-                self._has_warned = True
-                log.warning(_OLDER_COPY, self._path, address, self._partition)
+            if self._last_used_index(index) != index:
+                message = f"{self._path} is an older copy: {address} has seen later changes of partition {self._partition}"
+                self._node.abort(StoreGone(message, hint=_HINT))
+                return
         index = self._last_used_index()
         for address, label in self._labels.items():
             if self._sent.get(address) != index:

@@ -1,4 +1,4 @@
-"""A partition without replicas warns if it alone has gone back to an older copy of its store."""
+"""A partition without replicas stops if it alone has gone back to an older copy of its store."""
 
 from __future__ import annotations
 
@@ -11,14 +11,13 @@ import pytest
 from bloompy.commands.serving.launchers import free_addresses
 from bloompy.runtime.transports import peer_reports
 from bloompy_fs import AsyncClient, namenode_server
+from bloompy_fs.servers.errors import StoreGone
 from tests.fs.servers.test_partition_witness import until
 
 pytestmark = pytest.mark.slow
 
 
-def test_only_a_copy_that_is_older_than_the_others_is_warned_of(
-    tmp_path: Path, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_only_a_copy_that_is_older_than_the_others_stops(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(peer_reports, "ROUND_S", 0.02)
     addresses = free_addresses(2)
     members = ";".join(addresses)
@@ -33,6 +32,10 @@ def test_only_a_copy_that_is_older_than_the_others_is_warned_of(
             await until(lambda: first.transport.greeting.witnessed == ((1, second.program.reached[()].index),))
             await until(lambda: second.transport.greeting.witnessed == ((0, first.program.reached[()].index),))
 
+    async def run_until_stopped(namenode) -> None:
+        async with namenode as node:
+            await until(lambda: node.state != "running")
+
     async def scenario() -> None:
         (tmp_path / "new").mkdir()
         await mkdir("new", "/a")
@@ -40,11 +43,10 @@ def test_only_a_copy_that_is_older_than_the_others_is_warned_of(
             shutil.copytree(tmp_path / "new", tmp_path / copy)
         await mkdir("new", "/b")
         await mkdir("all", "/c")
-        assert "older copy" not in caplog.text
-        async with server(0, "old"), server(1, "new"):
-            await until(lambda: "0.db is an older copy" in caplog.text)
-        assert "1.db is an older copy" not in caplog.text
-        async with server(0, "new"), server(1, "old"):
-            await until(lambda: "1.db is an older copy" in caplog.text)
+        for stale in (0, 0, 1):  # The neighbour must still remember after the first refusal.
+            async with server(1 - stale, "new"):
+                with pytest.raises(StoreGone, match=rf"{stale}\.db is an older copy"):
+                    await run_until_stopped(server(stale, "old"))
+        await mkdir("new", "/d")
 
     asyncio.run(scenario())
