@@ -34,18 +34,11 @@ _EDITED_CONDITION = "for r in self.to_tag if r in self.allowed"
 
 
 class Work(NamedTuple):
-    """One process.
-
-    Attributes:
-        words: what follows `python -m`.
-        has_caches: whether it finds the compiled rules of an earlier process.
-        limit: the greatest ratio of calls.
-    """
+    """One process. `words` follow `python -m`, and `has_caches` says whether it finds the compiled rules of an earlier process."""
 
     name: str
     words: str
     has_caches: bool = True
-    limit: float = LIMIT
 
 
 class Cost(NamedTuple):
@@ -63,8 +56,7 @@ WORKS = [
     Work("a Raft with a log", "user_campaigns 60 tests.bugs.consensus.snapshot_anchor"),
     Work("a Raft with a row for each entry", "user_campaigns 60 user_raft"),
     Work("a protocol with retries", "user_campaigns 200 retried_calls"),
-    # These programs take one input in each tick, which the previous release did not.
-    Work("small protocols", "user_campaigns 30 " + " ".join(f"tests.bugs.{name}" for name in _SMALL_PROTOCOLS), limit=1.21),
+    Work("small protocols", "user_campaigns 30 " + " ".join(f"tests.bugs.{name}" for name in _SMALL_PROTOCOLS)),
     Work("the test of Tags after an edit", _TAGS_TEST),
     Work("the test of Tags for the first time", _TAGS_TEST, has_caches=False),
 ]
@@ -123,7 +115,7 @@ def figures(small: bool = False) -> list[Figure]:
         for work in WORKS[:1] if small else WORKS:
             cost, earlier = threads.map(partial(cost_of, work), folders)
             results += [
-                Figure(f"{work.name}, {cost.calls:,} calls", cost.calls / earlier.calls, f"times those of {PREVIOUS_VERSION}", work.limit),
+                Figure(f"{work.name}, {cost.calls:,} calls", cost.calls / earlier.calls, f"times those of {PREVIOUS_VERSION}", LIMIT),
                 Figure(f"{work.name}, {cost.cpu_s:.1f} s of CPU", cost.cpu_s / earlier.cpu_s, f"times that of {PREVIOUS_VERSION}"),
                 Figure(f"{work.name}, garbage collector", 100 * cost.collector_s / cost.cpu_s, "% of the CPU"),
                 Figure(f"{work.name}, exit", 100 * cost.exit_s / cost.cpu_s, "% of the CPU"),
