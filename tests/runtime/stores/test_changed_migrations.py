@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import pytest
 
-from bloompy import Bloom, Node, agg, migration, table
+from bloompy import Bloom, Node, agg, bootstrap, interface, migration, module, rule, table
 from bloompy.errors import StoreError
 from bloompy.runtime import Limits
 from bloompy.runtime.stores import MemoryStore
@@ -129,6 +129,34 @@ def test_a_migration_that_may_be_a_renamed_one_changes_no_row(run, earlier, late
     with pytest.raises(StoreError, match="rows of item twice"):
         run(later)
     assert run(earlier).item["cake"].price == 60
+
+
+@pytest.mark.slow
+def test_the_migrations_of_a_module_are_checked_alike(run):
+    def mall(shop_class):
+        class Mall(Visited):
+            shop = module(shop_class)
+
+            @bootstrap(once=True)
+            def stock(self):
+                self.shop.delivery <= [("cake", 60)]
+
+        return Mall
+
+    def supplied(base):
+        class Supplied(base):
+            delivery = interface.input("name -> price")
+
+            @rule
+            def unpack(self):
+                self.item <+ self.delivery
+
+        return Supplied
+
+    run(mall(supplied(Edited)))
+    with pytest.raises(StoreError, match=r"rows of shop\.item twice"):
+        run(mall(supplied(Renamed)))
+    assert run(mall(supplied(AfterAnEmptiedOne))).shop.item["cake"].price == 6000
 
 
 def test_subqueries_and_stages_do_not_hide_a_migration():
