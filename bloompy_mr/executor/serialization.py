@@ -76,7 +76,7 @@ def packed(call: Callable[[], Any], needs: MachineNeeds | None = None) -> Pickle
 def unpacked(outcome: bytes, classes: Sequence[type]) -> tuple[Any, BaseException | None]:
     """Unpickle an outcome. Return (result, None) if the call returned, and (None, exception) if the call or the unpickling failed."""
     # The traceback is empty if the call returned normally.
-    traceback, data, problem = pickle.loads(outcome)
+    traceback, data, problem = pickle.loads(outcome)  # A worker that runs our code has sent this, over an authenticated connection.
     try:
         value = _loaded(data, problem, classes, "exception" if traceback else "result")
     except CallFailed as error:
