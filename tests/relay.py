@@ -55,9 +55,11 @@ class Relay:
         while self._is_open:
             with suppress(OSError):
                 self._sockets.append(near := self._port.accept()[0])
-                self._sockets.append(far := socket.create_connection(self._target))
+                self._sockets.append(far := socket.socket())
+                # A server may look up the owner as soon as it has accepted the connection, so the owner must change before that.
                 if self._foreign_to:
                     os.fchown({"client": near, "server": far}[self._foreign_to].fileno(), NOBODY, NOBODY)
+                far.connect(self._target)
                 for ends in (("forward", near, far), ("back", far, near)):
                     threading.Thread(target=self._copy, args=ends, daemon=True).start()
 
