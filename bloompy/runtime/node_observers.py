@@ -41,6 +41,7 @@ class NodeObservers:
         self._counters = counters
         self._limits = limits
         self._recording = recording
+        self._crashes: list[float] = []  # the time of the last record of a killed run, until the event log has it
         self.recorder: Recorder | None = None
         self.alarms: IncidentTriggers | None = None
         self.explainer: Explainer | None = None
@@ -59,7 +60,7 @@ class NodeObservers:
     def make_room(self) -> None:
         """Free space in the directory of the recording. Call this before the store opens, which may need that space."""
         if self._recording is not None:
-            make_room(self._recording, self._limits)
+            make_room(self._recording, self._limits, self._crashes.append)
 
     @only_watches
     def begin_recorder(self, clock: LoopClock, transport: Transport, about: ServerInfo) -> None:
@@ -70,6 +71,8 @@ class NodeObservers:
     def begin_monitor(self, driver: Driver, transport: Transport, about: ServerInfo) -> SelfMonitor:
         """Create and start the monitor and the alarms, and connect them to the driver and the recorder."""
         monitor = driver.runner.monitor = SelfMonitor(type(self._program), self._machine, self._counters, about)
+        while self._crashes:
+            monitor.event_log.add("crashed", self._crashes.pop(), monitor.began)
         monitor.redactor = redactor_for(type(self._program), transport)
         driver.results.replies = monitor.requests.replies
         if self.recorder is not None:

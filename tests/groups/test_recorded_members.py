@@ -12,6 +12,7 @@ from click.testing import CliRunner
 
 from bloompy import Node
 from bloompy.commands.commands import main
+from bloompy.commands.serving.launchers import ProcessServer, free_addresses
 from bloompy.commands.serving.local_group import LocalGroup
 from bloompy.engine.provenance.why_graph_builder import graph
 from bloompy.errors import UsageError
@@ -23,8 +24,10 @@ from bloompy.inspection.ui import save
 from bloompy.inspection.ui.cluster.site import cluster_site
 from bloompy.inspection.ui.incident.view import IncidentPresenter
 from bloompy.runtime.explainer.program_pickling import ProgramRecipe, pack_program
+from bloompy.runtime.recording.file_ring import files_of, recording_directory_of
 from bloompy.runtime.recording.header import RecordingHeader
 from bloompy.runtime.recording.program_lookup import class_of
+from bloompy.runtime.recording.reader import RecordingFile
 from bloompy.runtime.transports import MemoryNetwork
 from bloompy.sim import Simulation
 from bloompy.std import LeaseServer
@@ -204,9 +207,35 @@ def test_a_page_that_opens_after_a_restart_lists_the_death(tmp_path, victim_lead
         with closing(cluster_site([local.group.address])) as site:
             leader = wait_for(lambda: site.cluster.ask(partition[0], "who", {})["leader"])
             wait_for(lambda: all(site.cluster.ask(member, "who", {})["leader"] == leader for member in partition))
-        victim = leader if victim_leads else next(member for member in partition if member != leader)
+            victim = leader if victim_leads else next(member for member in partition if member != leader)
+            # Its peers notice its end only if it has connected to them already, and if they don't stall. Its recording always shows it.
+            recording = recording_directory_of(local.group.store_of(victim))
+            wait_for(lambda: any(map(RecordingFile.open, files_of(recording))))
         local.servers[victim].kill()
         local.launch(victim).wait_until_listening()
         with closing(cluster_site([local.group.address])) as site:
             [story] = wait_for(lambda: [story for story in site.cluster.stories() if "went down" in story["title"]])
             assert story["nodes"][0] == victim
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_killed", [True, False])
+def test_a_page_lists_the_death_of_a_server_that_has_no_peers(tmp_path, is_killed):
+    [address], store = free_addresses(1), tmp_path / "shop.db"
+
+    def started():
+        arguments = ["run", "tests.groups.shop:Shop", "--listen", address, "--store", str(store)]
+        server = ProcessServer("bloompy", arguments, None, "shop", tmp_path)
+        stack.callback(server.stop)
+        server.wait_until_listening()
+        return server
+
+    with ExitStack() as stack:
+        first = started()
+        wait_for(lambda: any(map(RecordingFile.open, files_of(recording_directory_of(store)))))
+        first.kill() if is_killed else first.stop()
+        started()
+        site = stack.enter_context(closing(cluster_site([address])))
+        endings = ("went down", "is back") if is_killed else ("started",)
+        wait_for(lambda: all(any(story["title"].endswith(ending) for story in site.cluster.stories()) for ending in endings))
+        assert any("went down" in story["title"] for story in site.cluster.stories()) == is_killed

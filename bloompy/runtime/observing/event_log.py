@@ -6,6 +6,7 @@ Each event is a note: a dict with a `kind`, a serial number `no`, and the times 
 | kind | what happened | further keys |
 |---|---|---|
 | started | the node started | |
+| crashed | the node's previous process was killed; `at` is the time of its last record | |
 | leads | the node was the leader | |
 | rows | a collection in `__stories__` had rows | `collection`, `text`, `rank`, `rows`, `most`, `ended` |
 | elections | the leader changed often; `until` is the latest change | `count`, `cause` (the likely cause, or "") |

@@ -13,6 +13,7 @@ import os
 import subprocess
 import time
 from collections import deque
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -64,18 +65,24 @@ class _Alarm(NamedTuple):
 
 
 @only_watches
-def make_room(directory: str | os.PathLike[str], limits: Limits) -> None:
+def make_room(directory: str | os.PathLike[str], limits: Limits, on_crash: Callable[[float], object]) -> None:
     """Delete recordings and incidents from earlier runs of the node, if they are too old or take too much disk space.
 
     A server calls this before it writes anything, because these files may be the reason why its disk is full.
-    If the last run was killed, its recording is kept as long as an incident.
+    If the last run was killed, its recording is kept as long as an incident, and `on_crash` gets the time of its last record.
     """
     if not limits.recorded_bytes:
         return
+
+    @only_watches
+    def rescue(directory: Path) -> None:
+        if (last_record_at := keep_if_crashed(directory)) is not None:
+            on_crash(last_record_at)
+
     ring = FileRing(directory, limits.recorded_bytes, limits.recorded_s)
     try:
         with suppress(OSError):  # the recorder will get the same error, and log it
-            ring.take_over(only_watches(keep_if_crashed))
+            ring.take_over(rescue)
             trim(Path(directory))
     finally:
         ring.close()

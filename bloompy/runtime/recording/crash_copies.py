@@ -33,20 +33,26 @@ def crash_copies(directory: Path) -> list[Path]:
     return sorted(path for path in directory.glob("*-crash") if _NAME.fullmatch(path.name))
 
 
-def keep_if_crashed(directory: Path) -> None:
-    """Copy the files of the last run, unless that run has recorded its own end. Hold the directory's lock for this."""
+def keep_if_crashed(directory: Path) -> float | None:
+    """Copy the files of the last run, unless that run has recorded its own end. Hold the directory's lock for this.
+
+    Return the time at which the crashed run last wrote to its recording, or None if there was no crash.
+    """
     with naming_file(directory):
-        _copy_last_run(directory)
+        files = [file for file in map(RecordingFile.open, files_of(directory)) if file is not None]
+        if not files or _has_ended(files[-1]):
+            return None
+        _copy_last_run(directory, files)
+        return files[-1].path.stat().st_mtime
 
 
-def _copy_last_run(directory: Path) -> None:
-    files = [file for file in map(RecordingFile.open, files_of(directory)) if file is not None]
-    if not files:
-        return
+def _has_ended(file: RecordingFile) -> bool:
+    file.scan_new_blocks()
+    return bool(file.notes) and any(note[TAG] == ENDED for note in file.content(file.notes[-1]) or ())
+
+
+def _copy_last_run(directory: Path, files: list[RecordingFile]) -> None:
     last = files[-1]
-    last.scan_new_blocks()
-    if last.notes and any(note[TAG] == ENDED for note in last.content(last.notes[-1]) or ()):
-        return
     copy = directory / time.strftime("%Y%m%dT%H%M%SZ-crash", time.gmtime(last.path.stat().st_mtime))
     if (copy / last.path.name).exists():
         return

@@ -159,14 +159,16 @@ def test_a_full_disk_is_cleared_before_a_start(tmp_path: Path, monkeypatch: pyte
     for name in ("00000001.rec", "00000002.rec", "20010101T000000Z-error.run", "mine.run"):
         (tmp_path / name).write_bytes(bytes(100_000))
     Disk(monkeypatch, tmp_path, 400_000)
-    make_room(tmp_path, LIMITS)
+    make_room(tmp_path, LIMITS, lambda at: None)
     assert os.listdir(tmp_path) == ["mine.run"]
     with pytest.raises(NoRoom):
         incident_autosave.save_incident(RecordingReader(tmp_path), "error", "", 0.0, 10**6)
     assert os.listdir(tmp_path) == ["mine.run"]
 
 
-@pytest.mark.parametrize("error", [MemoryError(), OSError(errno.EMFILE, "Too many open files"), OSError(errno.ENOSPC, "No space left")], ids=repr)
+@pytest.mark.parametrize(
+    "error", [MemoryError(), OSError(errno.EMFILE, "Too many open files"), OSError(errno.ENOSPC, "No space left")], ids=repr
+)
 def test_the_recording_goes_on_after_a_shortage(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, error: Exception) -> None:
     def half(one: file_ring.FileRing, data: bytes) -> None:
         os.write(one._file, data[: len(data) // 2])

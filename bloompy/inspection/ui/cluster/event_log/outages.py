@@ -146,7 +146,9 @@ def _outages_between(
     # Once peers have declared a server missing, they no longer record when its connections end. So the peers may have seen the server alive
     # after the last recorded disconnect. In that case another process of the server ran, and nobody observed its end.
     alive_after = ends[-1][0] + _BURST_S if ends else after
-    signs = [note["seen"] for note in seen.missed if alive_after <= note["seen"] <= before]
+    # A process also knows from its recording if its predecessor was killed, which a server without peers could not learn otherwise.
+    last_records = [note["at"] for note in back.noted("crashed")] if back else []
+    signs = [at for at in (*(note["seen"] for note in seen.missed), *last_records) if alive_after <= at <= before]
     unobserved_ends = [max([*signs, life.answered_at] if life else signs)] if signs or (life is not None and not ends) else []
     # Each outage lasts until the next of these times.
     times = [*(at for at, _ in ends), *unobserved_ends, back.began if back else None]
