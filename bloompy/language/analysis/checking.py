@@ -24,8 +24,8 @@ from bloompy.language.analysis.lint import Finding, lint
 from bloompy.language.analysis.nonmonotone_reasons import Obstacle, is_compilers_read, obstacles
 from bloompy.language.analysis.order import OrderAnalysis, Point, order
 from bloompy.language.analysis.stratification import closure_of
+from bloompy.language.analysis.written_migrations import without_migration_bookkeeping
 from bloompy.language.compiler.quoting.one_line_source import rule_source_text
-from bloompy.language.ir.migration_rules import without_migration_bookkeeping
 from bloompy.language.ir.nodes import Program, Rule
 
 

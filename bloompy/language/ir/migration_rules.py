@@ -55,21 +55,6 @@ def is_migrations_table(table: str) -> bool:
     return table.rpartition(".")[2] == MIGRATED
 
 
-def without_migration_bookkeeping(program: Program) -> Program:
-    """Return the program without the bookkeeping for migrations.
-
-    The bookkeeping consists of the guards, the `migrated` tables, and the rules that fill those tables.
-
-    Migrations then look like plain bootstrap rules. Analyses use this to check only what the user wrote.
-    """
-    if not any(map(is_once, program.rules)):
-        return program
-    rules = [as_written(rule) for rule in program.rules if not (rule.statement < 0 and rule.operator == "<+")]
-    bookkeeping = [table.name for table in program.collections if is_migrations_table(table.name) and table.durable]
-    collections = tuple(collection for collection in program.collections if collection.name not in bookkeeping)
-    return attrs.evolve(program, rules=tuple(rules), collections=collections)
-
-
 def as_written(rule: Rule) -> Rule:
     """Return the rule as the user wrote it, without the guard of a migration."""
     return attrs.evolve(rule, query=attrs.evolve(rule.query, body=rule.query.body[1:])) if is_once(rule) else rule

@@ -10,8 +10,8 @@ from attrs import frozen
 
 from bloompy.language.analysis.dependencies import references
 from bloompy.language.analysis.generated_collections import SourceProgram
+from bloompy.language.analysis.written_migrations import without_migration_bookkeeping
 from bloompy.language.compiler.rule_decorators import RuleMethod
-from bloompy.language.ir.migration_rules import without_migration_bookkeeping
 from bloompy.language.ir.nodes import Collection, Program, Rule
 from bloompy.language.ir.program import plain_name
 from bloompy.program.assembly import bottom_scope_name

@@ -1,12 +1,12 @@
 """Notices at a node's start that a `@migration` has been renamed or edited since the store ran it.
 
 A store knows a migration by its name, so a renamed one would run again. A node refuses to start if that could change any row.
+It also refuses an edited one, whose new rules would never run.
 To show that a migration is a new one, the user keeps the earlier methods in the class.
 """
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any, NamedTuple
@@ -25,8 +25,6 @@ from bloompy.runtime.stores.migration.rule_checksums import full_name
 from bloompy.runtime.stores.migration.table_renames import Notes
 from bloompy.runtime.stores.rehearsal import rehearse_if_changed, rehearse_start
 from bloompy.schema import PlainRow
-
-_LOG = logging.getLogger("bloompy.node")
 
 type _Rows = Mapping[str, list[PlainRow]]
 
@@ -50,7 +48,7 @@ def check_start(program: Bloom, store: Store, rows: _Rows) -> None:
 
 
 def check_migrations(program: Bloom, rows: _Rows, notes: Notes, converts_tables: bool) -> None:
-    """Raise StoreError if a migration may be a renamed one that would convert rows twice. Warn of an edited one, which changes none.
+    """Raise StoreError if a migration has been edited since it ran, or may be a renamed one that would convert rows twice.
 
     Args:
         rows: the stored rows, in the tables of the program.
@@ -65,7 +63,7 @@ def check_migrations(program: Bloom, rows: _Rows, notes: Notes, converts_tables:
         applied = {method: set(noted.get(full_name(table, method), ())) for (method,) in rows.get(table, ())}
         gone = sorted(method for method in applied if not _has_method(type(program), table, method))
         if name in applied:
-            _warn_if_edited(migration, applied[name], checksums, converts_tables)
+            _check_not_edited(migration, applied[name], checksums, converts_tables)
         elif old_names := [method for method in gone if applied[method] and applied[method] <= checksums]:
             _check_second_run(machine, migration, old_names[0], rows)
         elif gone:
@@ -79,12 +77,16 @@ def _has_method(cls: type[Any], table: str, method: str) -> bool:
     return hasattr(cls, method)
 
 
-def _warn_if_edited(migration: _Migration, noted: set[int], checksums: set[int], converts_tables: bool) -> None:
-    """Warn if a migration that has run has new rules. Stores of releases before 0.4.0 have noted none."""
+def _check_not_edited(migration: _Migration, noted: set[int], checksums: set[int], converts_tables: bool) -> None:
+    """Raise StoreError if a migration that has run has new rules. Stores of releases before 0.4.0 have noted none."""
     # A new name or column of a table forces the user to reword old rules, but not to add any.
     has_new_rules = len(checksums) > len(noted) if converts_tables else not checksums <= noted
     if noted and has_new_rules:
-        _LOG.warning("%s has changed since the store ran it, and does not run again; to change stored rows, add a new method", migration)
+        hint = (
+            f"undo the edit, or empty the method (`def {migration.name}(self): ...`) and write a new one; to skip the new one "
+            f'in stores that have run the old one, put its rules under `if "{migration.name}" not in self.migrated:`'
+        )
+        raise StoreError(f"{migration} has changed since the store ran it, so its new rules would never run", hint=hint)
 
 
 def _check_second_run(machine: Machine, migration: _Migration, old_name: str, rows: _Rows) -> None:

@@ -50,6 +50,15 @@ class Edited(Shop):
         self.item <+- ((i.name, i.price * 1000) for i in self.item)
 
 
+class Corrected(Shop):
+    def in_cents(self): ...
+
+    @migration
+    def in_mills(self):
+        if "in_cents" not in self.migrated:
+            self.item <+- ((i.name, i.price * 1000) for i in self.item)
+
+
 class WithRenamedTable(Visited):
     article = table("name -> price", durable=True, was="item")
 
@@ -94,7 +103,7 @@ def run(request, tmp_path):
 
 
 @pytest.mark.slow
-def test_rows_are_converted_twice_only_on_request(run, caplog):
+def test_rows_are_converted_twice_only_on_request(run):
     run(InCents)
     run(InCents, ("roll", 40))
     for _ in range(2):
@@ -102,23 +111,33 @@ def test_rows_are_converted_twice_only_on_request(run, caplog):
             run(Renamed)
     assert run(InCents).item["roll"].price == 40
     assert run(Both).item["roll"].price == 4000
-    assert "the migration" not in caplog.text
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("earlier", "price", "later", "warning"), [
-    (InCents, 40, Edited, "has changed since the store ran it"),
-    (InCents, 40, WithRenamedTable, ""),
-    (InCents, 40, Unrelated, ""),
-    (Edited, 40, AfterAnEmptiedOne, ""),
-    (Capped, 40, CappedAgain, ""),
+@pytest.mark.parametrize(("earlier", "later"), [
+    (InCents, WithRenamedTable), (InCents, Unrelated), (Edited, AfterAnEmptiedOne), (Capped, CappedAgain),
 ])
-def test_other_changes_get_at_most_a_warning(run, earlier, price, later, warning, caplog):
+def test_other_changes_are_accepted(run, earlier, later):
     run(earlier)
-    run(earlier, ("cake", price))
-    run(later)
-    assert caplog.text.count("the migration") == bool(warning)
-    assert warning in caplog.text
+    run(earlier, ("cake", 40))
+    assert len(run(later).visit) == 1
+
+
+@pytest.mark.slow
+def test_an_edited_migration_is_refused_until_it_is_written_as_the_hint_says(run):
+    run(InCents)
+    run(InCents, ("cake", 40))
+    for _ in range(2):
+        with pytest.raises(StoreError, match="in_cents .* has changed since the store ran it") as raised:
+            run(Edited)
+    assert 'if "in_cents" not in self.migrated:' in raised.value.hint
+    assert run(Corrected).item["cake"].price == 40
+
+
+@pytest.mark.slow
+def test_a_corrected_migration_runs_in_a_store_that_has_skipped_the_wrong_one(run):
+    run(Shop, ("cake", 40))
+    assert run(Corrected).item["cake"].price == 40_000
 
 
 @pytest.mark.slow

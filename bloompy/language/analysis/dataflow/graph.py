@@ -25,7 +25,7 @@ from bloompy.language.analysis.dataflow.graph_types import DataflowEdge, Dataflo
 from bloompy.language.analysis.dataflow.statements import compiled_statements, merged_arrows, vertex_of, written_side, written_statements
 from bloompy.language.analysis.generated_collections import SourceProgram
 from bloompy.language.analysis.order import Point, order
-from bloompy.language.ir.migration_rules import without_migration_bookkeeping
+from bloompy.language.analysis.written_migrations import without_migration_bookkeeping
 from bloompy.language.ir.nodes import Program
 
 __all__ = ["Dataflow"]

@@ -9,7 +9,8 @@ import ast
 from contextlib import suppress
 from zlib import crc32
 
-from bloompy.language.ir.migration_rules import MIGRATED, migration_of, without_migration_bookkeeping
+from bloompy.language.analysis.written_migrations import without_migration_bookkeeping
+from bloompy.language.ir.migration_rules import MIGRATED, migration_of
 from bloompy.language.ir.nodes import Program
 from bloompy.language.ir.printer import rule_text
 
