@@ -37,7 +37,7 @@ class BoomJobTracker(BoomAttempts, BoomStatus):
         expiry_s, check_s: a TaskTracker is lost after `expiry_s` without a heartbeat. The JobTracker checks that every `check_s`.
     """
 
-    # It may run without a store. A store warns if it was last used with a policy that is missing now.
+    # It may run without a store. It refuses a store that was last used with a user's class that is missing now.
     __needs_store__ = False
     __misses_subclasses__ = True
     __refused_stores__ = {"FcfsJobTracker": "the full server, bloompy_mr.JobTracker: run that, or give BoomJobTracker a new store"}

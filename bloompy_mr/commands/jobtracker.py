@@ -27,7 +27,9 @@ from bloompy_mr.credentials import ClusterSecret, tls_in
 )
 @address_option
 @click.option("--joins", "--join", "joins", is_flag=True, help="With --group: start as a new member, and wait for `bloompy group add`.")
-@click.option("--adopt", is_flag=True, help="With --group: accept a log that an earlier release wrote with different options.")
+@click.option(
+    "--adopt", is_flag=True, help="Accept a store that had another --program, or a log that an earlier release wrote with other options."
+)
 @click.option("--expiry-s", default=10.0, show_default=True, help="Consider a TaskTracker lost after this long without a heartbeat.")
 @click.option(
     "--submitter", "submitters", multiple=True, metavar="NAME",
@@ -63,6 +65,7 @@ def jobtracker_command(
     from bloompy.commands.serving.private_directories import with_privacy_warning
     from bloompy.program.user_params import chosen_defaults
     from bloompy.runtime.observing.health import Health
+    from bloompy.runtime.stores import EmbeddedStore
     from bloompy.runtime.transports.addresses import is_unspecified, split_address
     from bloompy.runtime.transports.side_ports import told_host
     from bloompy_mr.boom_options import is_small
@@ -83,8 +86,8 @@ def jobtracker_command(
             parameters[name] = value
     place: dict[str, Any] = {}
     if group is None:
-        if typed("joins", "adopt"):
-            raise click.UsageError("--joins and --adopt are for a JobTracker with standbys: add --group ADDRESS")
+        if typed("joins"):
+            raise click.UsageError("--joins is for a JobTracker with standbys: add --group ADDRESS")
         # An address in the configuration may belong to another server. Only a JobTracker that listens on all interfaces must have one.
         if address and (typed("address") or is_unspecified(split_address(listen)[0])):
             parameters["me"] = address
@@ -101,7 +104,8 @@ def jobtracker_command(
         program = make_jobtracker(**parameters, group_address=group)
         place = {"member": address, "joins": 1 if joins else None, "adopt": adopt}
         check_member_options(type(program), "a JobTracker", group, address or listen, Path(store) if store else None, place["joins"])
-    node = jobtracker_node(program, listen, secret=secret, store=store, name=serving.name, **place)
+    own_store = None if store is None else EmbeddedStore(store, adopt=adopt)
+    node = jobtracker_node(program, listen, secret=secret, store=own_store, name=serving.name, **place)
 
     def health() -> Health:
         return with_privacy_warning(jobtracker_health(program), Path(store)) if store else jobtracker_health(program)

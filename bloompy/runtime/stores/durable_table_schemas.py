@@ -32,7 +32,7 @@ class ProgramTables(dict[str, Schema]):
             Only tables whose two texts differ are listed.
         migrations: the checksums of the rules of each migration, by its full name.
         generic: the tables that the member of any group may have. They do not tell one program from another.
-        misses_subclasses: whether the program is a server that warns if it starts without a class that has written its store.
+        misses_subclasses: whether the program is a server that refuses to start without a class that has written its store.
         refused_stores: the names of bloompy's classes whose stores the program cannot continue, each with the end of the error's text.
     """
 

@@ -12,10 +12,11 @@ from click.testing import CliRunner
 
 from bloompy.commands.commands import main
 from bloompy.commands.serving.launchers import free_addresses
-from bloompy.errors import CallTimeout, UsageError
+from bloompy.errors import CallTimeout, StoreError, UsageError
 from bloompy.inspection.ui.cluster.site import cluster_site
 from bloompy.runtime.recording.header import RecordingHeader
 from bloompy.runtime.recording.program_lookup import class_of, rule_changes_since
+from bloompy.runtime.stores import EmbeddedStore
 from bloompy.sim import Simulation
 from bloompy_mr import Client, LocalCluster
 from bloompy_mr.errors import JobError
@@ -104,19 +105,19 @@ def test_users_make_only_the_calls_that_are_open_to_them(tmp_path: Path) -> None
         assert ann.call("bill", RED, returns=Bill) == Bill(RED, 0)
 
 
-def test_a_start_without_the_class_loses_no_rows_and_no_values(tmp_path: Path, text: Path, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_start_without_the_class_needs_adopt_and_loses_no_rows_and_no_values(tmp_path: Path, text: Path) -> None:
     @contextmanager
-    def running(program: Any) -> Iterator[tuple[Any, Client]]:
+    def running(program: Any, adopt: bool = False) -> Iterator[tuple[Any, Client]]:
         jobtracker = make_jobtracker(program=program, speculation="none", secret=SECRET)
-        node = jobtracker_node(jobtracker, "127.0.0.1:0", secret=SECRET, store=tmp_path / "jobs.db")
+        node = jobtracker_node(jobtracker, "127.0.0.1:0", secret=SECRET, store=EmbeddedStore(tmp_path / "jobs.db", adopt=adopt))
         with node, Client(node.address, secret=SECRET) as client:
             yield jobtracker, client
 
     with running(Everything) as (_, client):
         client.call("charge", Bill(RED, 5))
-    with running(None) as (_, client):
-        assert "was last used with Accounting, " in caplog.text
-        caplog.clear()
+    with pytest.raises(StoreError, match="was last used with Accounting, "), running(None):
+        pass
+    with running(None, adopt=True) as (_, client):
         jobid = client.submit(wordcount.make(), text, tmp_path / "out", values={"account": RED, "deadline_s": "soon"})
         with Client(client.jobtracker, secret=SECRET, timeout_s=0.1) as hasty, pytest.raises(CallTimeout) as raised:
             hasty.call("bill", RED)
@@ -124,10 +125,11 @@ def test_a_start_without_the_class_loses_no_rows_and_no_values(tmp_path: Path, t
     with running(Everything) as (jobtracker, client):
         assert client.call("bill", RED, returns=Bill).maps == 5
         assert list(jobtracker.job_value) == [(jobid, "account", RED)]
-    assert "was last used with" not in caplog.text
 
 
-def test_standbys_take_a_class_give_it_up_and_are_restored_with_its_rows(tmp_path: Path, text: Path, caplog: pytest.LogCaptureFixture) -> None:
+def test_standbys_take_a_class_give_it_up_and_are_restored_with_its_rows(
+    tmp_path: Path, text: Path
+) -> None:
     members = free_addresses(3)
     address = ",".join(members)
     plain = type(make_jobtracker(speculation="none", group_address=address))
@@ -137,24 +139,26 @@ def test_standbys_take_a_class_give_it_up_and_are_restored_with_its_rows(tmp_pat
         running = {member: stack.enter_context(ExitStack()) for member in members}
         client = stack.enter_context(Client(address, secret=SECRET, timeout_s=120.0))
 
-        def restart_each(program: Any) -> None:
+        def restart_each(program: Any, adopt: bool = False) -> None:
             for number, member in enumerate(members):
                 running[member].close()
-                node = jobtracker_node(program(me=address, secret=SECRET), member, secret=SECRET, store=tmp_path / f"{number}.db")
+                store = EmbeddedStore(tmp_path / f"{number}.db", adopt=adopt)
+                node = jobtracker_node(program(me=address, secret=SECRET), member, secret=SECRET, store=store, adopt=adopt)
                 running[member].enter_context(node)
 
         restart_each(plain)
         jobid = client.submit(wordcount.make(), text, tmp_path / "out")
         restart_each(extended)
         client.call("charge", Bill(RED, 5))
-        assert "was last used with" not in caplog.text
-        restart_each(plain)
-        assert "was last used with Accounting, which this program lacks" in caplog.text
+        with pytest.raises(StoreError, match="was last used with Accounting, which this program lacks"):
+            restart_each(plain)
+        restart_each(plain, adopt=True)
         client.set_priority(jobid, 3)
         bloompy("group", "backup", target, tmp_path / "backup", "--group", address)
 
-    bloompy("group", "restore", "bloompy_mr:JobTracker", tmp_path / "backup", "--into", tmp_path / "without")
-    assert "used, which the class does not declare; the new group lacks them, but that file is unchanged" in caplog.text
+    without = CliRunner().invoke(main, ["group", "restore", "bloompy_mr:JobTracker", f"{tmp_path}/backup", "--into", f"{tmp_path}/without"])
+    assert without.exit_code == 1
+    assert "was last used with Accounting" in without.output
     new_members = free_addresses(3)
     address = ",".join(new_members)
     bloompy("group", "restore", target, tmp_path / "backup", "--new-group", address, "--into", tmp_path / "new")

@@ -21,7 +21,7 @@ from bloompy.errors import StoreError
 from bloompy.language.collection_options.durability import TableHistory
 from bloompy.language.ir.migration_rules import is_migrations_table
 from bloompy.runtime.stores.durable_table_schemas import ProgramTables
-from bloompy.runtime.stores.migration.orphan_tables import check_orphans, warn_of_missing_classes
+from bloompy.runtime.stores.migration.orphan_tables import check_has_classes, check_orphans
 from bloompy.runtime.stores.migration.program_identity import check_program, check_server
 from bloompy.runtime.stores.migration.schema_changes import SchemaMigration, plan_migration
 from bloompy.schema import Schema
@@ -140,8 +140,8 @@ def plan(place: str, tables: Mapping[str, Schema], stored: Mapping[str, StoredTa
         declared = {name: sources[name] for name in tables if not is_migrations_table(name) and name not in tables.generic}
         own_filled = {name: schema for name, schema in filled.items() if name not in tables.generic}
         check_program(place, program, notes.get("program", ()), declared.keys(), own_filled.keys(), sum(map(bool, declared.values())))
+        check_has_classes(place, tables, notes.get("program", ()))
         check_orphans(place, tables, own_filled, declared)
-    warn_of_missing_classes(place, tables, notes.get("program", ()))
     origins = []
     for name, source in sources.items():
         order = _noted(notes, "order", source, stored) or ()
