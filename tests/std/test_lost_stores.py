@@ -1,4 +1,4 @@
-"""A real node logs an error if a peer that it remembers returns with an empty store, and in no other case."""
+"""A real node refuses a peer that it remembers if that peer returns with an empty store, and in no other case."""
 
 import pytest
 
@@ -24,35 +24,43 @@ def alarms(caplog):
     return [message for message in caplog.messages if "has started with an empty store" in message]
 
 
+def is_acknowledged(sender, receiver, no, caplog):
+    """Send a message, and wait until it is acknowledged or one end has refused the other twice."""
+    acknowledgements = []
+    sender.program.sent.on_insert(acknowledgements.append)
+    sender.program.send.insert((receiver.address, no, "text"))
+    until_sync(lambda: acknowledgements or max(node.counters.refused.total() for node in (sender, receiver)) > 1)
+    assert bool(acknowledgements) != bool(alarms(caplog))
+    return bool(acknowledgements)
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("protocol", DELIVERIES)
 @pytest.mark.parametrize("has_store", [True, False])
-def test_a_sender_without_its_store_is_reported_even_by_a_restarted_receiver(protocol, has_store, tmp_path, caplog):
+def test_a_sender_without_its_store_is_refused_even_by_a_restarted_receiver(protocol, has_store, tmp_path, caplog):
     with node_of(protocol(), tmp_path / "b") as receiver, node_of(protocol(), tmp_path / "a") as sender:
         send(sender, receiver, 1)
     assert not alarms(caplog)
     new_store = tmp_path / "new" if has_store else None
     with node_of(protocol(), new_store, sender.address) as sender, node_of(protocol(), tmp_path / "b", receiver.address) as receiver:
-        send(sender, receiver, 1)
-    (alarm,) = alarms(caplog)
-    assert alarm.startswith(f"{receiver.address}: {sender.address} has started")
-    assert "under a new address" in alarm
+        assert not is_acknowledged(sender, receiver, 1, caplog)
+    assert f"{sender.address} has started" in alarms(caplog)[0]
+    assert "at a new address" in alarms(caplog)[0]
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("protocol", "expected"), [(ReliableDelivery, 0), (FifoDelivery, 1), (CausalDelivery, 1)])
-def test_a_receiver_without_its_store_is_reported_if_it_would_wait_for_old_messages(protocol, expected, tmp_path, caplog):
+@pytest.mark.parametrize(("protocol", "is_accepted"), [(ReliableDelivery, True), (FifoDelivery, False), (CausalDelivery, False)])
+def test_a_receiver_without_its_store_is_refused_if_it_would_wait_for_old_messages(protocol, is_accepted, tmp_path, caplog):
     with node_of(protocol(retry_s=0.05), tmp_path / "a") as sender:
         with node_of(protocol(), tmp_path / "b") as receiver:
             send(sender, receiver, 1)
         with node_of(protocol(), tmp_path / "new", receiver.address) as receiver:
-            send(sender, receiver, 2)
-    assert len(alarms(caplog)) == expected
+            assert is_acknowledged(sender, receiver, 2, caplog) == is_accepted
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("protocol", DELIVERIES)
-def test_restarts_that_lose_nothing_are_not_reported(protocol, tmp_path, caplog):
+def test_restarts_that_lose_nothing_are_not_refused(protocol, tmp_path, caplog):
     steady = node_of(protocol(retry_s=0.05), None).start()
     address = "127.0.0.1:0"
     try:
@@ -76,7 +84,7 @@ def test_restarts_that_lose_nothing_are_not_reported(protocol, tmp_path, caplog)
         (VersionedStore, "put", ("value", Map()), "holds"),
     ],
 )
-def test_members_and_replicas_without_their_stores_are_reported(protocol, collection, values, arrivals, tmp_path, caplog):
+def test_members_and_replicas_without_their_stores_are_refused(protocol, collection, values, arrivals, tmp_path, caplog):
     def write(node, text):
         node.program.join.insert(steady.address)
         until_sync(lambda: len(node.program.member if protocol is ReliableMulticast else node.program.replica))

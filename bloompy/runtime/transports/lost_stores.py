@@ -1,7 +1,8 @@
-"""Logs an error when a peer has started with an empty store, at an address that this node's protocols remember.
+"""Refuses a peer that has started with an empty store, at an address that this node's protocols remember.
 
 The rules cannot notice that: to them, a message with a reused number is a duplicate. So a node that starts empty says so in the greeting of
 its first connection to each peer. It has sent that peer nothing yet, so all that the peer remembers came from an earlier node.
+It repeats that until the peer accepts it, and without a connection of its own it can neither send nor acknowledge anything.
 
 A protocol takes part through a static method `__remembers__(protocol, me, peer)`. It gets the instance or the inner module, and two
 addresses. It returns whether the tables prove that `peer` has sent something. Groups have their own check, in `groups/store_witness.py`.
@@ -9,17 +10,15 @@ addresses. It returns whether the tables prove that `peer` has sent something. G
 
 from __future__ import annotations
 
-import logging
 import secrets
 from collections.abc import Callable, Iterator
 from functools import partial
 
+from bloompy.errors import UsageError
 from bloompy.program import Bloom
 from bloompy.program.class_cache import modules_of
 from bloompy.runtime.transports.connections.tcp_shared_state import TcpTransportBase
 from bloompy.runtime.transports.greeting import Greeting
-
-_LOG = logging.getLogger("bloompy.node")
 
 
 def watch_for_lost_stores(program: Bloom, transport: TcpTransportBase, starts_empty: bool) -> None:
@@ -35,18 +34,16 @@ def watch_for_lost_stores(program: Bloom, transport: TcpTransportBase, starts_em
     def check(peer: str, greeting: Greeting) -> None:
         if not greeting.empty_start or greeting.empty_start in checked_starts:
             return
-        checked_starts.add(greeting.empty_start)
         place = next((place for place, remembers in protocols if remembers(program.me, peer)), None)
         if place is not None:
-            _LOG.error(
-                "%s: %s has started with an empty store, but %s remembers an earlier node at that address. Messages between the two can "
-                "be acknowledged and still get lost. Start that node with its old store, or under a new address",
-                program.me,
-                peer,
-                place,
+            # The log shows no hint, so the message has the remedy.
+            raise UsageError(
+                f"{peer} has started with an empty store, but {place} at {program.me} remembers an earlier node at that address; "
+                "start that node with its old store, or at a new address"
             )
+        checked_starts.add(greeting.empty_start)
 
-    transport.greeting_listeners.append(check)
+    transport.greeting_checks.append(check)
 
 
 def _remembering_protocols(cls: type[Bloom], protocol: object, place: str) -> Iterator[tuple[str, Callable[[str, str], bool]]]:
