@@ -214,10 +214,17 @@ class ReplicaDriver(Driver):
                 for channel, rows in rows_by_channel.items():
                     if channel in ROUTING_CHANNELS:
                         self._take_routing(channel, rows)
+                    elif (error := self._direct_requests.error_for(channel, rows)) is not None:
+                        self._refuse_direct_requests(channel, rows, peer, error)
                     else:
-                        self._direct_requests.note(channel, rows)
                         self._queue(Arrival(channel, self.gate.own_rows(channel, rows)), peer, size_bytes)
         self.wake()
+
+    def _refuse_direct_requests(self, channel: str, rows: list[PlainRow], peer: str, error: Exception) -> None:
+        self.refuse(peer, "unfit", error)
+        for row in rows:
+            self._notices.report_dead_letter(channel, row, error, self.machine.program_class)
+        self.outbox.flush()
 
     def _take_calls(self, rows_by_channel: Mapping[str, list[PlainRow]], peer: str, size_bytes: int | None) -> None:
         """Queue the requests that have come with a ticket."""

@@ -2,7 +2,8 @@
 
 - Replies: begin with `reply_matching.py`. `pending_call.py` is one waiting call, and `pending_asks.py` has the callers of `Node.ask`.
 - Replies that look the same: `call_lines.py` lets their calls take turns, with `line_index.py` and the probes of `call_notices.py`.
-- What the receiver's rules say: `reply_verdicts.py` finds that out, `verdict_questions.py` asks for it, and `repeated_calls.py` warns.
+- What the receiver's rules say: `reply_verdicts.py` finds that out, `verdict_questions.py` asks for it, and `repeated_calls.py` refuses
+  a retry that would count twice.
 - Sending: `outbox.py` lets rows share frames. `busy_notices.py` tells a client to wait.
 - Groups: `group_routing.py` finds a member, and `group_calls.py` lets a call take effect once.
   `call_window.py` limits the calls on their way, and `bulk_repeats.py` keeps large ones from being repeated too early.

@@ -1,4 +1,4 @@
-"""Recognizes rules that would count a repeated request twice. That is a mistake only once somebody repeats one, so the runtime warns."""
+"""Recognizes rules that would count a repeated request twice. That is a mistake only once somebody repeats one, so the runtime checks."""
 
 from __future__ import annotations
 
