@@ -72,6 +72,7 @@ def full_node(
     join: bool,
     join_partition: int | None,
     retire: str | Sequence[str],
+    deploy: bool,
     parameters: dict[str, Any],
 ) -> Node[Any]:
     """Return the node of a full NameNode. `namenode_server` explains the arguments, and `partitions` has the members of each partition."""
@@ -127,7 +128,7 @@ def full_node(
             if not owner.is_replica:
                 OlderPartitionCheck(node, Path(store), owner)
     if owner.address and isinstance(node, Node):
-        ProgramComparison(node, owner, program)
+        ProgramComparison(node, owner, program, deploy or bool(retire))
     report_oversized_replies(node, "response")
     node.about.checks.append(lambda: namenode_health(namenode))
     return node

@@ -13,7 +13,10 @@ from bloompy_fs.common.operations import TEXT_LIMIT
 from bloompy_fs.common.paths import path_fault
 from bloompy_fs.common.session_names import is_user_name
 
-STRUCTURE = ("listen", "address", "me", "store", "secret", "members", "partition", "partitions", "join_partition", "program", "retire")
+STRUCTURE = (
+    *("listen", "address", "me", "store", "secret", "members", "partition", "partitions", "join_partition"),
+    *("program", "retire", "deploy"),
+)
 """The names that `--set` rejects, because they describe the cluster's structure and come from other options."""
 LOG_DEFAULTS = {"pulse_s": 0.05, "election_s": 0.25}
 """The default heartbeat interval and election timeout of a NameNode's log. The valid range of one depends on the other."""
