@@ -5,6 +5,7 @@ neither. In each kind, a client may have an address that is out of date. A run c
 
 - no call ends with the reply to another request;
 - a request takes effect once for each answered call, at most once for each other call, and never if it is a dead letter;
+- a call is refused only after an equal one has timed out, and then takes no effect;
 - without faults, each call that the rules answer gets its reply;
 - after the faults, the next call does, unless an earlier reply for its account is missing and the rules may still send it;
 - slow links carry each large row about once, and cause no election.
@@ -15,7 +16,7 @@ from __future__ import annotations
 from collections import Counter
 from random import Random
 
-from bloompy.errors import AmbiguousReply, CallTimeout
+from bloompy.errors import AmbiguousReply, CallTimeout, RequestFailed, UsageError
 from bloompy.sim import Faults, Simulation
 from bloompy.stages import partitioned
 from bloompy_paxos import replicated
@@ -52,6 +53,7 @@ class CallRun:
         self.answered = Counter()
         self.dead_letters = set()
         self.unanswered = set()  # (client, account)
+        self.timed_out = set()  # requests
         self.needed_bytes = 0
         self.tasks = []
         self.deploy = None
@@ -92,6 +94,13 @@ class CallRun:
         except CallTimeout as error:
             self.counts[type(error).__name__] += 1
             self.unanswered.add((client.address, account))
+            if not isinstance(error, RequestFailed):
+                self.timed_out.add(request)
+            return error
+        except UsageError as error:
+            if request not in self.timed_out:
+                raise AssertionError(f"a call is refused although no equal one has timed out: {error}") from error
+            self.calls[account, token] -= 1
             return error
         assert reply.echo == token, f"the call with the token {token} has got the reply {reply}"
         self.answered[account, token] += 1
