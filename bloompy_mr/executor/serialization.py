@@ -172,7 +172,7 @@ def outcome_of(data: bytes, trackers_directory: Path) -> bytes:
         file = BytesIO()
         _OutcomePickler(file, classes).dump(value)
     except Exception as error:
-        return pickle.dumps((traceback, b"", f"{type(error).__name__}: {error}"))
+        return pickle.dumps((traceback, b"", str(error)))
     return pickle.dumps((traceback, file.getvalue(), ""))
 
 

@@ -1,21 +1,25 @@
 """Corrects how cloudpickle pickles a class by value, so that its objects behave in a worker as they do in the caller.
 
-Stored jobs refer to `_new_struct`, `_new_enum` and `_fill_enum` by name.
+Stored jobs refer to `_new_struct`, `_new_enum`, `_fill_enum` and `_without_hooks` by name.
 """
 
 from __future__ import annotations
 
+import inspect
+import threading
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from enum import Enum, Flag
 from types import new_class
 from typing import Any
 
 import msgspec
 
-from bloompy.base.signatures import annotations_of, type_hints_of
+from bloompy.base.signatures import annotations_of, signature_of, type_hints_of
 
 _SET_BY_PYTHON = frozenset({"_name_", "_value_", "_sort_order_", "_inverted_", "__objclass__"})
+_METACLASS_HOOKS = ("__prepare__", "__new__", "__init__")
+_HIDING_HOOKS = threading.RLock()
 
 
 def as_whole_class(cls: type, reduced: tuple[Any, ...], *, resolves_annotations: bool) -> tuple[Any, ...]:
@@ -42,7 +46,50 @@ def as_whole_class(cls: type, reduced: tuple[Any, ...], *, resolves_annotations:
             class_attributes["__annotations__"] = {name: hints[name] for name in annotations_of(cls)}
     if issubclass(cls, msgspec.Struct):
         return _with_fields(cls, reduced)
-    return _with_whole_members(cls, reduced) if issubclass(cls, Enum) else reduced
+    if issubclass(cls, Enum):
+        return _with_whole_members(cls, reduced)
+    # cloudpickle sets slots too late, so the objects would get a `__dict__` that the caller's lack. A named tuple sets them itself.
+    if "__slots__" in vars(cls) and not issubclass(cls, tuple):
+        _, _, _, namespace, *_ = reduced[1]
+        namespace["__slots__"] = cls.__slots__  # type: ignore[attr-defined]
+    return reduced
+
+
+def without_repeated_hooks(cls: type, reduced: tuple[Any, ...], is_sent: Callable[[type], bool]) -> tuple[Any, ...]:
+    """Change how to pickle a class, so that loading it doesn't run the user's `__init_subclass__` or metaclass a second time.
+
+    The pickle already has their effects, such as attributes and entries in a registry. Besides, they would get an empty class, and none
+    of the keywords in its `class` statement. The hooks of libraries do run if they can, because their registries aren't in the pickle.
+
+    Args:
+        is_sent: returns whether a class is pickled by value.
+    """
+    if len(reduced) == 2:  # one of Python's own types
+        return reduced
+    bases = [base for base in cls.__mro__[1:-1] if "__init_subclass__" in vars(base)]
+    hooks = [(base, "__init_subclass__") for base in bases if is_sent(base) or _needs_keywords(base.__init_subclass__)]
+    metaclasses = [metaclass for metaclass in inspect.getmro(type(cls))[:-2] if is_sent(metaclass)]  # The last are `type` and `object`.
+    hooks += [(metaclass, name) for metaclass in metaclasses for name in _METACLASS_HOOKS]
+    return (_without_hooks, (hooks, *reduced[:2]), *reduced[2:]) if hooks else reduced
+
+
+def _needs_keywords(hook: Callable[..., object]) -> bool:
+    with suppress(ValueError):  # A function in C may have no signature.
+        try:
+            signature_of(hook).bind()
+        except TypeError:
+            return True
+    return False
+
+
+def _without_hooks(hooks: list[tuple[type, str]], create: Callable[..., type], arguments: tuple[Any, ...]) -> type:
+    """Create a class while these methods are missing from their classes. Python has no other way to skip them."""
+    with _HIDING_HOOKS, ExitStack() as restoring:
+        for owner, name in hooks:
+            if name in vars(owner):  # An owner that refers to the new class is still empty.
+                restoring.callback(type.__setattr__, owner, name, vars(owner)[name])
+                type.__delattr__(owner, name)
+        return create(*arguments)
 
 
 def as_separate_class(reduced: tuple[Any, ...]) -> tuple[Any, ...]:

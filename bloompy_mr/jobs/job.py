@@ -83,7 +83,7 @@ class Job:
         reduces: the number of reduce tasks. With 0, the output is what `map` yields.
         partition: `partition(key, reduces)` returns the number of the reduce task for a key. It must return equal numbers for equal keys.
         input_format: "lines" or "files".
-        encoding: the encoding of input files without a byte-order mark, such as "cp1252". The default is Unicode. Invalid bytes are an
+        encoding: the encoding of input files without a byte-order mark, such as "cp1252". The default is UTF-8. Invalid bytes are an
             error; "utf-8:replace" replaces them by U+FFFD.
         output_format: `output_format(key, value)` returns one line of the output.
         name: the name under which the job is listed.

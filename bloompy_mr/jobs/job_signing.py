@@ -41,6 +41,22 @@ def terms_of(settings: bytes) -> SchedulingSettings:
     return msgspec.json.decode(settings, type=SchedulingSettings)
 
 
+class _SpeculationSettings(msgspec.Struct, frozen=True):
+    """The fields of `jobfile.JobSettings` that say whether tasks may run twice. Only the jobs of an executor have a session."""
+
+    session: str = ""
+    speculate: bool = False
+
+
+def runs_once(settings: bytes) -> bool:
+    """Return whether a task of this job may run again only after a failure. No commit can discard the effects of an executor's call."""
+    try:
+        terms = msgspec.json.decode(settings, type=_SpeculationSettings)
+    except msgspec.DecodeError, RecursionError:  # The tasks of this job fail with the same error.
+        return False
+    return bool(terms.session) and not terms.speculate
+
+
 def sign(secret: ClusterSecret, code: bytes, settings: bytes) -> bytes:
     """Return the concatenated HMACs of a job, one for each secret. Without a secret this is only a checksum; TLS identifies the sender."""
     return b"".join(_hmac(key, code, settings) for key in secrets_in(secret) or (b"",))

@@ -49,7 +49,7 @@ def changed_variables(walk: Walk) -> Iterator[tuple[str, Any]]:
         receiver = owners.get(id(function), MISSING) if reached.receiver is MISSING else reached.receiver
         if receiver is not MISSING and code.co_argcount and not code.co_name.endswith("init__"):
             lasting[code.co_varnames[0]] = receiver
-        for name in (*names.assigned, *_changed_in_place(code)):
+        for name in (*names.assigned, *(variable for variable, *_ in changed_in_place(code))):
             if name in lasting and not issubclass(type(lasting[name]), ModuleType):  # `numpy.append(…)` changes nothing.
                 yield name, lasting[name]
 
@@ -61,17 +61,20 @@ def _mutable_defaults(function: FunctionType) -> dict[str, Any]:
 
 
 @lru_cache(maxsize=4096)
-def _changed_in_place(code: CodeType) -> tuple[str, ...]:
-    """Return each variable `x` in code such as `x[key] = 1`, `x.count += 1` or `x[key].append(1)`."""
+def changed_in_place(code: CodeType) -> tuple[tuple[str, ...], ...]:
+    """Return each variable `x` in code such as `x[key] = 1`, `x.count += 1` or `x[key].append(1)`, followed by its attributes there."""
     # In the source, such a target begins at the same place as its variable.
-    variables: dict[tuple[int | None, int | None], str] = {}
+    paths: dict[tuple[int | None, int | None], tuple[str, ...]] = {}
     changed = []
     for instruction in (instruction for inner in with_nested(code) for instruction in dis.get_instructions(inner)):
         positions = instruction.positions or dis.Positions()
         start = positions.lineno, positions.col_offset
         is_method = instruction.opname == "LOAD_ATTR" and instruction.argval in _CHANGING_METHODS
         if instruction.opname.startswith(("LOAD_GLOBAL", "LOAD_DEREF", "LOAD_FAST")):
-            variables[start] = instruction.argval[0] if isinstance(instruction.argval, tuple) else instruction.argval
-        elif (is_method or instruction.opname in _CHANGING_OPNAMES) and start in variables:
-            changed.append(variables[start])
+            paths[start] = instruction.argval[:1] if isinstance(instruction.argval, tuple) else (instruction.argval,)
+        elif start in paths:
+            if instruction.opname.endswith("_ATTR"):
+                paths[start] += (instruction.argval,)
+            if is_method or instruction.opname in _CHANGING_OPNAMES:
+                changed.append(paths[start])
     return tuple(changed)
