@@ -41,11 +41,12 @@ class CallBatches:
     is decided.
     """
 
-    def __init__(self, client: JobClient, work: ExecutorWork, name: str, priority: int) -> None:
+    def __init__(self, client: JobClient, work: ExecutorWork, name: str, priority: int, speculate: bool = False) -> None:
         self._client = client
         self._work = work
         self._name = name
         self._priority = priority
+        self._speculate = speculate
         self._jobs: dict[int, _CallBatch] = {}
         self._succeeded_at: dict[int, float] = {}  # for the jobs that have succeeded while outcomes were in flight
         # The last known reason why the oldest job is waiting. It is remembered so that a reason is not logged again and again.
@@ -59,7 +60,7 @@ class CallBatches:
     def submit(self, calls: list[CallState]) -> None:
         """Submit a job with a task for each call."""
         splits = tuple(Split("", call.number, 0) for call in calls)
-        settings = self._client.identity() | self._client.value_settings()
+        settings = self._client.identity() | self._client.value_settings() | ({"speculate": True} if self._speculate else {})
         file = jobfile.without_output(self._work, splits, self._work.session, self._client.secret, **settings)
         jobid = self._client.submit_file(self._name, file, ((),) * len(calls), 0, self._priority)
         self._jobs[jobid] = _CallBatch(calls, time.monotonic())

@@ -18,7 +18,6 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
-from bloompy.base.human_readable_text import counted
 from bloompy.base.traceback_logger import traceback_logger
 from bloompy.errors import BloomError
 from bloompy.runtime.not_running import ended_by
@@ -48,7 +47,7 @@ class CallDispatcher:
         executor: the object that the user holds. Once it is garbage, the dispatcher finishes the pending calls, and ends.
     """
 
-    def __init__(self, executor: Executor, client: JobClient, listen: str, name: str, priority: int) -> None:
+    def __init__(self, executor: Executor, client: JobClient, listen: str, name: str, priority: int, speculate: bool) -> None:
         # The background thread polls this reference. A finalizer could run in any thread, even in one that holds the lock of a future.
         self._executor = weakref.ref(executor)
         self._client = client
@@ -69,7 +68,7 @@ class CallDispatcher:
         self._finishes_in_background = False
         self._callbacks = FutureCallbackRunner()
         self._server = CallServer(listen, client.jobtracker, client.secret, self._on_asked)
-        self._batches = CallBatches(client, self._server.work, name, priority)
+        self._batches = CallBatches(client, self._server.work, name, priority, speculate)
         self._thread = threading.Thread(target=self._run, name="executor", daemon=True)
         self._thread.start()
 
@@ -107,16 +106,15 @@ class CallDispatcher:
         if self._finishes_in_background:
             self._join()
 
-    def abandon(self) -> None:
-        """Shut down at once, because the client is closing. Cancel the calls that have not started, and fail the running ones."""
+    def abandon(self) -> int:
+        """Shut down at once, because the client is closing. Cancel the waiting calls, fail the running ones, and return their number."""
         calls = self._shut_down()
-        if unfinished := sum(not call.over for call in calls):
-            remedy = "to wait for calls, use the executor in `with`, or call its shutdown()"
-            _log.warning("the client is closing, and stops %s of an executor; %s", counted(unfinished, "unfinished call"), remedy)
+        unfinished = sum(not call.over for call in calls)
         for call in calls:
             if not call.future.cancel():
                 call.fail(CallFailed("the client was closed while the call ran", hint="shut the executor down first, or use it in `with`"))
         self._join()
+        return unfinished
 
     def _join(self) -> None:
         """Wait until all calls are done, the port is closed, and the callbacks have run."""

@@ -20,9 +20,9 @@ if TYPE_CHECKING:
 class ClusterExecutor(Executor):
     """Runs calls on a cluster. Create it with `Client.executor`, which documents the arguments."""
 
-    def __init__(self, client: JobClient, listen: str, name: str, priority: int) -> None:
+    def __init__(self, client: JobClient, listen: str, name: str, priority: int, speculate: bool) -> None:
         self._client = client
-        self.dispatcher = CallDispatcher(self, client, listen, name, priority)
+        self.dispatcher = CallDispatcher(self, client, listen, name, priority, speculate)
 
     def submit[**P, T](self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
         """Run `fn(*args, **kwargs)` on the cluster; return its future. The arguments are pickled before this returns.

@@ -18,6 +18,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from bloompy import agg, param, row, rule, scratch
+from bloompy_mr.jobs.job_signing import runs_once
 from bloompy_mr.rules.matching import PAGE, greedy_matching
 from bloompy_mr.rules.queues import Queues
 from bloompy_mr.rules.scheduling import Scheduling
@@ -62,6 +63,8 @@ class Fcfs(Queues, Windows, Scheduling):
     usage = scratch("tracker, kind -> slots, excess")
     # A tracker that has more attempts than slots, so that some attempts wait there.
     overfull = scratch("tracker, kind")
+    # A task of this job gets another attempt only after a failure.
+    __runs_once = scratch("jobid")
 
     # A cluster is crowded if it has more than `offer_to` trackers. This collection then has a row for each kind of task.
     crowded = scratch("kind")
@@ -108,8 +111,10 @@ class Fcfs(Queues, Windows, Scheduling):
 
         # Some attempts were sent ahead, and wait at their tracker for a slot (see `windows.py`).
         # Take them back if another tracker could run them. That is the case if a tracker with a free slot sends a heartbeat while the queue
-        # is empty.
-        queued = (row(a) for o in self.overfull for a in self.live(tracker=o.tracker, kind=o.kind) if self.reported_attempt[a].waits)
+        # is empty. An attempt may have started since its last report, so those that must run only once stay where they are.
+        self.__runs_once <= (row(c) for c in self.job_code if runs_once(c.settings))
+        queued = (row(a) for o in self.overfull for a in self.live(tracker=o.tracker, kind=o.kind)
+                  if self.reported_attempt[a].waits and a not in self.__runs_once)
         self.taken_back <= (row(a) for h in self.heartbeat for f in self.free(tracker=h.tracker) if not self.front(kind=f.kind)
                             for a in queued if a.kind == f.kind)
         # Also take back an attempt that has waited for more than twice `ahead_s`.
@@ -157,7 +162,8 @@ class Fcfs(Queues, Windows, Scheduling):
                        for trackers in [tuple((excess, tracker, slots * f.ahead) for excess, tracker, slots in r.trackers
                                               if excess < slots * f.ahead and tracker not in f.shunned)] if trackers)
         # A candidate for speculation is an offer to a single tracker.
-        self.offer <= (row(c, held=False, trackers=((-c.free, c.tracker, c.room - c.free),)) for c in self.candidate)
+        self.offer <= (row(c, held=False, trackers=((-c.free, c.tracker, c.room - c.free),))
+                       for c in self.candidate if c not in self.__runs_once)
 
         # Match all offers of a kind at once, so that no slot and no task is given twice.
         # The slice `[2:]` is the pool's (running, minimum, weight, most).

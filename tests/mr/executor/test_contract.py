@@ -96,26 +96,25 @@ def test_the_end_of_a_program_waits_for_calls_and_callbacks(is_ours: bool, clust
     assert (tmp_path / "ran").exists()
 
 
-def test_a_client_waits_for_a_shutdown_in_the_background_and_warns_of_calls_that_it_stops(
-    cluster: LocalCluster, tmp_path: Path, caplog: pytest.LogCaptureFixture
-) -> None:
+def test_a_client_waits_for_a_shutdown_in_the_background_unless_it_is_interrupted(cluster: LocalCluster, tmp_path: Path) -> None:
     with Client(cluster.address, secret=SECRET) as client:
         executor = client.executor()
         finished = executor.submit(time.sleep, 0.1)
         executor.shutdown(wait=False)
     assert finished.result(0) is None
-    assert "unfinished" not in caplog.text
+    held = []
 
     def interrupted() -> None:
         with Client(cluster.address, secret=SECRET) as client:
             executor = client.executor()
-            until(held_call(executor, tmp_path / "never").running)
+            held.append(held_call(executor, tmp_path / "never"))
+            until(held[0].running)
             executor.shutdown(wait=False)
             raise KeyboardInterrupt
 
     with pytest.raises(KeyboardInterrupt):
         interrupted()
-    assert "stops 1 unfinished call of an executor" in caplog.text
+    assert "the client was closed" in str(held[0].exception(0))
 
 
 def test_a_callback_may_wait_for_another_call_shut_down_and_exit(cluster: LocalCluster, tmp_path: Path) -> None:

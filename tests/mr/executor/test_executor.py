@@ -176,7 +176,7 @@ def test_a_killed_job_and_a_closed_client_end_their_calls(cluster: LocalCluster,
     def jobs() -> list[int]:
         return [job.jobid for job in cluster.client.jobs() if job.name == "ended" and job.status == "RUNNING"]
 
-    with Client(cluster.address, secret=SECRET) as client:
+    with pytest.raises(CallFailed, match="stopped 1 unfinished call"), Client(cluster.address, secret=SECRET) as client:
         executor = client.executor(name="ended")
         killed = executor.submit(waiting_for(tmp_path / "never"))
         client.kill(*until(jobs))
@@ -202,7 +202,7 @@ def test_an_executor_that_workers_cannot_reach_says_so(cluster: LocalCluster) ->
 
 def test_a_call_without_a_tasktracker_says_why_it_waits(caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("bloompy_mr.executor.call_batch_jobs.QUIET_S", 0.0)
-    with LocalCluster(0, map_slots=1, reduce_slots=1) as empty:
+    with pytest.raises(CallFailed, match="stopped 1 unfinished call"), LocalCluster(0, map_slots=1, reduce_slots=1) as empty:
         future = empty.client.executor().submit(int)
         until(lambda: "is waiting: no TaskTracker is connected" in caplog.text)
     assert future.cancelled()
