@@ -27,8 +27,9 @@ from bloompy.runtime.machine import machine_for, running_on
 from bloompy.runtime.transports.addresses import check_listen_type, join_address, own_address, split_address
 from bloompy_mr.credentials import cluster_secret_of, fs_secret_of, tls_in
 from bloompy_mr.data.default_sizes import SPLIT_BYTES
-from bloompy_mr.errors import FetchFailed, JobError, UnknownJob
+from bloompy_mr.errors import CallFailed, FetchFailed, JobError, UnknownJob
 from bloompy_mr.io.file_systems import check_reachable
+from bloompy_mr.io.input_listing import check_unicode
 from bloompy_mr.io.job_input import JobInput
 from bloompy_mr.io.output_checks import absolute_output, check_output, cluster_mark_of, prepare_output, remove_superseded
 from bloompy_mr.io.splits import PlacedSplit, Split
@@ -107,8 +108,6 @@ class Client:
         self._machine = machine_for(members_of(jobtracker))
         # The watchers that `wait` polls for partial results, by job number.
         self._watchers: dict[int, EarlyOutputWatcher] = {}
-        # For each job with late input, the directory of each job that was still writing some of that input.
-        self._writers: dict[int, dict[int, str]] = {}
         # The output directories of this client's latest jobs by job number, until `wait` has seen their end.
         self._own_outputs: dict[int, str] = {}
         # The dispatchers of this client's executors. They cannot continue after the client is closed.
@@ -126,16 +125,19 @@ class Client:
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> None:
         dispatchers = list(self._dispatchers)
+        # After an error or Ctrl-C, the calls stop at once. A cluster closes its client without passing on the error.
+        is_orderly = error is None and sys.exception() is None
         try:
-            # After an error or Ctrl-C, the calls stop at once. A cluster closes its client without passing on the error.
-            if error is None and sys.exception() is None:
+            if is_orderly:
                 for dispatcher in dispatchers:
                     dispatcher.finish_background_calls()
         finally:
-            for dispatcher in dispatchers:
-                dispatcher.abandon()
+            stopped = sum(dispatcher.abandon() for dispatcher in dispatchers)
             self._is_closed = True
             self._rpc.close()
+        if stopped and is_orderly:  # Nobody may ever look at their futures.
+            hint = "to wait for calls, use the executor in `with`, or call its shutdown()"
+            raise CallFailed(f"closing the client has stopped {counted(stopped, 'unfinished call')} of an executor", hint=hint)
 
     def close(self) -> None:
         """Close the connection, as the end of a `with` block does. Jobs go on."""
@@ -223,11 +225,11 @@ class Client:
         pending = self._ask("ask_pending_outputs").outputs if self._rpc.takes_late_inputs() else ()
         writer_of = {output: jobid for jobid, output in pending}
         if not self._rpc.takes_late_inputs():
-            self._warn_of_unfinished_inputs(job_input)
+            self._refuse_unfinished_inputs(job_input)
         with running_on(self._machine):
             for pattern, output in job_input.outputs_at_other_addresses(list(writer_of), self.fs_secret):
-                remedy = "if both are in one file system, spell its address alike"
-                _log.warning("%s leaves out %s, which job %d is still writing: %s", pattern, output, writer_of[output], remedy)
+                hint = "wait for that job first, or spell the address of the file system alike in both paths"
+                raise JobError(f"{pattern} may include {output}, which job {writer_of[output]} is still writing", hint=hint)
             awaited = job_input.outputs_read(list(writer_of), self.fs_secret)
             if not awaited:
                 return job_input.tasks(self.fs_secret, slots), {}
@@ -237,8 +239,8 @@ class Client:
         # Without any map task, a JobTracker that has lost its class would let the job succeed with empty output. This one fails there.
         return [PlacedSplit(Split("", 0, 0))], {"late_input": late_input}
 
-    def _warn_of_unfinished_inputs(self, job_input: JobInput) -> None:
-        """Warn of each input that a job of this client is still writing. A plain JobTracker does not tell the outputs of other jobs."""
+    def _refuse_unfinished_inputs(self, job_input: JobInput) -> None:
+        """Raise JobError if a job of this client is still writing an input. A plain JobTracker doesn't tell the outputs of other jobs."""
         writer_of = {output: jobid for jobid, output in self._own_outputs.copy().items()}
         with running_on(self._machine):
             outputs_by_pattern = job_input.outputs_read(list(writer_of), self.fs_secret)
@@ -246,7 +248,7 @@ class Client:
         for pattern, outputs in outputs_by_pattern.items():
             for output in outputs:
                 if (jobid := writer_of[output]) in running:
-                    _log.warning("%s leaves out %s, which job %d is still writing: wait for that job first", pattern, output, jobid)
+                    raise JobError(f"{pattern} includes {output}, which job {jobid} is still writing", hint="wait for that job first")
 
     def submit_work(
         self,
@@ -297,8 +299,6 @@ class Client:
             self._own_outputs[jobid] = output
             for old_jobid in list(self._own_outputs)[:-_MAX_OWN_OUTPUTS]:
                 self._own_outputs.pop(old_jobid, None)
-        if "late_input" in settings:
-            self._writers[jobid] = dict(settings["late_input"].writers)
         if watch:
             watch.output = jobfile.output_of(file.settings, self.fs_secret)
             self._watchers[jobid] = watch
@@ -309,13 +309,15 @@ class Client:
         return cluster_mark_of(self.jobtracker, output)
 
     def _check_can_run(self, job: Job | Work, placed: Sequence[PlacedSplit], output: str) -> None:
-        """Raise UsageError if a job mixes real and simulated things."""
+        """Raise UsageError if a job mixes real and simulated things, and JobError for a path that it can't carry."""
         if isinstance(job, Work) and job.needs_real_process:
             hint = "write its steps as the functions of a Job, or run it on a LocalCluster without sim="
             self._machine.require_real(f"the job {job.name!r}, which runs shell commands or steps of mrjob,", hint)
         inputs = [piece.path for placed_split in placed for piece in placed_split.split.pieces]
         side_files = [file.path if isinstance(file, RenamedSideFile) else file for file in job.side_files]
         check_reachable([*inputs, *side_files, output], self._machine)
+        for path in {*inputs, *side_files, output}:
+            check_unicode(path)
 
     def identity(self, user: str | None = None) -> dict[str, Any]:
         """Return the owner of a job, as the fields `user` and `groups` of `jobfile.JobSettings`.
@@ -366,14 +368,16 @@ class Client:
             raise JobError(f"the JobTracker rejected the job: {reply.error}")
         return int(reply.jobid)
 
-    def executor(self, *, name: str = "calls", priority: int = 0, listen: str | None = None, **unsupported: object) -> Executor:
+    def executor(
+        self, *, name: str = "calls", priority: int = 0, listen: str | None = None, speculate: bool = False, **unsupported: object
+    ) -> Executor:
         """Return a `concurrent.futures.Executor` that runs calls on the cluster. Use it in a `with` statement.
 
             with client.executor() as executor:
                 squares = list(executor.map(lambda x: x * x, range(100)))
 
-        Each call is a map task, and calls that are submitted together share a job. A call may run more than once: when its worker dies, or
-        when it is slow. The first result counts. Workers fetch calls from this process, so they need no shared directory.
+        Each call is a map task, and calls that are submitted together share a job. A call runs again only after a failure, such as the
+        death of its worker. Workers fetch calls from this process, so they need no shared directory.
 
         A worker process serves all jobs of one executor, so it imports a library only once. It ends after 10 idle seconds. Both sides
         unpickle data only from a peer that has the secret or a certificate. Only TLS encrypts the connection.
@@ -397,7 +401,7 @@ class Client:
           at a time.
         - After `shutdown(wait=False)`, the client waits for the calls when it closes, unless an exception is being raised or handled.
         - If you drop the executor without a shutdown, its calls finish, and then its threads end and its port closes.
-        - If you close the client without a shutdown, it logs a warning and cancels waiting calls. Running ones raise `CallFailed`.
+        - If you close the client without a shutdown, it cancels waiting calls, fails running ones, and then raises `CallFailed`.
 
         These things differ from `ProcessPoolExecutor`:
 
@@ -413,6 +417,7 @@ class Client:
             name: the name that the executor's jobs have in the list of jobs.
             priority: jobs with a lower number run first.
             listen: the address to which workers connect, "host:port". The default is a free port of the client's own address.
+            speculate: whether the JobTracker may start a slow call a second time, or move it to another machine. The first result counts.
             unsupported: arguments of `ProcessPoolExecutor`, such as `initializer`. Each raises an error that says what to do instead.
 
         Raises:
@@ -427,7 +432,7 @@ class Client:
         self._machine.require_real("an executor, whose futures block real threads,", "submit a Job, or use a LocalCluster without sim=")
         self.check_running()
         check_listen_type(listen or None)
-        executor = ClusterExecutor(self, listen or join_address(split_address(self.listen)[0], 0), name, priority)
+        executor = ClusterExecutor(self, listen or join_address(split_address(self.listen)[0], 0), name, priority, speculate)
         self._dispatchers.add(executor.dispatcher)
         return executor
 
@@ -498,8 +503,6 @@ class Client:
             if status.over:
                 self._watchers.pop(jobid, None)
                 self._own_outputs.pop(jobid, None)
-                if (writers := self._writers.pop(jobid, None)) and status.status == "SUCCEEDED":
-                    self._warn_of_omitted_writers(jobid, writers)
             if status.status == "SUCCEEDED":
                 if watcher:
                     watcher.end()
@@ -520,14 +523,6 @@ class Client:
             # The pause grows with the time waited so far. So a short job returns promptly, and a long one causes few requests.
             waited_s = self._machine.monotonic() - start_time
             self._wait_before_next_poll(jobid, min(MOST_POLL_S, POLL_S + waited_s / 10))
-
-    def _warn_of_omitted_writers(self, jobid: int, writers: Mapping[int, str]) -> None:
-        """Warn of each of these jobs that had not ended when the job `jobid` began to read."""
-        began = min((attempt.start for attempt in self.attempts(jobid)), default=None)
-        for job in self.jobs():
-            if job.jobid in writers and began is not None and (job.status == "RUNNING" or job.finish > began):
-                remedy = "to include it, let your JobTracker's class postpone the job"
-                _log.warning("job %d did not wait for job %d, so its glob may lack %s: %s", jobid, job.jobid, writers[job.jobid], remedy)
 
     def _wait_before_next_poll(self, jobid: int, pause_s: float) -> None:
         """Sleep between two polls of a job. A client in the JobTracker's process overrides this, to wake up when the job ends."""

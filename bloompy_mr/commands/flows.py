@@ -104,7 +104,7 @@ def flow(
 @click.option(
     "--format", type=click.Choice(["csv", "tsv", "jsonl", "parquet", "lines"]), help="Format of the files.  [default: from their names]"
 )
-@click.option("--encoding", help="Encoding of files without a byte-order mark, such as cp1252.  [default: Unicode]")
+@click.option("--encoding", help="Encoding of files without a byte-order mark, such as cp1252.  [default: utf-8]")
 @secret_option
 def columns(path: str, format: str | None, encoding: str | None, secret: ClusterSecret | None) -> None:
     """Print the code of a Flow that reads the given files.

@@ -69,7 +69,7 @@ class _SinglePolicyCommand(ConfigurableCommand):
     "--seeds", type=click.IntRange(1), default=1, show_default=True, help="Run each policy with this many seeds, starting at --seed."
 )
 @click.option("--svg", type=click.Path(dir_okay=False, writable=True, path_type=Path), help="Plot the job durations in this file.")
-@click.option("--encoding", help="Encoding of a file without a byte-order mark, such as cp1252.  [default: Unicode]")
+@click.option("--encoding", help="Encoding of a file without a byte-order mark, such as cp1252.  [default: utf-8]")
 @click.option("--quiet", "-q", is_flag=True, help="Don't show progress.")
 @json_option
 def simulate(
@@ -105,8 +105,10 @@ def simulate(
     _check_picture(svg, file)
     with progress_display(quiet) as bar:
         jobs = read_jobs(file, encoding, values=_value_types(choices.values()))
-        for user in sorted(_users(choices.values()) - {job.user for job in jobs}):
-            click.echo(printable(f"warning: the options name the user {user!r}, who has no job in {file}"), err=True)
+        if absent := _users(choices.values()) - {job.user for job in jobs}:
+            raise click.UsageError(
+                f"the options name the user {min(absent)!r}, who has no job in {file}: correct the name, or leave it out"
+            )
         policies = {name: partial(make_jobtracker, **choice) for name, choice in choices.items()}
         comparison = compare(
             policies, jobs, cluster, seeds=range(seed, seed + seeds), on_progress=lambda text: bar.show_text(printable(text))

@@ -201,6 +201,8 @@ def streaming(
       The size of the pieces of large files, in bytes; by default 1 to 32 MiB.
     mapreduce.input.fileinputformat.split.minsize, mapreduce.job.maps
       Make the pieces larger. Use a large minsize if mappers need whole files.
+    bloompy.input.allow.nul
+      Set to true to read input with NULs, which could otherwise be UTF-16.
     """
     job = _job(**described)
     for remark in job.remarks:
@@ -227,6 +229,7 @@ def _job(
     """Build the streaming job from the command's options. As in Hadoop, the reducer "NONE" means a job without reduce tasks."""
     from attrs import evolve
 
+    from bloompy_mr.errors import JobError
     from bloompy_mr.streaming.hadoop_properties import PARTITIONER, REDUCES, Properties
     from bloompy_mr.streaming.submission import assignments, side_files_of, submission_of
 
@@ -245,7 +248,8 @@ def _job(
     remarks = [*job.remarks, *(f"{command} does not run, because the job has no reduce tasks" for command in unused_commands)]
     for text in cmdenv:
         if re.search(r" \w+=", text):
-            remarks.append(f"-cmdenv {text!r} sets one variable, but several in Hadoop: to set several, repeat -cmdenv")
+            hint = "to set several, repeat -cmdenv; to set one with such a value, begin the command with env 'NAME=VALUE'"
+            raise JobError(f"-cmdenv {text!r} may set one variable, or several as in Hadoop", hint=hint)
     return evolve(job, work=evolve(job.work, combiner=()) if unused_commands else job.work, remarks=remarks)
 
 

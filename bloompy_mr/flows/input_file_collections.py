@@ -139,7 +139,7 @@ def files(
             The extra columns `file` and `at` then give each record's path, and the byte where it begins (in Parquet, its row number).
         format: "csv", "tsv", "jsonl", "parquet", "rows" or "lines". By default, the names of the files decide.
         header: whether CSV files begin with the names of the columns. If not, declare all columns in their order.
-        encoding: the encoding of files without a byte-order mark, such as "cp1252". The default is Unicode.
+        encoding: the encoding of files without a byte-order mark, such as "cp1252". The default is UTF-8.
         errors: what to do with invalid bytes: "strict", "replace", "ignore" or "backslashreplace".
         bad: the fraction of records that may be skipped because they do not fit the schema. With 0, the first bad record stops the run.
         multiline: whether quoted fields can contain line breaks. One task then reads the whole file.

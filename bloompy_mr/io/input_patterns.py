@@ -1,20 +1,21 @@
 """Finds the files and directories that an input of a streaming job names, with Hadoop's rules for globs.
 
-Unlike the globs of other jobs, these may have braces, and they match directories that hold the output of a job.
+Unlike the globs of other jobs, these may have braces.
 """
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Iterator
 from logging import WARNING
 
 from bloompy_fs.common.globs import is_pattern, name_matcher
 from bloompy_mr.credentials import FsSecret
-from bloompy_mr.errors import JobError
+from bloompy_mr.errors import InputError, JobError
 from bloompy_mr.io.file_systems import FS_SCHEME, TaskFileSystem, files_of
 from bloompy_mr.io.input_listing import SUCCESS, is_hidden
-from bloompy_mr.io.local_globs import exists_literally
+from bloompy_mr.io.local_globs import exists_literally, refuse_broken_link
 from bloompy_mr.text.input_warnings import InputWarnings
 
 # Matches a pair of unescaped braces that contains no further braces.
@@ -90,13 +91,14 @@ def _matches(files: TaskFileSystem, pattern: str, warnings: InputWarnings) -> li
             if is_hidden(name) and not is_hidden(last):
                 if name != SUCCESS:
                     warnings.add(prefix + name, "skipped, because the name begins with . or _", WARNING)
-            elif is_pattern(last) or files.exists(prefix + name):
+            elif is_pattern(last) or files.exists(prefix + name) or os.path.islink(prefix + name):
                 paths.append(prefix + name)
     return paths
 
 
 def _names(files: TaskFileSystem, directory: str, part: str) -> list[str]:
     """Return the names in a directory that match one part of a pattern. A part without wildcards need not exist."""
+    refuse_broken_link(directory)
     if not is_pattern(part):
         return [part]
     if directory.startswith(FS_SCHEME):
@@ -113,5 +115,7 @@ def _holds_input(files: TaskFileSystem, path: str) -> bool:
         return True
     try:
         return bool(files.expand(path))
+    except InputError:
+        raise
     except JobError:
         return False

@@ -10,7 +10,7 @@ import glob
 import os
 from collections.abc import Collection, Iterator, Sequence
 from fnmatch import fnmatchcase
-from typing import ClassVar, Self
+from typing import Self
 
 import msgspec
 from msgspec.structs import replace
@@ -18,6 +18,7 @@ from msgspec.structs import replace
 from bloompy.base.os_compat.paths import real_path, with_slashes
 from bloompy_mr.credentials import FsSecret
 from bloompy_mr.io.file_systems import FS_SCHEME, files_of, join
+from bloompy_mr.io.input_listing import is_hidden
 from bloompy_mr.io.local_globs import exists_literally
 from bloompy_mr.io.output_commit import part_name
 from bloompy_mr.io.splits import PlacedSplit, files_in, tasks_of
@@ -36,9 +37,6 @@ class JobInput(msgspec.Struct, frozen=True, tag="functions"):
         encoding: the encoding of files without a byte-order mark.
     """
 
-    globs_match_outputs: ClassVar[bool] = False
-    """Whether the job reads an output directory that a glob matches."""
-
     patterns: tuple[str, ...]
     split_bytes: int
     whole_files: bool = False
@@ -56,10 +54,6 @@ class JobInput(msgspec.Struct, frozen=True, tag="functions"):
             # Two spellings of a path must stay different, because an input that is repeated exactly is read twice.
             patterns.append(self._absolute(f"./{pattern}") if absolute != pattern and absolute in self.patterns else absolute)
         return replace(self, patterns=tuple(patterns))
-
-    def names_directory(self, output: str) -> bool:
-        """Return whether one of the patterns is this directory itself."""
-        return _components(output) in map(_components, self.patterns)
 
     def outputs_read(self, outputs: Sequence[str], secret: FsSecret) -> dict[str, list[str]]:
         """Take the output directories of running jobs. Return the patterns that may get files from some, each with those directories."""
@@ -90,7 +84,7 @@ class JobInput(msgspec.Struct, frozen=True, tag="functions"):
 
         def reads(output: str) -> bool:
             directory = directories[output]
-            if directory == literal:
+            if directory[: len(literal)] == literal and _is_visible(directory[len(literal) :]):
                 return True
             if globs:
                 # A wildcard may stand for a symbolic link, whose name only the unresolved path has.
@@ -109,7 +103,7 @@ class JobInput(msgspec.Struct, frozen=True, tag="functions"):
 
     def _rests(self, parts: list[str], names: list[str]) -> Iterator[list[str]]:
         """Yield the remaining parts of a glob, for each way in which its first parts match the names in a path."""
-        if not names:
+        if not names or (not parts and _is_visible(names)):  # A directory that the glob matches is read with all that it holds.
             yield parts
         elif parts[:1] == [_ANY_DEPTH]:
             yield from self._rests(parts[1:], names)
@@ -119,9 +113,9 @@ class JobInput(msgspec.Struct, frozen=True, tag="functions"):
 
     def _may_match_output(self, rest: list[str]) -> bool:
         """Return whether the rest of a glob can find input in an output directory, which has parts, and named outputs with parts."""
-        if self.globs_match_outputs and len(rest) <= 1:
+        if not rest:
             return True
-        if not rest or len(rest) - rest.count(_ANY_DEPTH) > 2:
+        if len(rest) - rest.count(_ANY_DEPTH) > 2:
             return False
         return rest[-1].startswith("part-") or any(self._matches(name, rest[-1]) for name in _SOME_PARTS)
 
@@ -140,6 +134,11 @@ class JobInput(msgspec.Struct, frozen=True, tag="functions"):
 
     def _matches(self, name: str, part: str) -> bool:
         return fnmatchcase(name, part)
+
+
+def _is_visible(names: list[str]) -> bool:
+    """Return whether a listing descends through directories with these names."""
+    return not any(map(is_hidden, names))
 
 
 def _components(path: str) -> list[str]:

@@ -29,7 +29,7 @@ def matching_paths(pattern: str) -> list[str]:
     """Return the paths that a glob matches. `**` stands for any number of directories, and wildcards don't match a leading dot.
 
     Raises:
-        OSError: a directory in which the pattern could match something can't be listed or entered.
+        OSError: a directory in which the pattern could match something can't be listed or entered, or may be behind a broken link.
     """
     root = pattern
     parts = list[str]()
@@ -50,8 +50,20 @@ def leads_nowhere(error: OSError) -> bool:
     return file_errors.is_missing(error) or error.errno == errno.ELOOP
 
 
+def refuse_broken_link(path: str) -> None:
+    """Raise FileNotFoundError for a link whose target is missing. It may stand for a directory on a disk that isn't mounted."""
+    link = path.rstrip("/")
+    if os.path.islink(link):
+        try:
+            os.stat(link)
+        except OSError as error:
+            if error.errno == errno.ENOENT:
+                raise FileNotFoundError(errno.ENOENT, "it is a link to nothing", link) from None
+
+
 def _matches_in(directory: str, part: str, only_directories: bool) -> Iterator[str]:
     """Yield the paths in a directory that one part of a pattern matches."""
+    refuse_broken_link(directory)
     path = os.path.join(directory, part)
     if part == _ANY_DEPTH:
         if _has_entry(os.path.join(directory or ".", "")):
@@ -89,6 +101,8 @@ def _entries(directory: str, hidden: bool) -> list[os.DirEntry[str]]:
 
 
 def _is_directory(entry: os.DirEntry[str]) -> bool:
+    if entry.is_symlink():
+        refuse_broken_link(entry.path)
     try:
         return entry.is_dir()
     except OSError as error:

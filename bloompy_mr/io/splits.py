@@ -21,6 +21,7 @@ from bloompy_mr.credentials import FsSecret
 from bloompy_mr.data.default_sizes import SPLIT_BYTES
 from bloompy_mr.errors import InputError, JobError
 from bloompy_mr.io.file_systems import FS_SCHEME, BlockLocation, TaskFileSystem, files_of, machine_for_path
+from bloompy_mr.io.input_listing import check_unicode
 from bloompy_mr.text.encodings import Encoding, parse_encoding
 from bloompy_mr.text.file_format_detection import TextFormat, form_of
 from bloompy_mr.text.input_warnings import InputWarnings
@@ -236,6 +237,8 @@ def files_in(
         files = files_of(pattern, secret)
         with input_errors(pattern):
             expanded = [file.path for file in files.expand(pattern)]
+        for path in expanded:
+            check_unicode(path)
         paths = [path for path in expanded if first_input_by_path.setdefault(path, pattern) == pattern]
         for path in set(expanded).difference(paths):
             warnings.add(path, "read only once, although several inputs contain it", WARNING)

@@ -3,19 +3,17 @@
 from __future__ import annotations
 
 import re
-from logging import WARNING
-from typing import ClassVar
 
 from attrs import evolve
 
 from bloompy_fs.common.globs import name_matcher
 from bloompy_mr.credentials import FsSecret
+from bloompy_mr.errors import InputError
 from bloompy_mr.io.file_systems import BlockLocation
 from bloompy_mr.io.input_patterns import paths_matching, without_braces
 from bloompy_mr.io.job_input import JobInput
 from bloompy_mr.io.splits import LEAST_BYTES, SPLIT_SLACK, InputFile, PlacedSplit, files_in, input_errors, tasks_of
 from bloompy_mr.text.file_format_detection import TextFormat, form_of_bytes
-from bloompy_mr.text.input_warnings import InputWarnings
 
 HADOOP_BLOCK_BYTES = 128 << 20
 """The default size of a block in HDFS. Asking for fewer map tasks does not make a split longer than this."""
@@ -30,8 +28,6 @@ class StreamingInput(JobInput, frozen=True, tag="streaming"):
         maps: the number of map tasks that the user asked for, or 0.
     """
 
-    globs_match_outputs: ClassVar[bool] = True
-
     is_text: bool = True
     least_split_bytes: int = 0
     maps: int = 0
@@ -39,19 +35,17 @@ class StreamingInput(JobInput, frozen=True, tag="streaming"):
     def tasks(self, secret: FsSecret, slots: int) -> list[PlacedSplit]:
         """List the files, and return a split for each map task. Raise JobError if an input has no files, or one cannot be read."""
         examine = form_of_bytes if self.is_text else lambda *_: TextFormat()
-        # Each input is listed by itself. So a file that two inputs contain is read twice, as in Hadoop and mrjob.
         files = list[InputFile]()
         first_patterns = dict[str, str]()
-        warnings = InputWarnings()
         for pattern in self.patterns:
             with input_errors(pattern):
                 paths = paths_matching(pattern, secret)
-            for file in files_in(paths, secret, self.whole_files, examine=examine):
+            for file in files_in(paths, secret, self.whole_files, self.encoding, examine):
                 files.append(file)
-                # An input that is repeated exactly is meant to be read twice.
+                # Hadoop and mrjob would count the file twice, which is surely meant only if the user has repeated an input exactly.
                 if (first := first_patterns.setdefault(file.path, pattern)) != pattern:
-                    warnings.add(file.path, f"read twice, for the inputs {first} and {pattern}; to read it once, narrow one input", WARNING)
-        warnings.log()
+                    hint = "narrow one of them; to read a file twice, repeat its input exactly"
+                    raise InputError(f"{file.path} is part of two inputs, {first} and {pattern}", hint=hint)
         # A mapper that skips a header relies on getting whole files. In Hadoop, users ask for few maps or long splits to ensure that.
         share_bytes = min(sum(map(_size, files)) // self.maps, HADOOP_BLOCK_BYTES) if self.maps else 0
         least_bytes = max(self.least_split_bytes, share_bytes)

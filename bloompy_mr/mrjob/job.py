@@ -45,11 +45,10 @@ class MRJob(MRJobDefinition):
       values in any order.
     - A step has one reduce task, unless you set `mapreduce.job.reduces`.
 
-    bloompy ignores these with a warning: `-r hadoop`, `-r emr`, options for their machines, `mrjob.conf`, `LIBJARS` and
-    `HADOOP_OUTPUT_FORMAT`.
+    bloompy ignores these with a warning: `-r hadoop`, `-r emr`, options for their machines, `LIBJARS` and `HADOOP_OUTPUT_FORMAT`.
 
     It rejects these, and names a remedy: Spark and jar steps, `ARCHIVES`, `HADOOP_INPUT_FORMAT`, `--setup`, `--py-files`, `--conf-path`,
-    your own `run_mapper` or `run_reducer`, `s3://` and `hdfs://`.
+    a `mrjob.conf` without `--no-conf`, your own `run_mapper` or `run_reducer`, `s3://` and `hdfs://`.
 
     Args:
         args: the command line. The default is `sys.argv[1:]`.

@@ -46,7 +46,7 @@ def planned(job: MRJobDefinition) -> list[StreamingSubmission]:
 
 
 def remarks(job: MRJobDefinition) -> Iterator[str]:
-    """Yield a warning for each setting of the job that bloompy ignores."""
+    """Yield a warning for each setting of the job that bloompy ignores. Raise JobError for a file of settings, which may matter."""
     options = job.options
     if options.runner not in (None, *LOCAL_RUNNERS):
         yield f"-r {options.runner} has no effect: the job runs on the cluster that BLOOMPY_JOBTRACKER names, or else on this machine"
@@ -58,7 +58,7 @@ def remarks(job: MRJobDefinition) -> Iterator[str]:
         yield "LIBJARS has no effect: bloompy runs no Java classes"
     for path in () if options.no_conf else (os.environ.get("MRJOB_CONF", ""), *_MRJOB_CONFIG_FILES):
         if os.path.exists(os.path.expanduser(path)):
-            yield f"bloompy does not read {path}: give its settings as options; --no-conf hides this remark"
+            raise JobError(f"bloompy does not read {path}", hint="pass the settings that the job needs as options, and add --no-conf")
 
 
 @frozen

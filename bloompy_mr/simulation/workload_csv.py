@@ -46,7 +46,7 @@ def read_jobs(path: str | os.PathLike[str], encoding: str | None = None, *, valu
 
     Args:
         path: the file.
-        encoding: the encoding of a file without a byte-order mark, such as "cp1252". The default is Unicode.
+        encoding: the encoding of a file without a byte-order mark, such as "cp1252". The default is UTF-8.
         values: further columns, each with its type. Their cells become the `values` of the jobs. An empty cell gives no value.
 
     Raises:

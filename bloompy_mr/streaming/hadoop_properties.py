@@ -202,10 +202,12 @@ class Properties:
                     f"bloompy does not support the property {name}", hint="leave it out" + (f", or use {suggestion}" if suggestion else "")
                 )
             if name == _SORTED_BY:
-                yield f"{name} has no effect without {COMPARATOR}=KeyFieldBasedComparator"
-            elif name in (_PARTITIONED_BY, "num.key.fields.for.partition") and PARTITIONER not in self.values:
-                yield f"{name} has no effect without the partitioner KeyFieldBasedPartitioner"
-            elif name == "mapreduce.task.timeout":
+                hint = f"add -D {COMPARATOR}=KeyFieldBasedComparator, or leave it out"
+                raise JobError(f"{name} has no effect without its comparator", hint=hint)
+            if name in (_PARTITIONED_BY, "num.key.fields.for.partition") and PARTITIONER not in self.values:
+                hint = "add the partitioner KeyFieldBasedPartitioner, or leave it out"
+                raise JobError(f"{name} has no effect without its partitioner", hint=hint)
+            if name == "mapreduce.task.timeout":
                 yield f"{name} has no effect in bloompy: set --task-timeout-s where the tasks run"
             elif name.startswith(_HADOOP_PREFIXES) or name in _HARMLESS:
                 yield f"{name} has no effect in bloompy; tasks only find it in their environment"

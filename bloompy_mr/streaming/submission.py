@@ -27,6 +27,7 @@ from bloompy_mr.streaming.external_command import StreamingCommand
 from bloompy_mr.streaming.hadoop_properties import INPUTS, LEAST_SPLIT, MAPS, NAME, OUTPUT, REDUCES, Properties, variables_of
 from bloompy_mr.streaming.line_input import uri_of
 from bloompy_mr.streaming.map_reduce_tasks import StreamingWork
+from bloompy_mr.text.file_format_detection import ALLOW_NUL
 
 VARIABLE_CHARACTERS = 20_000
 """The variable that lists the inputs is cut to this length, because a command cannot start with a very long variable."""
@@ -42,6 +43,7 @@ class StreamingSubmission:
         remarks: warnings about properties that have no effect.
         least_split_bytes: the length below which a file is not split.
         maps: the number of map tasks that the user asked for, or 0.
+        allows_nul: whether the user has declared that NULs in the input don't come from UTF-16.
     """
 
     work: StreamingWork
@@ -49,6 +51,7 @@ class StreamingSubmission:
     remarks: Sequence[str]
     least_split_bytes: int = 0
     maps: int = 0
+    allows_nul: bool = False
 
     def run(self, client: Client, inputs: Sequence[str], output: str, progress: Callable[[JobStatus], object] | None = None) -> JobStatus:
         """Submit the job, wait until it succeeds, and return its final status.
@@ -62,6 +65,7 @@ class StreamingSubmission:
             tuple(inputs),
             self.split_bytes,
             whole_files=self.work.reads == "paths",
+            encoding="latin-1" if self.allows_nul else None,  # Each byte stands for itself.
             is_text=self.work.reads == "text",
             least_split_bytes=self.least_split_bytes,
             maps=self.maps,
@@ -114,8 +118,9 @@ def submission_of(
     split_bytes = properties.number("mapreduce.input.fileinputformat.split.maxsize", SPLIT_BYTES)
     least_split_bytes = properties.number(LEAST_SPLIT, 0, least=0)
     maps = properties.number(MAPS, 0, least=0)
+    allows_nul = properties.flag(ALLOW_NUL, default=False)
     # `remarks` must come last, because it reports the properties that have not been read.
-    return StreamingSubmission(streaming_work, split_bytes, list(properties.remarks()), least_split_bytes, maps)
+    return StreamingSubmission(streaming_work, split_bytes, list(properties.remarks()), least_split_bytes, maps, allows_nul)
 
 
 def path_of(uri: str) -> str:

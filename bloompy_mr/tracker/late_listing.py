@@ -12,14 +12,13 @@ from bloompy.errors import BloomError
 from bloompy_mr.credentials import ClusterSecret, FsSecret
 from bloompy_mr.errors import JobError
 from bloompy_mr.io.file_systems import files_of
-from bloompy_mr.io.input_listing import MOVING, SUCCESS
+from bloompy_mr.io.input_listing import SUCCESS
 from bloompy_mr.io.job_input import JobInput
 from bloompy_mr.io.splits import input_errors
 from bloompy_mr.io.streaming_input import StreamingInput
 from bloompy_mr.jobs.failure_messages import reason, shortened
 from bloompy_mr.jobs.jobfile import settings_of
 from bloompy_mr.jobs.listing_orders import LateInput
-from bloompy_mr.text.input_warnings import LOG
 
 MOST_JOB_BYTES = Limits().frame_bytes - (64 << 10)
 """The code and the splits of a job must fit into one message, with room for its other settings."""
@@ -45,24 +44,20 @@ def list_late_input(settings: bytes, own_secret: ClusterSecret, slots: int, runn
     try:
         job = settings_of(settings)
         assert isinstance(job.late_input, LateInput)
-        return _listing(job.late_input, job.fs_secret(own_secret), slots, running)
+        return _listing(job.late_input, job.fs_secret(own_secret), slots)
     except Exception as error:  # Whatever has failed, the job must not wait for a reply.
         text = str(error) if isinstance(error, BloomError | OSError) else reason(error)
         remarks = [f"job {jobid} is still writing some of the input, but this job does not wait for it" for jobid in running]
         return Listing(error=shortened("\n".join([f"its input cannot be listed: {text}", *remarks])))
 
 
-def _listing(late: LateInput, secret: FsSecret, slots: int, running: Collection[int]) -> Listing:
+def _listing(late: LateInput, secret: FsSecret, slots: int) -> Listing:
     job_input: JobInput = msgspec.convert(late.unlisted, JobInput | StreamingInput)
     for jobid, directory in late.writers:
         with input_errors(directory):
             names = files_of(directory, secret).names(directory)
-        # As at any submission, a glob passes over the future output of a job for which this one does not wait.
-        is_needed = jobid not in running or MOVING in names or job_input.names_directory(directory)
-        if is_needed and SUCCESS not in names:
+        if SUCCESS not in names:
             raise JobError(f"{directory} does not have the complete output of job {jobid}", hint="submit this job again when it has")
-        if SUCCESS not in names:  # The client warns, too, but it may have exited.
-            LOG.warning("%s: skipped by a glob, because job %d is still writing it; to read it, postpone the reading job", directory, jobid)
     placed = job_input.tasks(secret, slots)
     listing = Listing(msgspec.json.encode([task.split for task in placed]), tuple(task.hosts for task in placed))
     if late.code_bytes + len(msgspec.msgpack.encode(listing)) > MOST_JOB_BYTES:

@@ -26,7 +26,7 @@ from bloompy_mr.io.file_systems import FS_SCHEME, TaskFileSystem
 from bloompy_mr.io.line_reader import opened
 from bloompy_mr.io.splits import PlacedSplit, Split, cut_files, examined_files
 from bloompy_mr.text.compression import compression_of
-from bloompy_mr.text.encodings import parse_encoding
+from bloompy_mr.text.encodings import Encoding, parse_encoding
 from bloompy_mr.text.file_format_detection import HEAD_BYTES, TextFormat
 from bloompy_mr.text.input_warnings import InputWarnings
 
@@ -175,7 +175,7 @@ class FormatAccess:
         options = self.options
 
         def cut(errors: str) -> list[PlacedSplit]:
-            encoding = parse_encoding(f"{options.encoding or 'utf-8'}:{errors}") if options.encoding or errors != "strict" else None
+            encoding = evolve(parse_encoding(options.encoding), errors=errors) if options.encoding else Encoding(errors=errors)
             warnings = InputWarnings()
             examined = list(examined_files(self.files, paths, options.multiline, encoding, warnings))
             warnings.log()

@@ -96,10 +96,13 @@ def test_a_file_counts_once_for_each_partition_that_links_to_it():
     assert rows("t", "n: int") == [(7,)]
 
 
-def test_of_the_outputs_of_jobs_only_complete_partitions_are_read():
-    save({f"{folder}/a.csv": "n\n7\n" for folder in ("day=1", "day=2", "counts")})
-    save(dict.fromkeys(["day=1/_SUCCESS", "day=2/_moving/b.csv", "counts/_SUCCESS"], ""))
-    assert rows("t", "day: int, n: int") == [(1, 7)]
+def test_the_outputs_of_jobs_are_read_if_they_are_complete():
+    save({"day=1/a.csv": "n\n7\n", "day=1/more/a.csv": "n\n1\n", "day=2/a.csv": "n\n8\n"})
+    save(dict.fromkeys(["_SUCCESS", "day=1/more/_SUCCESS", "day=2/_SUCCESS"], ""))
+    assert rows("t", "day: int, n: int") == [(1, 1), (1, 7), (2, 8)]
+    save({"day=3/_moving/b.csv": ""})
+    with pytest.raises(InputError, match="day=3 is incomplete"):
+        rows("t", "day: int, n: int")
 
 
 @pytest.mark.parametrize("file_format", ["csv", "parquet"])

@@ -17,6 +17,7 @@ from bloompy_fs import AsyncClient, Client, LocalCluster
 from bloompy_fs.client.partition_router import PartitionRouter
 from bloompy_fs.common.paths import PinnedPath
 from bloompy_fs.common.pinned_writes import split_pin
+from bloompy_mr.errors import InputError
 from bloompy_mr.io.dfs_files import FsFiles
 from bloompy_mr.io.input_patterns import paths_matching
 from docs.examples.links import Links
@@ -151,9 +152,11 @@ def test_listings_and_removals_see_only_the_links_themselves(site: Site) -> None
     assert len(site.spec.find("/t")) == len(site.fs.glob("/t/d/**/*")) == 1 + len(LINKS)
     assert site.fs.glob("/t/**/directory/f") == []
     root = f"fs://{site.address}"
-    for pattern in "/t", "/t/d/*", "/t/**/f*":
-        assert [file.path for file in FsFiles(b"").expand(root + pattern)] == [f"{root}/t/d/f"]
-    assert paths_matching(f"{root}/t/d/*", b"") == [f"{root}/t/d/f"]
+    for pattern in "/t", "/t/d/*", "/t/**/f*", "/t/d/*/f":
+        with pytest.raises(InputError, match="is a link"):
+            FsFiles(b"").expand(root + pattern)
+    with pytest.raises(InputError, match="is a link"):
+        paths_matching(f"{root}/t/d/*", b"")
     site.spec.rm("/t/d/*", recursive=True, maxdepth=5)
     assert site.fs.ls("/t/d") == []
 

@@ -6,7 +6,7 @@ import shutil
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, closing, suppress
+from contextlib import ExitStack, closing
 from pathlib import Path
 
 import msgspec
@@ -51,9 +51,10 @@ def working_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.parametrize("kind", [JobInput, StreamingInput])
 def test_a_pattern_waits_exactly_if_the_output_changes_its_files(kind: type[JobInput]) -> None:
     def files_of(job_input: JobInput) -> list[str]:
-        with suppress(JobError):
+        try:
             return [task.split.path for task in job_input.tasks(b"", 0) if "part-" in task.split.path]
-        return []
+        except JobError as error:
+            return ["refused"] * ("contains another output" in str(error))
 
     output = Path("runs/a").absolute()
     output.mkdir(parents=True)
@@ -75,21 +76,21 @@ def test_a_glob_notices_an_output_with_another_address() -> None:
     assert list(JobInput((pattern, "fs://c:1/day1"), 100).outputs_at_other_addresses(outputs, b"")) == [(pattern, outputs[0])]
 
 
-@pytest.mark.parametrize(("second", "warns"), [("i*", True), ("in", False)])
-def test_streaming_warns_of_inputs_that_overlap(second: str, warns: bool, caplog: pytest.LogCaptureFixture) -> None:
-    StreamingInput(("in", second), 100).tasks(b"", 0)
-    assert ("in: read twice" in caplog.text) == warns
+def test_streaming_reads_a_file_twice_only_for_a_repeated_input() -> None:
+    assert len(StreamingInput(("in", "in"), 100).tasks(b"", 0)) == 2
+    with pytest.raises(JobError, match="in is part of two inputs"):
+        StreamingInput(("in", "i*"), 100).tasks(b"", 0)
 
 
-def test_with_a_plain_jobtracker_a_glob_warns_of_an_unfinished_output(caplog: pytest.LogCaptureFixture) -> None:
+def test_a_plain_jobtracker_gets_no_job_that_lacks_an_unfinished_output() -> None:
     Path("day1").mkdir()
     Path("day1/part-00000").write_text("a\n")
     with jobtracker_node(JobTracker(secret=SECRET), "127.0.0.1:0", secret=SECRET) as node, Client(node.address, secret=SECRET) as client:
         client.submit(COPY, "in", "day2")
         client.kill(client.submit(COPY, "day1/part-*", "day3"))
-        client.submit(COPY, "day*/part-*", "out")
-    (warning,) = (message for message in caplog.messages if "leaves out" in message)
-    assert "day2, which job 1 is still writing" in warning
+        for pattern in "day*/part-*", "day*", ".":
+            with pytest.raises(JobError, match="day2, which job 1 is still writing"):
+                client.submit(COPY, pattern, "out")
 
 
 # -- in a simulation
@@ -105,7 +106,7 @@ def simulated() -> Iterator[LocalCluster]:
 def test_mistakes_get_errors_as_early_as_possible(simulated: LocalCluster) -> None:
     client = simulated.client
     after = {"after": [client.submit(SLOW_COPY, "in", "first")]}
-    for inputs in ("frist", ["first", "missing"], "first/*.txt", "firs?"):
+    for inputs in ("frist", ["first", "missing"], "first/*.txt", "firs??"):
         with pytest.raises(JobError, match="no file at"):
             client.submit(COPY, inputs, "out", values=after)
     for options, message in [({"split_bytes": 0}, "at least 1"), ({"early": print}, "partial results")]:
@@ -120,14 +121,12 @@ def test_mistakes_get_errors_as_early_as_possible(simulated: LocalCluster) -> No
 
 
 @pytest.mark.slow
-def test_a_glob_never_lacks_the_output_of_a_job_that_it_waits_for(simulated: LocalCluster, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_glob_never_lacks_the_output_of_a_job_that_it_waits_for(simulated: LocalCluster) -> None:
     client = simulated.client
     client.run(COPY, "in", "day1")
     writer = client.submit(SLOW_COPY, "in", "day2")
-    client.run(COPY, "day*/part-*", "without_waiting")
-    assert lines_of(Path("without_waiting")) == ["a", "b"]
-    assert "job 3 did not wait for job 2" in caplog.text
-    assert "day2: skipped by a glob" in caplog.text
+    with pytest.raises(JobFailed, match="job 2 is still writing some of the input, but this job does not wait"):
+        client.run(COPY, "day*/part-*", "without_waiting")
     reader = client.submit(COPY, "day*/part-*", "out", values={"after": [writer]})
     client.kill(writer)
     with pytest.raises(JobFailed, match="day2, but job 2 has ended as KILLED"):
@@ -164,7 +163,7 @@ def test_a_jobtracker_without_the_class_fails_the_job(simulated: LocalCluster) -
     with pytest.raises(JobFailed, match="without your class"):
         client.wait(reader)
     client.submit(SLOW_COPY, "in", "other")
-    with pytest.raises(JobError, match="no file at"):
+    with pytest.raises(JobError, match="which job 3 is still writing"):
         client.submit(COPY, "other", "out")
 
 

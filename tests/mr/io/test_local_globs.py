@@ -21,7 +21,7 @@ PARTS = (*NAMES, "*", "*", "**", "**", "?", "a*", ".*", "*.csv", "[ab]", "[!a]*"
 def fill_randomly(root: Path, chance: random.Random, directory_links: int) -> None:
     """Create directories, files and links. With two loops through directories, both matchers would take exponential time."""
     directories = [root]
-    files = [root / "missing"]
+    files = [root / "missing" if chance.random() < 0.3 else Path(__file__)]
     for _ in range(25):
         path = chance.choice(directories) / chance.choice(NAMES)
         kind = chance.choice(["directory", "directory", "file", "file", "link to a file", "link to itself", "link to a directory"])
@@ -57,7 +57,11 @@ def test_the_matches_are_those_of_glob(tmp_path: Path, seeds: Seeds, monkeypatch
                 continue
             pattern = chance.choice(["", "./", f"{glob.escape(str(root))}/"]) + "/".join(parts)
             expected = set(glob.glob(pattern, recursive=True))
-            assert set(matching_paths(pattern)) == expected, pattern
+            try:
+                assert set(matching_paths(pattern)) == expected, pattern
+            except FileNotFoundError as error:  # `glob` passes over a broken link, although a directory may be missing there.
+                assert Path(error.filename).is_symlink(), pattern
+                assert not Path(error.filename).exists(), pattern
 
 
 @pytest.mark.parametrize("pattern", ["", "x" * 300 + "*", "missing/**", "file/**", "file/*", "loop/*", "loop/x", "a\0b"])

@@ -138,13 +138,12 @@ def test_several_inputs_and_harmless_options(streaming: Run, tmp_path: Path) -> 
         Path(name).write_text(f"{name}\n")
     Path("empty").touch()
     inputs = ["-input", "a", "{a,b},c", f"file:{tmp_path}/d", "empty", "-file", "a", "b"]
-    options = ["-libjars", "x.jar", "-mapdebug", "x", "-background", "-jt", "local", "-fs", "local", "-cmdenv", "A=1 B=2"]
+    options = ["-libjars", "x.jar", "-mapdebug", "x", "-background", "-jt", "local", "-fs", "local"]
     properties = ["-D", "stream.tmpdir=.", "-D", "stream.map.output=text", "-D", "mapred.input.dir.recursive=true"]
     said = succeeded(streaming(*inputs, *options, *properties, "-mapper", "sh -c 'echo $(cat - b)'"))
     assert lines_of(Path("out")) == ["a b", "a b", "b", "b b", "c b", "d b"]
     ignored = {line.partition(" has no effect")[0] for line in said.splitlines() if "has no effect" in line}
     assert ignored == {"-libjars", "-mapdebug", "-background", "stream.tmpdir"}
-    assert "repeat -cmdenv" in said
 
 
 @pytest.mark.slow

@@ -142,6 +142,9 @@ def test_the_error_of_a_job_shows_the_command_its_input_and_what_it_said(streami
         (["-file", "missing"], "missing cannot be read"),
         (["-input", "hdfs://host/path"], "fs://HOST:PORT/PATH"),
         (["-input", "wide"], "iconv -f utf-16"),
+        (["-cmdenv", "A=1 B=2"], "repeat -cmdenv"),
+        (["-D", "mapreduce.partition.keycomparator.options=-k1n"], "without its comparator"),
+        (["-D", "mapreduce.partition.keypartitioner.options=-k1"], "without its partitioner"),
     ],
 )
 def test_what_cannot_run_is_rejected_with_a_remedy(streaming: Run, text: Path, given: list[str], said: str) -> None:
