@@ -99,7 +99,7 @@ def test_a_file_counts_once_for_each_partition_that_links_to_it():
 def test_the_outputs_of_jobs_are_read_if_they_are_complete():
     save({"day=1/a.csv": "n\n7\n", "day=1/more/a.csv": "n\n1\n", "day=2/a.csv": "n\n8\n"})
     save(dict.fromkeys(["_SUCCESS", "day=1/more/_SUCCESS", "day=2/_SUCCESS"], ""))
-    assert rows("t", "day: int, n: int") == [(1, 1), (1, 7), (2, 8)]
+    assert sorted(rows("t", "day: int, n: int")) == [(1, 1), (1, 7), (2, 8)]
     save({"day=3/_moving/b.csv": ""})
     with pytest.raises(InputError, match="day=3 is incomplete"):
         rows("t", "day: int, n: int")

@@ -42,7 +42,7 @@ def test_no_quote_is_lost(record: str, options: dict[str, Any], title: str | Non
     for others in "", "2,plain\n" * 9, '"2","plain"\n'.replace('"', options.get("quotechar", '"') * ("quoting" not in options)) * 9:
         path.write_text(f"id,title\n{others}{record}\n")
         if title is REFUSED:
-            with pytest.raises(InputError, match="closing quote|quote is still open"):
+            with pytest.raises(InputError, match="closing quote|a quote opens here"):
                 titles(path, **options)
         else:
             assert titles(path, **options) - {"plain"} == {title}

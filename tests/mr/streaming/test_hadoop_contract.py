@@ -137,7 +137,7 @@ def test_several_inputs_and_harmless_options(streaming: Run, tmp_path: Path) -> 
     for name in ("a", "b", "c", "d"):
         Path(name).write_text(f"{name}\n")
     Path("empty").touch()
-    inputs = ["-input", "a", "{a,b},c", f"file:{tmp_path}/d", "empty", "-file", "a", "b"]
+    inputs = ["-input", "a", "a", "{b,no},c", f"file:{tmp_path}/d", "empty", "-file", "a", "b"]
     options = ["-libjars", "x.jar", "-mapdebug", "x", "-background", "-jt", "local", "-fs", "local"]
     properties = ["-D", "stream.tmpdir=.", "-D", "stream.map.output=text", "-D", "mapred.input.dir.recursive=true"]
     said = succeeded(streaming(*inputs, *options, *properties, "-mapper", "sh -c 'echo $(cat - b)'"))
