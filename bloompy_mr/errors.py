@@ -89,7 +89,7 @@ class ClusterError(BloomError):
 
 
 class InputError(JobError):
-    """An input file is damaged, is not text, has another encoding, or has records that do not fit their declaration.
+    """An input file is unreadable, damaged or not text, has another encoding, or has records that do not fit their declaration.
 
     Follow the hint. For text, name its encoding, or replace invalid bytes with `--encoding utf-8:replace` (in Python `encoding=…`).
     For records, change the declaration, or allow a share of bad records with `bad=`.

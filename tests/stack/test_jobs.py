@@ -109,10 +109,10 @@ class Untidy:
     """A job that uses and changes the state of its process."""
 
     side_files = ("stop",)
-    lines_seen = 0
+    last_line = ""
 
     def map(self, offset, line):
-        Untidy.lines_seen += 1
+        Untidy.last_line = line
         sys.path.append("of a task")
         Path("litter").touch()
         print("printed")
@@ -131,7 +131,7 @@ class Untidy:
 @pytest.mark.slow
 def test_each_task_has_a_process_of_its_own(maybe_sim, capsys):
     def own_state():
-        return os.getcwd(), list(sys.path), logging.root.level, list(logging.root.handlers), Untidy.map, Untidy.lines_seen, input_file()
+        return os.getcwd(), list(sys.path), logging.root.level, list(logging.root.handlers), Untidy.map, Untidy.last_line, input_file()
 
     Path("stop").write_text("a")
     Path("more").write_text("rose\n" * 40)
