@@ -15,7 +15,7 @@ from bloompy_mr.jobs.job import Job
 
 _ACCUMULATORS = (int, float, Decimal, set, list, deque, Counter, defaultdict)
 """A changing variable of another type, such as a dict or None, is mostly a cache, which changes no result."""
-_ITERATORS = (type(iter(range(0))), type(iter([])), type(iter(())), enumerate)
+_ITERATORS: tuple[type, ...] = (type(iter(range(0))), type(iter([])), type(iter(())), enumerate)
 """Each process would begin these from the start. Generators and `itertools` need no check, because they can't be pickled."""
 
 

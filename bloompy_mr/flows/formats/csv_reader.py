@@ -217,10 +217,11 @@ def _parse_with_csv(piece: TextPiece, line_indices: list[int] | None, layout: Cs
     # A strict `csv` notices text after a closing quote, but only if quotes can be doubled.
     if not layout.dialect.get("doublequote", True) and any(fields_with_text_after_quote(line, layout.dialect) for line in lines):
         return _parse_line_by_line(piece, line_indices, layout)
+    strict: dict[str, Any] = {**layout.dialect, "strict": True}
     try:
         with long_fields():
             # The extra empty line must come back as an empty record. Otherwise the last line has left a quote open.
-            rows = list(csv.reader(chain(lines, ("",)), **layout.dialect | {"strict": True}))
+            rows = list(csv.reader(chain(lines, ("",)), **strict))
     except csv.Error:
         return _parse_line_by_line(piece, line_indices, layout)
     if rows.pop() or len(rows) != len(lines) or not {layout.width}.issuperset(map(len, rows)):

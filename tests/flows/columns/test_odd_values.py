@@ -68,8 +68,8 @@ from bloompy import agg, interface, rule
 from bloompy_mr import Flow, files
 
 class Odd(Flow, records=True):
-    a = files("{a}", "id: int, {rest}", bad={bad})
-    b = files("{b}", "id: int -> {rest}")
+    a = files("{a}", "id: int, {rest}", bad={bad}, encoding="utf-8")
+    b = files("{b}", "id: int -> {rest}", encoding="utf-8")
     out = interface.output("{schema}")
 
     @rule

@@ -80,6 +80,7 @@ def test_the_options_have_the_defaults_of_python() -> None:
     (["--versus", "fair --trackers 3"], "No such option"),
     (["--versus", "fair --locality-wait-s 3"], "add, for example, --far-cost"),
     (["--policy", "fcfs", "--policy=fair"], "write --policy fcfs --versus fair"),
+    (["--policy", "fair", "--share", "anne=2"], "the user 'anne', who has no job"),
     (["--svg", "nowhere/p.svg"], "the directory nowhere does not exist"),
     (["--svg", "jobs.csv"], "would overwrite the jobs"),
 ])  # fmt: skip
