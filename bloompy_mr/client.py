@@ -204,7 +204,7 @@ class Client:
         check_reachable([*input_paths, output], self._machine)
         with running_on(self._machine):
             old_workplaces = check_output(output, self.fs_secret)
-        placed, settings = self._plan(JobInput(tuple(input_paths), split_bytes, job.input_format == "files", job.encoding))
+        placed, settings = self._plan(JobInput(tuple(input_paths), split_bytes, job.input_format == "files", job.encoding), output)
         if early is not None and settings:
             raise JobError("partial results need all input now, but another job is still writing it", hint="wait for that job first")
         watcher = None
@@ -218,7 +218,7 @@ class Client:
             remove_superseded(old_workplaces, self.jobtracker, output, self.fs_secret)
         return jobid
 
-    def _plan(self, job_input: JobInput) -> tuple[list[PlacedSplit], dict[str, Any]]:
+    def _plan(self, job_input: JobInput, output: str) -> tuple[list[PlacedSplit], dict[str, Any]]:
         """Return the splits of a job, and further settings for `submit_work`. If running jobs write some input, it is listed later."""
         slots = sum(tracker.map_slots for tracker in self.trackers())
         # Ask before listing. Otherwise a job could end between the two, and a glob would miss its output.
@@ -232,7 +232,9 @@ class Client:
                 raise JobError(f"{pattern} may include {output}, which job {writer_of[output]} is still writing", hint=hint)
             awaited = job_input.outputs_read(list(writer_of), self.fs_secret)
             if not awaited:
-                return job_input.tasks(self.fs_secret, slots), {}
+                placed = job_input.tasks(self.fs_secret, slots)
+                job_input.refuse_earlier_results(placed, output, self.fs_secret)
+                return placed, {}
             job_input.check_without(awaited, self.fs_secret)
         writers = {(writer_of[output], output) for outputs in awaited.values() for output in outputs}
         late_input = LateInput(tuple(sorted(writers)), msgspec.to_builtins(job_input.absolute()))

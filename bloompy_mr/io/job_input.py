@@ -17,8 +17,9 @@ from msgspec.structs import replace
 
 from bloompy.base.os_compat.paths import real_path, with_slashes
 from bloompy_mr.credentials import FsSecret
+from bloompy_mr.errors import JobError
 from bloompy_mr.io.file_systems import FS_SCHEME, files_of, join
-from bloompy_mr.io.input_listing import is_hidden
+from bloompy_mr.io.input_listing import SUCCESS, is_hidden
 from bloompy_mr.io.local_globs import exists_literally
 from bloompy_mr.io.output_commit import part_name
 from bloompy_mr.io.splits import PlacedSplit, files_in, tasks_of
@@ -70,6 +71,16 @@ class JobInput(msgspec.Struct, frozen=True, tag="functions"):
                 address = _components(pattern)[0]
                 moved = {output: [address, *names] for output, (other, *names) in directories.items() if other != address}
                 yield from ((pattern, output) for output in self._outputs_read_by(pattern, moved, secret))
+
+    def refuse_earlier_results(self, placed: Sequence[PlacedSplit], output: str, secret: FsSecret) -> None:
+        """Raise JobError if a job writes into its own input, and would read the output of another job, as with `--input .`."""
+        for pattern in self.outputs_read([output], secret):
+            if _components(pattern)[-1].startswith("part-"):  # The user has asked for outputs.
+                continue
+            for directory in sorted({piece.path.rpartition("/")[0] for task in placed for piece in task.split.pieces}):
+                if files_of(directory, secret).exists(join(directory, SUCCESS)):
+                    hint = "keep the outputs outside the input, or name the files to read"
+                    raise JobError(f"the job writes into its input {pattern}, and would read the earlier output {directory}", hint=hint)
 
     def check_without(self, awaited: Collection[str], secret: FsSecret) -> None:
         """Raise those errors of `tasks` that do not depend on the `awaited` patterns."""

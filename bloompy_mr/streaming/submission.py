@@ -70,7 +70,7 @@ class StreamingSubmission:
             least_split_bytes=self.least_split_bytes,
             maps=self.maps,
         )
-        tasks, settings = client._plan(job_input)
+        tasks, settings = client._plan(job_input, output)
         input_uris = ",".join(uri_of(_absolute(path)) for path in inputs)
         variables = variables_of({INPUTS: input_uris[:VARIABLE_CHARACTERS], OUTPUT: uri_of(_absolute(output))})
         jobid = client.submit_work(evolve(self.work, variables={**self.work.variables, **variables}), tasks, output, **settings)

@@ -121,6 +121,16 @@ def test_mistakes_get_errors_as_early_as_possible(simulated: LocalCluster) -> No
 
 
 @pytest.mark.slow
+def test_a_job_that_writes_into_its_input_reads_no_earlier_result(simulated: LocalCluster) -> None:
+    simulated.client.run(COPY, ".", "first")
+    for pattern in ".", "*", "**":
+        with pytest.raises(JobError, match="would read the earlier output .*first"):
+            simulated.client.submit(COPY, pattern, "second")
+    simulated.client.run(COPY, "*/part-*", "second")
+    assert lines_of(Path("second")) == ["a", "b"]
+
+
+@pytest.mark.slow
 def test_a_glob_never_lacks_the_output_of_a_job_that_it_waits_for(simulated: LocalCluster) -> None:
     client = simulated.client
     client.run(COPY, "in", "day1")
