@@ -25,8 +25,8 @@ def refuse_shared_state(job: Job, has_several_maps: bool) -> None:
         return
     mapping = _walk([job.map, job.combine, job.partition])
     reducing = _walk([job.reduce, job.output_format] if job.reduce_tasks else [])
-    shared = [name for name in accumulators_in(mapping) if has_several_maps or _mentions(reducing, name)]
-    shared += accumulators_in(reducing) if job.reduce_tasks > 1 else ()
+    shared = [name for name in _accumulators(mapping) if has_several_maps or _mentions(reducing, name)]
+    shared += _accumulators(reducing) if job.reduce_tasks > 1 else ()
     if shared:
         hint = "use a key or bloompy_mr.count instead; if each task should have its own state, set that up in begin_map or begin_reduce"
         raise JobError(f"job {job.name!r} keeps state in {shared[0]}, but its tasks run in different processes", hint=hint)
@@ -39,7 +39,7 @@ def _walk(functions: Iterable[Any]) -> Walk:
     return walk.run()
 
 
-def accumulators_in(walk: Walk) -> Iterator[str]:
+def _accumulators(walk: Walk) -> Iterator[str]:
     """Yield the name of each variable or attribute in which the code counts or collects."""
     # A constructor may run in a task, but it fills a new object.
     codes = [function.value.__code__ for function, _ in walk.code if not function.value.__code__.co_name.endswith("init__")]

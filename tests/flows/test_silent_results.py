@@ -6,7 +6,6 @@ from pathlib import Path
 
 import pytest
 
-from bloompy_mr.errors import JobError
 from tests.flows.harness import imported
 from tests.flows.inprocess import InProcess
 
@@ -46,6 +45,7 @@ TYPED = '"item, price: int"'
     ('"item, price"', "s.item", "a,2023 b,2024", ""),
     ('"item, price"', "s.item", "a,9 b,10 c,x", ""),
     ('"item, price: str"', "s.item", "a,9 b,10", ""),
+    (TYPED, "is_new(s.item)", "a,1 " * 20, "keeps state in SEEN"),
     (TYPED, "cached(s.item)", "a,1 " * 20, ""),
 ])
 def test_a_run_warns_once_and_only_with_reason(declaration, condition, records, warning, tmp_path, monkeypatch, caplog) -> None:
@@ -71,12 +71,3 @@ def test_ticks_and_partition_folders_get_the_same_warnings(method, path, columns
     Path("query.py").write_text(PROGRAM.format(declaration=repr(columns), condition="s.item"))
     getattr(imported(tmp_path / "query.py").Query(sales="sales"), method)()
     assert [warning in message for message in caplog.messages] == [True] * bool(warning)
-
-
-@pytest.mark.slow
-def test_a_function_that_keeps_state_across_tasks_is_refused(tmp_path, monkeypatch) -> None:
-    monkeypatch.chdir(tmp_path)
-    Path("sales.csv").write_text("item,price\n" + "a,1\n" * 20)
-    Path("query.py").write_text(PROGRAM.format(declaration=TYPED, condition="is_new(s.item)"))
-    with pytest.raises(JobError, match="keeps state in SEEN"):
-        imported(tmp_path / "query.py").Query().run(small=0, split_bytes=30)

@@ -22,15 +22,7 @@ from attrs import frozen
 from bloompy.base.human_readable_text import closest, counted
 from bloompy.schema import Column
 from bloompy_mr.errors import InputError
-from bloompy_mr.flows.formats.csv_quotes import (
-    BACKSLASH,
-    ESCAPE_HINT,
-    escapes_quotes,
-    fields_with_text_after_quote,
-    ignores_quotes,
-    is_well_quoted,
-    quote_of,
-)
+from bloompy_mr.flows.formats.csv_quotes import BACKSLASH, ESCAPE_HINT, escapes_quotes, ignores_quotes, is_well_quoted, quote_of
 from bloompy_mr.flows.formats.type_conversion import RecordProblem, without_none
 from bloompy_mr.flows.formats.value_notation import as_source
 
@@ -123,9 +115,6 @@ class CsvLayout:
             why = f"has {counted(len(fields), 'field')}, not {self.width}"
             problems.setdefault(i, RecordProblem(why, partial(self._width_hint, line, len(fields))))
             fields[:] = [*fields, *[""] * self.width][: self.width]
-        for place in fields_with_text_after_quote(line, self.dialect):
-            if any(position == place and column not in self.unread for column, position in enumerate(self.positions)):
-                problems.setdefault(i, RecordProblem(f"has text after the closing quote of field {place + 1}", _TEXT_AFTER_QUOTE_HINT))
 
     def _is_misread(self, line: str, fields: Sequence[str]) -> bool:
         """Return whether the rules would get other values from a record if a backslash escaped its quotes."""
@@ -151,7 +140,6 @@ class CsvLayout:
 
 
 _QUOTE_HINT = "add the quote that is missing; a quote inside a field must be doubled, with quotes around the field"
-_TEXT_AFTER_QUOTE_HINT = f"if quotes are part of the text, declare quoting=csv.QUOTE_NONE; otherwise {_QUOTE_HINT}"
 
 
 def open_quote_error(path: str, line: int, why: str, lines: Sequence[str], layout: CsvLayout, multiline: bool = False) -> InputError:

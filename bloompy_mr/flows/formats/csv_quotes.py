@@ -47,26 +47,6 @@ def _record_pattern(delimiter: str, quote: str, escape: str) -> re.Pattern[str]:
     return re.compile(f"{field}(?:{delimiter}{field})*", re.DOTALL)
 
 
-def fields_with_text_after_quote(record: str, dialect: Mapping[str, Any]) -> list[int]:
-    """Return the positions of the fields such as `"Lucky" Luke`, from which `csv` would silently drop the quotes."""
-    if ignores_quotes(dialect) or quote_of(dialect) not in record:
-        return []
-    doubles, skips_spaces = dialect.get("doublequote", True), dialect.get("skipinitialspace", False)
-    pattern = _field_pattern(dialect["delimiter"], quote_of(dialect), dialect.get("escapechar") or "", doubles, skips_spaces)
-    return [position for position, field in enumerate(pattern.finditer(record)) if field["quoted"] and field["rest"].strip(" \r")]
-
-
-@cache
-def _field_pattern(delimiter: str, quote: str, escape: str, doubles: bool, skips_spaces: bool) -> re.Pattern[str]:
-    """Return the pattern of a field as `csv` reads it, with the delimiter that follows."""
-    delimiter, quote, escape = map(re.escape, (delimiter, quote, escape))
-    escaped = f"|{escape}.?" if escape else ""
-    doubled = f"|{quote}{quote}" if doubles else ""
-    quoted = f"{quote}(?:[^{quote}{escape}]++{doubled}{escaped})*+{quote}?"
-    rest = f"(?:[^{delimiter}{escape}]++{escaped})*+"
-    return re.compile(f"{' *+' * skips_spaces}(?P<quoted>{quoted})?(?P<rest>{rest}){delimiter}?", re.DOTALL)
-
-
 def escapes_quotes(record: str, dialect: Mapping[str, Any]) -> bool:
     """Return whether a record is well-quoted only if a backslash escapes quotes, as in exports of MySQL and Spark.
 
