@@ -20,7 +20,7 @@ from bloompy_mr.data.named_zones import as_instant
 from bloompy_mr.data.serialization import are_scalars
 from bloompy_mr.flows.formats.file_discovery import DataSetFiles, IsNeeded, find_files
 from bloompy_mr.flows.formats.options import FileOptions, format_of, options_of
-from bloompy_mr.flows.formats.type_conversion import unreadable_type
+from bloompy_mr.flows.formats.type_conversion import unreadable_type, without_none
 from bloompy_mr.flows.formats.value_notation import notation_of
 from bloompy_mr.io.file_systems import FS_SCHEME
 
@@ -38,10 +38,13 @@ class DataSet(Collection[Any, *tuple[Any, ...]]):
     Attributes:
         path: the default path of the files. An instance of the flow can override it.
         options: how the files are parsed.
+        may_lack, check_totals: as for `files`.
     """
 
     path: str
     options: FileOptions
+    may_lack: tuple[str, ...] = ()
+    check_totals: bool = True
 
     def __set_name__(self, owner: type, name: str) -> None:
         super().__set_name__(owner, name)
@@ -83,6 +86,8 @@ def files(
     decimal: str = ".",
     thousands: str = "",
     dates: str | Iterable[str] = (),
+    may_lack: str | Iterable[str] = (),
+    check_totals: bool = True,
     **dialect: Any,
 ) -> Any:
     """Declare the files that a `Flow` reads. Rules can read this collection, but not fill it.
@@ -95,20 +100,21 @@ def files(
     - Without a type, it takes any text of a CSV file, and any value of other formats. Lists become tuples.
     - `int`, `float` and `Decimal` take `12` and `1.5`, also with spaces around them, but not `12_34`. `int` takes `12.0`, but not `1e3`.
     - `bool` takes true, yes, t and 1, and false, no, f and 0.
-    - `date` and `datetime` take ISO 8601, such as 2024-03-31 14:05.
-    - With `| None`, an empty field, a JSON null and a missing column are None. bloompy warns you if all files lack the column.
+    - `date` and `datetime` take ISO 8601, such as 2024-03-31 14:05. In all formats, digits beyond the microsecond are cut off.
+    - With `| None`, an empty field, a JSON null and a missing column are None. Some file must have the column: see `may_lack`.
     - `tuple`, `frozenset`, enums, UUIDs and frozen dataclasses take values as JSON writes them, even in a field of a CSV file. For a JSON
       object, declare a dataclass with the fields that you need.
 
     The name `page_url` also matches "Page URL", and `timestamp` matches "@timestamp". In JSON lines, the first 64 KiB of a file decide how
-    it spells a name. A field that first appears later must have exactly the declared name.
+    it spells a name. A field that first appears later must have exactly the declared name. Half a character, such as a lone escaped
+    surrogate, makes a record bad only in a field that is read.
 
     In all formats, a folder such as `country=de/` gives the files below it the column `country`. Declare it like any other.
 
     - The value comes from the path under which the file is listed, also through a link. Escapes such as `%2F` are decoded.
-      Without a type, the value is a text. `null`, `decimal`, `thousands` and `dates` do not apply to it.
-    - `country=__HIVE_DEFAULT_PARTITION__` means None. With `| None`, so do `country=NULL` and `country=`, except in a column of texts
-      that also has a folder with Hive's name.
+      Without a type, the value is a text. `decimal`, `thousands` and `dates` do not apply to it.
+    - `country=__HIVE_DEFAULT_PARTITION__` means None. With `| None`, so do `country=NULL` and `country=`. In a column of texts, both are
+      texts if it also has a folder with Hive's name; otherwise `NULL` is refused as ambiguous, unless you declare `null="NULL"`.
     - If a file has the column itself, its own values count, and conditions on that column skip no folders. `run()` looks for such columns
       only in the files that it needs, or in one other file if it needs none.
     - In such CSV files, a line of empty fields is a record if all declared columns accept that. With one field, that is an empty line.
@@ -122,12 +128,12 @@ def files(
       cannot merge two records.
     - MySQL and Spark write a backslash before a quote inside a field. If that changes a column that a rule reads, the record is bad, unless
       you declare the backslash as `escapechar`.
+    - Text after a closing quote, as in `"Lucky" Luke`, makes a record bad if a rule reads that column.
+      To keep such quotes, declare `quoting=csv.QUOTE_NONE`.
     - `null`, `decimal`, `thousands` and `dates` apply, as they do to plain lines.
 
     In Parquet files:
 
-    - Python's times have no nanoseconds. bloompy cuts them off, and logs a warning if a declared column has any. To find out, it reads such
-      columns once more.
     - A date outside the years 1 to 9999, such as DuckDB's infinity, makes its record bad. A page that fails its checksum stops the run.
     - Rules by columns skip a row group if its statistics show that no row passes their comparisons with constants.
 
@@ -149,6 +155,8 @@ def files(
         thousands: the thousands separator: ",", ".", " ", "'" or "_". A misplaced separator is an error: 1,25 is not read as 125.
         dates: how `date` and `datetime` columns are written, as in `strptime`: "%d.%m.%Y". If columns differ, give several formats.
             ISO 8601, as in 2024-03-31, needs no format.
+        may_lack: the names of columns with `| None` that may be missing from all files. Any other such column is taken for a typo.
+        check_totals: whether to refuse a CSV file with a line of totals. Pass False if that line is a record, or your rules leave it out.
         dialect: options of Python's `csv`, such as `delimiter`, `quotechar`, `escapechar` and `quoting`. By default, bloompy finds the
             delimiter itself: a comma, semicolon, tab or bar.
 
@@ -163,6 +171,10 @@ def files(
     _check_types(declared, format or format_of(data_set.path), span)
     options = {"format": format, "header": header, "encoding": encoding, "errors": errors, "bad": bad, "multiline": multiline}
     data_set.options = evolve(options_of(options, dialect, span), spelling=notation_of(null, decimal, thousands, dates, span))
+    data_set.may_lack = (may_lack,) if isinstance(may_lack, str) else tuple(may_lack)
+    if unknown := set(data_set.may_lack) - {column.name for column in declared.columns if without_none(column.type)[1]}:
+        raise DeclarationError(f"may_lack names {min(unknown)!r}", span, hint="name only columns that are declared with | None")
+    data_set.check_totals = check_totals
     return data_set
 
 
@@ -241,4 +253,4 @@ def found(
     Raises:
         JobError: there is no file at `path`, or a file cannot be read with the data set's options.
     """
-    return find_files(checked(path), data_set.options, data_set.data, secret, split_bytes, slots, is_needed)
+    return find_files(checked(path), data_set.options, data_set.data, secret, split_bytes, slots, is_needed, data_set.may_lack)

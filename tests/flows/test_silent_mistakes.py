@@ -6,6 +6,7 @@ from functools import cache
 
 import pytest
 
+from bloompy.errors import MisleadingRule
 from bloompy_mr import LocalCluster
 from bloompy_mr.errors import InputError
 from bloompy_mr.flows.job_runner import FlowJobRunner
@@ -63,10 +64,11 @@ def test_sound_comparisons_give_no_warning(tmp_path):
     assert defined(tmp_path, test)[1] == ""
 
 
-def test_a_run_checks_the_files_of_its_instance(tmp_path, caplog):
-    flow, _ = defined(tmp_path, "g.text == 1")
-    flow(given=data(tmp_path, "1")).run()
-    assert "g.text == 1 compares a text with an int" in caplog.text
+@pytest.mark.parametrize("method", ["run", "tick"])
+def test_a_run_checks_the_params_of_its_instance(tmp_path, method):
+    flow, _ = defined(tmp_path, "g.n == self.limit")
+    with pytest.raises(MisleadingRule, match="compares an int with a text"):
+        getattr(flow(given=data(tmp_path, "1"), limit="1"), method)()
 
 
 @pytest.fixture(scope="module")

@@ -36,13 +36,13 @@ class NullJoin:
 
     @property
     def message(self) -> str:
-        """The text of the warning."""
+        """The text of the finding."""
         return f"None equals None: {self.left} == {self.right} also joins rows in which both are None"
 
     @property
     def hint(self) -> str:
         """The fix to suggest."""
-        return f'add "if {self.left} is not None"'
+        return f'add "if {self.left} is not None"; if you mean that they match, compare tuples: ({self.left},) == ({self.right},)'
 
 
 def find_null_joins(program: Program) -> Iterator[NullJoin]:

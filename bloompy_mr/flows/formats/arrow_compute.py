@@ -56,5 +56,6 @@ split_pattern = _with_options(
 is_in, index_in = (_with_options(name, pc.SetLookupOptions) for name in ("is_in", "index_in"))
 cast = _with_options("cast", pc.CastOptions.safe)
 cast_unsafe = _with_options("cast", pc.CastOptions.unsafe)
+floor_temporal = _with_options("floor_temporal", pc.RoundTemporalOptions)
 dictionary_encode = _with_options("dictionary_encode", pc.DictionaryEncodeOptions)
 sort_indices = _with_options("array_sort_indices", pc.ArraySortOptions)

@@ -22,7 +22,15 @@ from attrs import frozen
 from bloompy.base.human_readable_text import closest, counted
 from bloompy.schema import Column
 from bloompy_mr.errors import InputError
-from bloompy_mr.flows.formats.csv_quotes import BACKSLASH, ESCAPE_HINT, escapes_quotes, ignores_quotes, is_well_quoted, quote_of
+from bloompy_mr.flows.formats.csv_quotes import (
+    BACKSLASH,
+    ESCAPE_HINT,
+    escapes_quotes,
+    fields_with_text_after_quote,
+    ignores_quotes,
+    is_well_quoted,
+    quote_of,
+)
 from bloompy_mr.flows.formats.type_conversion import RecordProblem, without_none
 from bloompy_mr.flows.formats.value_notation import as_source
 
@@ -107,8 +115,11 @@ class CsvLayout:
         Args:
             line: the text of the record.
         """
-        if escapes_quotes(line, self.dialect) and self._is_misread(line, fields):
-            problems.setdefault(i, RecordProblem("has a backslash before a quote", ESCAPE_HINT))
+        if escapes_quotes(line, self.dialect):
+            if self._is_misread(line, fields):
+                problems.setdefault(i, RecordProblem("has a backslash before a quote", ESCAPE_HINT))
+        elif len(fields) == self.width and not self._read_places.isdisjoint(fields_with_text_after_quote(line, self.dialect)):
+            problems.setdefault(i, RecordProblem("has text after a closing quote", f"{_KEEP_QUOTES_HINT}; otherwise {_QUOTE_HINT}"))
         if not line:  # Only a file with one column has such a record, and `csv` finds no field in it.
             fields.append("")
         if len(fields) != self.width:
@@ -122,7 +133,12 @@ class CsvLayout:
             meant = fields_of(line, {**self.dialect, "escapechar": BACKSLASH})
         if not len(meant) == len(fields) == self.width:
             return True
-        return any(meant[place] != fields[place] for i, place in enumerate(self.positions) if place is not None and i not in self.unread)
+        return any(meant[place] != fields[place] for place in self._read_places)
+
+    @cached_property
+    def _read_places(self) -> set[int]:
+        """The positions in a record of the fields that rules read."""
+        return {place for i, place in enumerate(self.positions) if place is not None and i not in self.unread}
 
     def _width_hint(self, line: str, field_count: int) -> str:
         """Return the hint for a record that has `field_count` fields, which is the wrong number."""
@@ -139,6 +155,7 @@ class CsvLayout:
         )
 
 
+_KEEP_QUOTES_HINT = "if quotes are part of the text, declare quoting=csv.QUOTE_NONE, which keeps them in all fields"
 _QUOTE_HINT = "add the quote that is missing; a quote inside a field must be doubled, with quotes around the field"
 
 
@@ -161,7 +178,7 @@ def open_quote_error(path: str, line: int, why: str, lines: Sequence[str], layou
     elif _may_ignore_quotes(lines, layout):
         if not multiline and layout.width > 1 and any(lines[1:]):  # A later mark for inches would close the quote without an error.
             hints[-1] += ", but the next lines look like records, and would become part of this field"
-        hints.append("if quotes are part of the text, declare quoting=csv.QUOTE_NONE, which keeps them in all fields")
+        hints.append(_KEEP_QUOTES_HINT)
     location = f"{path}, line {line:,}" if line else path
     return InputError(f"{location}: {why}: {lines[0]!r:.200}", hint="; ".join(hints))
 

@@ -47,6 +47,18 @@ def _record_pattern(delimiter: str, quote: str, escape: str) -> re.Pattern[str]:
     return re.compile(f"{field}(?:{delimiter}{field})*", re.DOTALL)
 
 
+def fields_with_text_after_quote(record: str, dialect: Mapping[str, Any]) -> list[int]:
+    """Return the positions of the fields that go on after their closing quote, such as `"Lucky" Luke`. `csv` would drop their quotes."""
+    if ignores_quotes(dialect) or quote_of(dialect) not in record:
+        return []
+    delimiter, quote, escape = map(re.escape, (dialect["delimiter"], quote_of(dialect), dialect.get("escapechar") or ""))
+    escaped = f"|{escape}." if escape else ""
+    doubled = f"|{quote}{quote}" if dialect.get("doublequote", True) else ""
+    spaces = " *+" if dialect.get("skipinitialspace") else ""
+    field = f"{spaces}({quote}(?:[^{quote}{escape}]++{doubled}{escaped})*+{quote})?((?:[^{delimiter}{escape}]++{escaped})*+){delimiter}?"
+    return [i for i, (quoted, rest) in enumerate(re.findall(field, record, re.DOTALL)) if quoted and rest]
+
+
 def escapes_quotes(record: str, dialect: Mapping[str, Any]) -> bool:
     """Return whether a record is well-quoted only if a backslash escapes quotes, as in exports of MySQL and Spark.
 

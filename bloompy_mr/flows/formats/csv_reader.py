@@ -29,7 +29,7 @@ from bloompy_mr.flows.formats.csv_layout import (
     long_fields,
     open_quote_error,
 )
-from bloompy_mr.flows.formats.csv_quotes import has_escaped_quotes, is_well_quoted
+from bloompy_mr.flows.formats.csv_quotes import fields_with_text_after_quote, has_escaped_quotes, is_well_quoted
 from bloompy_mr.flows.formats.multiline_csv import MultilinePiece, multiline_pieces
 from bloompy_mr.flows.formats.reader import Bad, RawRecords, Reader, RowBatch, RowShape
 from bloompy_mr.flows.formats.text_pieces import TextPiece, pieces
@@ -100,7 +100,7 @@ class CsvReader(Reader):
             yield RowBatch(piece.done, rows)
 
     def for_columns(self, read: frozenset[int]) -> Reader:
-        """Return a reader that tolerates a backslash before a quote in all other columns."""
+        """Return a reader that tolerates misplaced quotes in all other columns."""
         return evolve(self, unread=frozenset(range(len(self.shape.columns))) - read)
 
     def first_fields(self, files: TaskFileSystem, split: Split) -> Sequence[str]:
@@ -214,10 +214,13 @@ def _parse_with_csv(piece: TextPiece, line_indices: list[int] | None, layout: Cs
         line_indices: the indices of the lines to parse; None for all lines of the piece. These lines must not be empty.
     """
     lines = piece.lines if line_indices is None else [piece.lines[i] for i in line_indices]
+    # `strict` finds text after a closing quote, but only if quotes are doubled.
+    if not layout.dialect.get("doublequote", True) and any(fields_with_text_after_quote(line, layout.dialect) for line in lines):
+        return _parse_line_by_line(piece, line_indices, layout)
     try:
         with long_fields():
             # The extra empty line must come back as an empty record. Otherwise the last line has left a quote open.
-            rows = list(csv.reader(chain(lines, ("",)), **layout.dialect))
+            rows = list(csv.reader(chain(lines, ("",)), **{**layout.dialect, "strict": True}))
     except csv.Error:
         return _parse_line_by_line(piece, line_indices, layout)
     if rows.pop() or len(rows) != len(lines) or not {layout.width}.issuperset(map(len, rows)):

@@ -20,6 +20,7 @@ from typing import Any
 import msgspec
 from attrs import evolve, frozen
 
+from bloompy_mr.flows.formats.iso_times import parse_iso
 from bloompy_mr.flows.formats.notation_detection import (
     THOUSANDS_SEPARATORS,
     date_formats,
@@ -372,5 +373,5 @@ def _hint_for_date(column: MismatchedColumn, text: str) -> str:
 def _is_iso(text: str) -> bool:
     """Return whether a string is a date or datetime in ISO 8601."""
     with suppress(ValueError):
-        return bool(datetime.datetime.fromisoformat(text))
+        return bool(parse_iso(datetime.datetime, [text]))
     return False

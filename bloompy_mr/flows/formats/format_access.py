@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 from collections.abc import Sequence
 from contextlib import suppress
@@ -23,7 +24,7 @@ from bloompy_mr.flows.formats.reader import Bad, Reader, RowShape
 from bloompy_mr.flows.formats.text_pieces import ESCAPED, LineReader, pieces
 from bloompy_mr.flows.formats.type_conversion import fits_blank, witness_column
 from bloompy_mr.io.file_systems import FS_SCHEME, TaskFileSystem
-from bloompy_mr.io.line_reader import opened
+from bloompy_mr.io.line_reader import END, opened
 from bloompy_mr.io.splits import PlacedSplit, Split, cut_files, examined_files
 from bloompy_mr.text.compression import compression_of
 from bloompy_mr.text.encodings import parse_encoding
@@ -121,6 +122,11 @@ class FormatAccess:
         with suppress(InputError):  # The reader recognises a header by a declared column, and this file need not have any.
             return reader.names(self.files, first)
         return reader.first_fields(self.files, first)
+
+    def names_later(self, first: Split, name: str) -> bool:
+        """Return whether a file of JSON lines has a field with exactly this name anywhere. The search ends at the first one."""
+        keys = {json.dumps(name), json.dumps(name, ensure_ascii=False)}
+        return self.format == "jsonl" and any(key in piece.text for piece in pieces(self.files, replace(first, length=END)) for key in keys)
 
     def own_columns(self, file: TableFile, first: Split) -> set[int]:
         """Return the positions of the columns in a file's partition that the file also holds itself."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from decimal import Decimal
@@ -19,7 +20,7 @@ from bloompy.schema import Column
 from bloompy_mr.flows.formats.csv_layout import column_positions, identifier, missing_column_error
 from bloompy_mr.flows.formats.reader import Bad, RawRecords, Reader, RowBatch, RowShape
 from bloompy_mr.flows.formats.text_pieces import TextPiece, pieces
-from bloompy_mr.flows.formats.type_conversion import RecordProblem, contains_type, from_values, without_none
+from bloompy_mr.flows.formats.type_conversion import RecordProblem, contains_type, decode_exactly, from_values, without_none
 from bloompy_mr.io.file_systems import TaskFileSystem
 from bloompy_mr.io.splits import Split
 from bloompy_mr.text.encodings import UNICODE
@@ -86,15 +87,9 @@ class JsonLinesReader(Reader):
 
 
 def _decimal_getter(name: str) -> Callable[[Any], Any]:
-    """Return a function that decodes the raw attribute `name` of an object.
-
-    Numbers with a fraction become Decimals, because a float keeps only 17 digits.
-    """
+    """Return a function that decodes the raw attribute `name` of an object without losing digits."""
     get = attrgetter(name)
-    return lambda record: raw if (raw := get(record)) is msgspec.UNSET else _DECIMAL_DECODER.decode(raw)
-
-
-_DECIMAL_DECODER = msgspec.json.Decoder(float_hook=Decimal)
+    return lambda record: raw if (raw := get(record)) is msgspec.UNSET else decode_exactly(raw)
 
 
 def _column_values(column: Column, objects: list[Any], get: Callable[[Any], Any] | None) -> list[Any]:
@@ -135,7 +130,7 @@ def first_field_names(piece: TextPiece, columns: Sequence[Column]) -> list[str]:
     wanted = {column.name for column in columns}
     for line in piece.lines:
         with suppress(msgspec.MsgspecError, UnicodeEncodeError):
-            names.update(dict.fromkeys(msgspec.json.decode(line, type=dict[str, msgspec.Raw])))
+            names.update(dict.fromkeys(msgspec.json.decode(with_whole_characters(line), type=dict[str, msgspec.Raw])))
         if wanted <= names.keys():
             break
     return list(names)
@@ -169,12 +164,30 @@ def _decode_lines(
         if not line.strip():
             continue
         try:
-            objects.append(decode(line))
+            whole = with_whole_characters(line)
+            decoded = decode(whole)
+            # The stand-in for half a character must not reach a rule. If it did, another stand-in would give another object.
+            if whole != line and decoded != decode(with_whole_characters(line, "!")):
+                problems[len(objects)] = _HALF_CHARACTER
+            objects.append(decoded)
         except (msgspec.MsgspecError, UnicodeEncodeError) as error:
             problems[len(objects)] = _non_finite_problem(line) or RecordProblem(f"is not a JSON object ({error})", _hint_for_line(line))
             objects.append(placeholder)
         line_indices.append(index)
     return objects, line_indices, problems
+
+
+_ESCAPE = re.compile(r"\\\\|\\ud[89ab]\w\w\\ud[c-f]\w\w|(\\ud[89a-f][0-9a-f]{2})", re.IGNORECASE)
+"""Matches an escaped backslash, a surrogate pair, or as group 1 a lone surrogate."""
+_HALF_CHARACTER = RecordProblem(
+    r"has half a character, such as \ud83d, in a field that is read",
+    'correct the line; or read plain lines, with format="lines", and use json.loads(row.text) in the rule',
+)
+
+
+def with_whole_characters(line: str, stand_in: str = "?") -> str:
+    """Replace each lone surrogate in a line of JSON. Programs write one if they cut a text inside an emoji, but msgspec refuses it."""
+    return _ESCAPE.sub(lambda match: stand_in if match[1] else match[0], line)
 
 
 def _hint_for_line(line: str) -> str:

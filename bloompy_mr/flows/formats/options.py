@@ -20,6 +20,7 @@ PACKINGS = (".gz", ".bz2", ".xz", ".zst")
 """The suffixes of compressed files."""
 _CSV_OPTIONS = ("delimiter", "quotechar", "escapechar", "doublequote", "skipinitialspace", "lineterminator", "quoting", "strict")
 _OTHER_OPTIONS = ("format", "header", "encoding", "errors", "bad", "multiline", "null", "decimal", "thousands", "dates")
+_CHECK_OPTIONS = ("may_lack", "check_totals")
 _OPTION_SYNONYMS = {"sep": "delimiter", "separator": "delimiter", "quote": "quotechar", "escape": "escapechar"}
 _OPTION_SYNONYMS |= dict.fromkeys(("na_values", "null_values", "nullstr", "nulls", "na"), "null")
 _OPTION_SYNONYMS |= dict.fromkeys(("date_format", "dateformat", "parse_dates", "timestampformat"), "dates")
@@ -102,7 +103,7 @@ def _checked_dialect(arguments: Mapping[str, Any], span: Span) -> dict[str, Any]
             options = {option: getattr(named, option) for option in _CSV_OPTIONS if hasattr(named, option)} | options
         for option in options:
             if option not in _CSV_OPTIONS:
-                suggestion = _OPTION_SYNONYMS.get(option) or closest(option, (*_CSV_OPTIONS, *_OTHER_OPTIONS))
+                suggestion = _OPTION_SYNONYMS.get(option) or closest(option, (*_CSV_OPTIONS, *_OTHER_OPTIONS, *_CHECK_OPTIONS))
                 hint = f"did you mean {suggestion}?" if suggestion else f"the options for CSV are {', '.join(_CSV_OPTIONS)}"
                 raise DeclarationError(f"files(…) has no argument {option!r}", span, hint=hint)
         csv.reader([], **options)  # This makes `csv` validate the values.

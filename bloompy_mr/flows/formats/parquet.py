@@ -19,14 +19,13 @@ from bloompy_mr.data.earlier_pickles import later_fields
 from bloompy_mr.errors import InputError
 from bloompy_mr.flows.formats.csv_layout import column_positions, identifier, missing_column_error, missing_required_columns
 from bloompy_mr.flows.formats.parquet_footers import cached_metadata
-from bloompy_mr.flows.formats.parquet_values import PLACES_KEY, counts_nanoseconds, in_microseconds, python_values, with_places
+from bloompy_mr.flows.formats.parquet_values import PLACES_KEY, in_microseconds, python_values, with_places
 from bloompy_mr.flows.formats.partition_folders import OTHER_NULLS, folder_columns, folder_value
 from bloompy_mr.flows.formats.reader import Bad, Ranges, RawRecords, Reader, RowBatch, RowShape
 from bloompy_mr.flows.formats.type_conversion import RecordProblem, from_values, without_none
 from bloompy_mr.io.file_systems import TaskFileSystem
 from bloompy_mr.io.line_reader import opened
 from bloompy_mr.io.splits import PlacedSplit, Split
-from bloompy_mr.text.input_warnings import LOG
 
 _READ_BATCH_ROWS = 4096
 _FIRST_BATCH_ROWS = 256
@@ -249,19 +248,10 @@ def row_groups(files: TaskFileSystem, columns_by_path: Mapping[str, Sequence[Col
     Raises:
         InputError: a file is not Parquet, or lacks a required column.
     """
-    too_fine: set[str] = set()  # the columns of which we have warned
     for file_path, columns in columns_by_path.items():
-        with _open_parquet(files, file_path, int96_unit="ns") as file:
-            names = _names_in_file(file_path, [*file.schema_arrow.names, *_folder_columns(file_path, file)], columns)
+        with _open_parquet(files, file_path) as file:
+            _names_in_file(file_path, [*file.schema_arrow.names, *_folder_columns(file_path, file)], columns)
             offsets = sorted(_row_group_offsets(file.metadata))
-            for name in [field.name for field in file.schema_arrow if field.name in names and counts_nanoseconds(field.type)]:
-                if name not in too_fine and _has_nanoseconds(files, file_path, file, name):
-                    too_fine.add(name)
-                    LOG.warning(
-                        "%s: the column %r has nanoseconds, which Python's times lack, so times within one microsecond are equal; "
-                        "if they must differ, store them as integers",
-                        *(file_path, name),
-                    )
         blocks = files.blocks(file_path)
         file_size = sum(block.length for block in blocks)
         if offsets and not 0 <= offsets[0] <= offsets[-1] < file_size:
@@ -274,24 +264,11 @@ def row_groups(files: TaskFileSystem, columns_by_path: Mapping[str, Sequence[Col
             yield PlacedSplit(Split(file_path, start, end - start), hosts)
 
 
-def _has_nanoseconds(files: TaskFileSystem, path: str, exact_file: Any, name: str) -> bool:
-    """Return whether the reader cuts something off any time in a column. `exact_file` reads INT96 in nanoseconds."""
-    from bloompy_mr.flows.formats import arrow_compute as pc
-
-    with _open_parquet(files, path) as file:
-        for exact, read in zip(*(source.iter_batches(columns=[name], use_threads=False) for source in (exact_file, file)), strict=True):
-            # Outside the years 1677 to 2262, nanoseconds overflow. They do so in the same way on both sides.
-            if not pc.cast_unsafe(in_microseconds(read.column(0)), exact.column(0).type).equals(exact.column(0)):
-                return True
-    return False
-
-
 @contextmanager
-def _open_parquet(files: TaskFileSystem, path: str, *, int96_unit: str = "us", keeps_codes: bool = False) -> Iterator[Any]:
+def _open_parquet(files: TaskFileSystem, path: str, *, keeps_codes: bool = False) -> Iterator[Any]:
     """Open a file as pyarrow's `ParquetFile`.
 
     Args:
-        int96_unit: the unit for the times of Spark and Hive. In nanoseconds, the year 9999 would overflow.
         keeps_codes: as for `ParquetReader.batches`.
 
     Raises:
@@ -302,7 +279,8 @@ def _open_parquet(files: TaskFileSystem, path: str, *, int96_unit: str = "us", k
     from pyarrow.parquet import ParquetFile
 
     with opened(files, path) as source:
-        open_file = partial(ParquetFile, source, coerce_int96_timestamp_unit=int96_unit, page_checksum_verification=True, pre_buffer=False)
+        # In nanoseconds, the times of Spark and Hive (INT96) would overflow long before the year 9999.
+        open_file = partial(ParquetFile, source, coerce_int96_timestamp_unit="us", page_checksum_verification=True, pre_buffer=False)
         try:
             file = open_file(metadata=cached_metadata(source), buffer_size=_ROW_BUFFER_BYTES)
         except (pyarrow.ArrowException, OSError, UnicodeDecodeError) as error:

@@ -1,4 +1,4 @@
-"""Converts the values of Parquet columns to Python, and finds the times that Python cannot hold exactly."""
+"""Converts the values of Parquet columns to Python."""
 
 from __future__ import annotations
 
@@ -31,6 +31,27 @@ def with_leaf_types(arrow_type: Any, change: Callable[[Any], Any]) -> Any:
     return change(arrow_type)
 
 
+def in_microseconds(array: Any) -> Any:
+    """Return an array without its nanoseconds, at any depth, because Python's times have only microseconds."""
+    if "[ns" not in str(array.type):
+        return array
+    import pyarrow as pa
+
+    from bloompy_mr.flows.formats import arrow_compute as pc
+
+    if pa.types.is_dictionary(array.type):
+        return in_microseconds(pc.take(array.dictionary, array.indices))
+    if pa.types.is_struct(array.type):
+        return pa.StructArray.from_arrays(list(map(in_microseconds, array.flatten())), array.type.names, mask=pc.is_null(array))
+    type_ = with_leaf_types(array.type, _without_nanoseconds)
+    if array.type.num_fields and type_ != array.type:  # It is a list.
+        buffers = array.buffers()[: type_.num_buffers]
+        return pa.Array.from_buffers(type_, len(array), buffers, offset=array.offset, children=[in_microseconds(array.values)])
+    if pa.types.is_timestamp(type_):  # A cast goes towards 1970, and so would move earlier times to a later microsecond.
+        array = pc.floor_temporal(array.view(pa.timestamp("ns")), 1, "microsecond").view(array.type)
+    return pc.cast_unsafe(array, type_)
+
+
 def _without_nanoseconds(leaf: Any) -> Any:
     import pyarrow as pa
 
@@ -39,18 +60,6 @@ def _without_nanoseconds(leaf: Any) -> Any:
     if pa.types.is_timestamp(leaf):
         return pa.timestamp("us", leaf.tz)
     return pa.duration("us") if pa.types.is_duration(leaf) else pa.time64("us")
-
-
-def counts_nanoseconds(arrow_type: Any) -> bool:
-    """Return whether a type has times in nanoseconds, at any depth."""
-    return "[ns" in str(arrow_type)
-
-
-def in_microseconds(array: Any) -> Any:
-    """Return an array without its nanoseconds, because Python's times have only microseconds."""
-    from bloompy_mr.flows.formats import arrow_compute as pc
-
-    return pc.cast_unsafe(array, with_leaf_types(array.type, _without_nanoseconds)) if counts_nanoseconds(array.type) else array
 
 
 def with_places(array: Any, places: int) -> Any:

@@ -15,10 +15,10 @@ from bloompy_mr.errors import InputError
 from bloompy_mr.flows.formats.csv_layout import column_positions
 from bloompy_mr.flows.formats.type_conversion import CONVERSION_ERRORS, TEXTUAL, from_texts, without_none
 from bloompy_mr.io.input_listing import ListedFile, is_partition
-from bloompy_mr.text.input_warnings import LOG
 
 _HIVE_NULL = "__HIVE_DEFAULT_PARTITION__"
-OTHER_NULLS = ("NULL", "")
+AMBIGUOUS_NULL = "NULL"
+OTHER_NULLS = (AMBIGUOUS_NULL, "")
 """Some programs name the folder of missing values like this, as DuckDB 1 does. For others, these are ordinary texts."""
 
 type Partition = Mapping[int, str | None]
@@ -47,8 +47,11 @@ def folder_columns(*paths: str) -> dict[str, str | None]:
     return {unquote(name): None if text == _HIVE_NULL else unquote(text) for name, text in pairs}
 
 
-def table_files(listed: Iterable[ListedFile], columns: Sequence[Column]) -> list[TableFile]:
-    """Return the listed files with their partitions. A file occurs several times only if links put it into different partitions."""
+def table_files(listed: Iterable[ListedFile], columns: Sequence[Column], nulls: Sequence[str] = ()) -> list[TableFile]:
+    """Return the listed files with their partitions. A file occurs several times only if links put it into different partitions.
+
+    `nulls` are the texts that the user has declared to mean a missing value.
+    """
     positions_among = cache(lambda names: column_positions(names, columns))
     listings_by_path = defaultdict[str, list[TableFile]](list)
     for file in listed:
@@ -59,7 +62,7 @@ def table_files(listed: Iterable[ListedFile], columns: Sequence[Column]) -> list
         listings_by_path[file.path].append(TableFile(file.path, file.listed_path, partition))
     files = [file for listings in listings_by_path.values() for file in _distinct_listings(listings)]
     for position, column in enumerate(columns):
-        files = _with_other_nulls(files, position, column)
+        files = _with_other_nulls(files, position, column, nulls)
     return files
 
 
@@ -75,17 +78,18 @@ def _distinct_listings(listings: Sequence[TableFile]) -> list[TableFile]:
     return [TableFile(file.listed_path, file.listed_path, file.partition) for file in distinct]
 
 
-def _with_other_nulls(files: list[TableFile], position: int, column: Column) -> list[TableFile]:
+def _with_other_nulls(files: list[TableFile], position: int, column: Column, nulls: Sequence[str]) -> list[TableFile]:
     """Return the files with None in the place of each of `OTHER_NULLS` that means a missing value in this column."""
     kind, is_optional = without_none(column.type)
-    example = next((file for file in files if file.partition.get(position) in OTHER_NULLS), None) if is_optional else None
-    if example is None:
+    if not is_optional:
         return files
     if kind in TEXTUAL:
         if any(file.partition.get(position, "") is None for file in files):  # The writer calls missing values as Hive does.
             return files
-        message = "%s: its folder makes %s None; if it means the text %r, declare the column without | None"
-        LOG.warning(message, example.listed_path, column.name, example.partition[position])
+        ambiguous = next((file for file in files if file.partition.get(position) == AMBIGUOUS_NULL), None)
+        if ambiguous and AMBIGUOUS_NULL not in nulls:
+            message = f"{ambiguous.listed_path}: the name of its folder may say that {column.name} is missing, or is the text 'NULL'"
+            raise InputError(message, hint='if it is missing, declare null="NULL"; otherwise declare the column without | None')
     return [
         TableFile(file.path, file.listed_path, {**file.partition, position: None}) if file.partition.get(position) in OTHER_NULLS else file
         for file in files

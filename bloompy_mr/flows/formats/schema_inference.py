@@ -29,7 +29,7 @@ from bloompy_mr.flows.formats.csv_layout import column_positions, identifier
 from bloompy_mr.flows.formats.csv_reader import CsvReader
 from bloompy_mr.flows.formats.csv_sample import CsvSample, closing_remarks, sample_of
 from bloompy_mr.flows.formats.file_discovery import DataSetFiles, find_files
-from bloompy_mr.flows.formats.jsonl import ONE_OBJECT_PER_LINE_HINT, JsonLinesReader
+from bloompy_mr.flows.formats.jsonl import ONE_OBJECT_PER_LINE_HINT, JsonLinesReader, with_whole_characters
 from bloompy_mr.flows.formats.notation_detection import float_changes
 from bloompy_mr.flows.formats.options import FileOptions
 from bloompy_mr.flows.formats.parquet import ParquetReader
@@ -346,7 +346,7 @@ def _infer_json_lines(path: str, lines_by_file: Mapping[str, Iterator[str]], arg
 def _decode_json(line: str) -> Any:
     """Decode a line of JSON. Return None if it is not valid."""
     with suppress(msgspec.DecodeError):
-        return msgspec.json.decode(line)
+        return msgspec.json.decode(with_whole_characters(line))
     return None
 
 

@@ -1,12 +1,12 @@
 """Recognises lines of a table that have the fields of a record, but describe the other records: totals, and units below the header.
 
-These are guesses, so no reader skips such a line. Errors, warnings and `bloompy mr columns` point it out, and the user decides.
+These are guesses, so no reader skips such a line. Errors and `bloompy mr columns` point it out, and the user decides.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from math import isclose
 
 from bloompy_mr.flows.formats.notation_detection import is_missing, number_separators, plain_number
@@ -18,6 +18,7 @@ _TOTAL_WORDS = (
 )
 _TOTAL_LABEL = re.compile(rf"\W*(?:(?:\w+\W+){{0,2}}(?:{_TOTAL_WORDS})|(?:{_TOTAL_WORDS})(?:\W+\w+){{1,2}})\W*", re.IGNORECASE)
 """Matches labels such as "Total:", "Grand Total" and "Total 2024"."""
+_TOTAL_WORD = re.compile(rf"\b(?:{_TOTAL_WORDS})\b")
 _MAX_LABEL_LENGTH = 40
 _NUMERIC = re.compile(r"[^\w]*\d[\d\W]*(?:[eET][\d\W]+Z?)?")
 """Matches numbers, amounts and numeric dates in any notation."""
@@ -28,6 +29,8 @@ _MIN_ADDENDS = 3
 """A line that differs from the records only by holding their sums must sum this many numbers. With fewer, 1, 2, 3 would be a total."""
 _MIN_PARTIAL_ADDENDS = 10
 """A number that exceeds the sum of this many others may be a total that includes records before them."""
+_MAX_LABELLED_LINES = 10
+"""Of the lines with a label, only the last ones are compared with sums."""
 _COMPARED_RECORDS = 50
 """A line is compared with this many other records, to learn what each column usually holds."""
 
@@ -59,11 +62,28 @@ def summary_kind(columns: Sequence[Sequence[str]], i: int) -> str:
     return "totals" if holds_sums else ""
 
 
-def label_of_totals(records: Sequence[Sequence[str]]) -> str:
-    """Return the label of the last record if it has both a label such as "Total" and the sum of a column. Otherwise, return ""."""
-    label = next(filter(is_total_label, records[-1]), "") if records else ""
-    columns = (column for column in zip(*records, strict=True) if _NUMERIC.fullmatch(column[-1].strip()))
-    return label if label and any(_is_sum(column, stands_out=True) for column in columns) else ""
+def lines_of_totals(records: Sequence[list[str]]) -> Iterator[list[str]]:
+    """Yield the records that hold a sum of others, and have a label such as "Total" or are the last and only one without a first field."""
+    labelled = [i for i, fields in enumerate(records) if any(map(is_total_label, fields))]
+    plain = [fields for fields in records if not any(map(is_total_label, fields))]
+    if len(labelled) <= len(plain):  # Otherwise, the label is an ordinary value.
+        for previous, i in list(zip([-1, *labelled], labelled, strict=False))[-_MAX_LABELLED_LINES:]:
+            if _holds_sum(records[i], plain, stands_out=True) or _holds_sum(records[i], records[previous + 1 : i], stands_out=True):
+                yield records[i]
+    *others, last = records or [["-"]]
+    lacks_first_field = not last[0].strip() and all(fields[0].strip() for fields in others)
+    # A large file has more records than these, so its total can only be seen to exceed their sum.
+    if lacks_first_field and _holds_sum(last, others, stands_out=len(others) > _COMPARED_RECORDS):
+        yield last
+
+
+def _holds_sum(fields: list[str], others: Sequence[list[str]], stands_out: bool) -> bool:
+    return any(_is_sum(column, stands_out) for column in zip(*others, fields, strict=True) if _NUMERIC.fullmatch(column[-1].strip()))
+
+
+def mentions_totals(text: str) -> bool:
+    """Return whether a text has a word that a label of totals needs."""
+    return _TOTAL_WORD.search(text.lower()) is not None
 
 
 def is_total_label(text: str) -> bool:

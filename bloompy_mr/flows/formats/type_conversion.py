@@ -6,13 +6,12 @@ Parquet. `parse_values` applies either parser to a column, and finds out which v
 
 from __future__ import annotations
 
-import datetime
 import re
 import typing
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from decimal import Context, Decimal, InvalidOperation
-from functools import partial
+from functools import cache, partial
 from typing import Any
 
 import msgspec
@@ -20,6 +19,7 @@ from attrs import frozen
 
 from bloompy.schema import Column
 from bloompy_mr.flows.formats.error_hints import MismatchedColumn, remedy_for
+from bloompy_mr.flows.formats.iso_times import SHAPES, parse_iso, type_with_times, with_times_parsed
 from bloompy_mr.flows.formats.number_date_normalization import with_ascii_signs
 from bloompy_mr.flows.formats.value_notation import ValueNotation
 
@@ -191,9 +191,7 @@ _TEXT_PARSERS: dict[Any, Parse] = {
     float: _parse_floats,
     bool: lambda texts: [_BOOLEANS[text.strip().lower()] for text in texts],
     Decimal: partial(_map_list, partial(_parse_number, Decimal)),
-    datetime.date: partial(_map_list, datetime.date.fromisoformat),
-    datetime.datetime: partial(_map_list, datetime.datetime.fromisoformat),
-    datetime.time: partial(_map_list, datetime.time.fromisoformat),
+    **{kind: partial(parse_iso, kind) for kind in SHAPES},
 }
 """Maps each type that has a standard text form to its parser for strings."""
 
@@ -202,7 +200,29 @@ def _json_cell_parser(annotation: Any) -> Callable[[str], Any]:
     """Return a function that parses one string into a type that has no standard text form. Tuples, sets and objects are written as JSON."""
     decode = msgspec.json.Decoder(annotation).decode
     convert = partial(msgspec.convert, type=annotation, strict=False)
-    return lambda text: freeze(decode(text) if text[:1] in ("[", "{") else convert(text))
+    with_times = _time_parser(annotation)
+
+    def parse(text: str) -> Any:
+        if text[:1] not in ("[", "{"):
+            return freeze(convert(with_times([text])[0]))
+        if _FINE_FRACTION.search(text):
+            text = _encode_exactly(with_times([decode_exactly(text)])[0]).decode()
+        return freeze(decode(text))
+
+    return parse
+
+
+_FINE_FRACTION = re.compile(r'\.\d{7}[^",]*"')
+"""Finds a text in JSON that msgspec would round if it is a time."""
+decode_exactly = msgspec.json.Decoder(float_hook=Decimal).decode
+"""Decodes JSON. Numbers with a fraction become Decimals, because a float keeps only 17 digits."""
+_encode_exactly = msgspec.json.Encoder(decimal_format="number").encode
+
+
+def _time_parser(annotation: Any) -> Parse:
+    """Return a function that parses the times within values of this type. It looks at the type only when it is first called."""
+    described = cache(partial(type_with_times, annotation))
+    return lambda values: values if (kind := described()) is None else [with_times_parsed(kind, value) for value in values]
 
 
 def _parse_optional(parse: Parse, texts: Sequence[str]) -> Sequence[Any]:
@@ -223,14 +243,19 @@ def from_values(annotation: Any) -> Parse:
         return _freeze_all
     exact_types = {kind, _NONE} if optional else {kind}
     convert = partial(msgspec.convert, type=list[annotation])
+    with_times = _time_parser(annotation)
 
     def parse(values: Sequence[Any]) -> Sequence[Any]:
         """Convert a column to the declared type. Raises one of `CONVERSION_ERRORS` if a value does not fit."""
         # Usually all values have exactly the declared type, and need no conversion.
         if kind in _TEXT_PARSERS and exact_types.issuperset(map(type, values)):
             return values
+        if kind in SHAPES and set(map(type, values)) == {str}:
+            return parse_iso(kind, values)
+        if kind in SHAPES:
+            values = [parse_iso(kind, [value])[0] if type(value) is str else value for value in values]
         try:
-            return _freeze_all(convert(values))
+            return _freeze_all(convert(values if kind in _TEXT_PARSERS else with_times(values)))
         except msgspec.ValidationError:
             if kind not in (int, float):
                 raise

@@ -1,6 +1,5 @@
 """Joins by keys of every type, and several left joins in one rule, go by columns and give the rows of `tick()`."""
 
-import warnings
 from collections import Counter
 from datetime import UTC, datetime, timedelta, timezone
 from decimal import Decimal
@@ -13,6 +12,7 @@ from bloompy_mr import Flow, files
 from bloompy_mr.flows import evaluation
 from bloompy_mr.flows.columnar_steps import steps
 from tests.flows.inprocess import InProcess
+from tests.misleading import misleading_rules_accepted
 
 pa = pytest.importorskip("pyarrow")
 pq = pytest.importorskip("pyarrow.parquet")
@@ -33,8 +33,7 @@ KEYS = {
 }
 """The keys of the left and of the right side."""
 
-with warnings.catch_warnings():
-    warnings.filterwarnings("ignore", "None equals None")
+with misleading_rules_accepted():  # These rules join None with None on purpose.
 
     class Joins(Flow, records=True):
         left = files("left.parquet", "key, n: int")

@@ -7,7 +7,6 @@ import os
 import subprocess
 import sys
 import tracemalloc
-import warnings
 from collections import Counter
 from datetime import date, timedelta
 from pathlib import Path
@@ -24,6 +23,7 @@ from bloompy_mr.flows.job_runner import FlowJobRunner
 from bloompy_mr.jobs import task_context
 from tests.campaigns.seeds import Seeds
 from tests.flows.inprocess import InProcess
+from tests.misleading import misleading_rules_accepted
 
 pytest.importorskip("pyarrow")
 
@@ -40,8 +40,7 @@ class Shop(Flow, records=True):
     offers = files("offers.csv", "product, day: date -> percent: int")
 
 
-with warnings.catch_warnings():
-    warnings.filterwarnings("ignore", "None equals None")  # These rules join None with None on purpose.
+with misleading_rules_accepted():  # These rules join None with None on purpose.
 
     class Joins(Shop, records=True):
         by_segment = interface.output("segment -> n: int, score: float")

@@ -61,12 +61,14 @@ def test_the_times_of_spark_span_all_years(caplog):
 
 @pytest.mark.parametrize("options", [{}, AS_SPARK])
 @pytest.mark.parametrize("kind", [pa.timestamp("ns"), pa.timestamp("ns", "UTC"), pa.time64("ns"), pa.list_(pa.timestamp("ns"))], ids=str)
-@pytest.mark.parametrize("last", [2_000, 2_001])
-def test_one_time_with_nanoseconds_gives_a_warning(kind, options, last, caplog):
-    values = [[value] if pa.types.is_list(kind) else value for value in (1_000, None, last)]
-    pq.write_table(pa.table({"time": pa.array(values, kind)}), "a.parquet", row_group_size=2, **options)
-    assert len(rows("a.parquet", "time")) == 3
-    assert ("has nanoseconds" in caplog.text) == (last == 2_001)
+def test_nanoseconds_are_cut_off(kind, options):
+    def read(name, values):
+        values = [[value] if pa.types.is_list(kind) else value for value in values]
+        pq.write_table(pa.table({"time": pa.array(values, kind)}), name, row_group_size=2, **options)
+        return rows(name, "time")
+
+    early = 0 if pa.types.is_time(kind) else -10**9
+    assert read("fine.parquet", [1_999, None, early + 1, early + 999]) == read("coarse.parquet", [1_000, None, early, early])
 
 
 def test_a_date_that_python_lacks_is_a_bad_record():

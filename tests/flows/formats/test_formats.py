@@ -330,8 +330,9 @@ def test_older_files_lack_columns_that_may_be_none(tmp_path: Path, caplog: pytes
     assert rows(tmp_path, "b: str | None, a: int") == [(None, 1), ("x", 2), (None, 3)]
     assert [one[0] for one in rows(tmp_path, "b: str | None, a: int", wanted={"b"})] == [None, "x", None]
     assert not caplog.records
-    assert rows(tmp_path / f"1.{kind}", "other: str | None, a: int") == [(None, 1)]
-    assert "has no column 'other': it is None in all rows" in caplog.text
+    assert rows(tmp_path / f"1.{kind}", "other: str | None, a: int", may_lack="other") == [(None, 1)]
+    with pytest.raises(InputError, match="has no column 'other'"):
+        rows(tmp_path, "other: str | None, a: int")
     with pytest.raises(InputError, match=f"1.{kind}.* has no column 'b'") as caught:
         rows(tmp_path, "a: int, b")
     assert 'declare it "b: str | None"' in (caught.value.hint or "")

@@ -72,10 +72,12 @@ def test_a_folder_gives_the_columns_that_a_file_lacks(name, text, schema, option
         (["NULL", "", MISSING, "01"], "int | None", {None, 1}),
     ],
 )
-def test_names_for_missing_values(texts, kind, expected, caplog):
+def test_names_for_missing_values(texts, kind, expected):
     save({f"k={text}/a.csv": "n\n1\n" for text in texts})
-    assert {k for k, _ in rows("t", f"k: {kind}, n")} == expected
-    assert ("its folder makes k None" in caplog.text) == ("a" in texts)
+    if "a" in texts:
+        with pytest.raises(InputError, match="or is the text 'NULL'"):
+            rows("t", f"k: {kind}, n")
+    assert {k for k, _ in rows("t", f"k: {kind}, n", null="NULL" if "a" in texts else ())} == expected
 
 
 def test_a_missing_value_must_be_declared_or_skipped():

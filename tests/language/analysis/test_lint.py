@@ -17,6 +17,7 @@ from bloompy.language.analysis.lint import lint
 from bloompy.std.delivery import Delivery
 from bloompy_mr import Flow, files
 from tests.language.analysis import carts
+from tests.misleading import misleading_rules_accepted
 
 
 def found(program, level="warning"):
@@ -144,7 +145,7 @@ def test_records_of_a_log_that_are_counted_after_equal_ones_have_become_one():
 
 
 def test_joins_by_columns_that_may_both_lack_a_value():
-    with pytest.warns(SyntaxWarning, match="None equals None") as caught:
+    with misleading_rules_accepted() as caught:
 
         class Joined(Flow):
             a = files("a.csv", "k: str | None, v: str | None, w")
@@ -163,8 +164,9 @@ def test_joins_by_columns_that_may_both_lack_a_value():
                 self.out <= ((x.w, y.w) for x in self.a if x.k for y in self.b if x.k == y.k)
                 self.out <= ((x.w, y.w) for x in self.a for y in self.b if x.k == y.k and y.k != None)  # noqa: E711
                 self.out <= ((x.w, y.w) for x in self.a for y in self.b if x.w == y.k)
+                self.out <= ((x.w, y.w) for x in self.a for y in self.b if (x.k,) == (y.k,))
                 self.out <= ((x.w, x.v) for x in self.a if x.k == x.v)
 
     joins = [one for one in lint(Joined.program_ir) if one.kind == "none-joined"]
-    assert [(one.rule, one.hint) for one in joins] == [("Joined.told", f'add "if {column} is not None"') for column in ("x.k", "y.k", "v")]
+    assert [(one.rule, one.hint.partition(";")[0]) for one in joins] == [("Joined.told", f'add "if {column} is not None"') for column in ("x.k", "y.k", "v")]
     assert len(caught) == 3

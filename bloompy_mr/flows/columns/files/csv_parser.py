@@ -39,6 +39,7 @@ from bloompy_mr.flows.columns.arrays.mixed_arrays import taken
 from bloompy_mr.flows.columns.batches.tables import ColumnTable, table_of
 from bloompy_mr.flows.columns.files.piece_cutting import smaller_pieces
 from bloompy_mr.flows.columns.files.value_parsers import parse_column
+from bloompy_mr.flows.columns.operators.string_methods import string_array_of
 from bloompy_mr.flows.formats import arrow_compute as pc
 from bloompy_mr.flows.formats.csv_layout import CsvLayout
 from bloompy_mr.flows.formats.csv_quotes import has_escaped_quotes
@@ -346,10 +347,29 @@ def _check_supported(data: bytes, form: TextFormat, layout: CsvLayout) -> None:
     check_characters(data)
     if b"\\" in data and has_escaped_quotes(data.decode(errors="replace"), layout.dialect):
         raise RowFallback("a backslash before a quote")
+    if QUOTE in data and "quoting" not in changed_options and _may_have_text_after_quote(data, layout.dialect["delimiter"]):
+        raise RowFallback("text after a closing quote")
     # The data often lacks one of the header's bytes, and the search for single bytes is much faster.
     header = layout.header.encode() if layout.header and layout.width > 1 else b""
     if header and all(byte in data for byte in set(header)) and header in data:
         raise RowFallback("a header among the records")
+
+
+def _may_have_text_after_quote(data: bytes, delimiter: str) -> bool:
+    """Return whether a field goes on after its closing quote. pyarrow would silently drop the quotes of such a field."""
+    # Count the quotes: in usual data, the first one opens a field, the second one closes it, and so on. A doubled quote does both.
+    characters = np.frombuffer(data, np.uint8)
+    quotes = np.flatnonzero(characters == ord(QUOTE))
+    is_boundary = np.zeros(256, bool)
+    is_boundary[list(f'{delimiter}"\r\n'.encode())] = True
+    # The data ends with a line break, so index -1 stands for the start of the first line.
+    if is_boundary[characters[quotes[::2] - 1]].all() and is_boundary[characters[quotes[1::2] + 1]].all():
+        return False
+    # A mark for inches upsets the count. The regex follows the fields, but is slower.
+    mark = rf"\x{{{ord(delimiter):x}}}"
+    quoted = r'"(?:[^"\n]|"")*"'
+    pattern = rf'(?m)^(?:(?:{quoted}|[^"{mark}\n][^{mark}\n]*)?{mark})*{quoted}[^"{mark}\r\n]'
+    return bool(pc.match_substring_regex(string_array_of(data), pattern)[0].as_py())
 
 
 def check_characters(data: bytes) -> None:

@@ -33,7 +33,7 @@ from bloompy_mr.flows.columns.arrays.array_conversion import (
 )
 from bloompy_mr.flows.columns.batches.tables import ColumnTable, table_of
 from bloompy_mr.flows.columns.files.csv_parser import check_characters, line_starts
-from bloompy_mr.flows.columns.files.datetime_parser import ISO_IN_JSON, parse_datetimes
+from bloompy_mr.flows.columns.files.datetime_parser import parse_datetimes
 from bloompy_mr.flows.columns.files.piece_cutting import smaller_pieces
 from bloompy_mr.flows.columns.files.rows_reader import UNTYPED, declared_or_sampled_types
 from bloompy_mr.flows.formats import arrow_compute as pc
@@ -201,9 +201,9 @@ def _convert_column(array: Array, column: Column, data: bytes) -> Array:
     if kind is datetime and array.null_count < len(array):
         # Try the vectorised parser first. It cannot handle nulls, so they are temporarily replaced by a real value.
         texts = pc.coalesce(array, pc.drop_null(array)[0])
-        times, is_parsed = parse_datetimes(texts, ValueNotation(), ISO_IN_JSON)
-        if is_parsed.all():
-            return pc.if_else(pc.is_valid(array), times, null_scalar(times.type)) if array.null_count else times
+        for rows, times in parse_datetimes(texts, ValueNotation()):
+            if len(rows) == len(array):
+                return pc.if_else(pc.is_valid(array), times, null_scalar(times.type)) if array.null_count else times
     if kind not in (date, datetime):
         return array
     # Let Python convert each distinct string once.

@@ -32,9 +32,6 @@ from bloompy_mr.flows.formats import arrow_compute as pc
 from bloompy_mr.flows.formats.type_conversion import RecordProblem, from_texts, parse_values, without_none
 from bloompy_mr.flows.formats.value_notation import ValueNotation
 
-_MAX_ZONES = 4
-"""The vectorised parser reads the times of so many zones in a column, such as summer time and winter time."""
-
 
 def parse_column(texts: Array, column: Column, kind: type, missing: Array, notation: ValueNotation) -> tuple[Array, NumpyArray]:
     """Parse a string array, and return the values, which may be mixed, and a mask of the strings that were parsed.
@@ -54,13 +51,12 @@ def parse_column(texts: Array, column: Column, kind: type, missing: Array, notat
     if is_optional and len(null_rows := np.flatnonzero(is_marker)):
         pieces.append((null_rows, pa.nulls(len(null_rows), ARROW_TYPES[kind])))
     is_open = ~is_marker
-    for _ in range(_MAX_ZONES if kind is datetime else 1):
-        rows = np.flatnonzero(is_open)
-        for positions, values in _parse_usual(_only(texts, rows), kind, notation) if len(rows) else ():
-            if len(values) == len(texts):
-                return values, is_parsed
-            pieces.append((rows[positions], values))
-            is_open[rows[positions]] = False
+    rows = np.flatnonzero(is_open)
+    for positions, values in _parse_usual(_only(texts, rows), kind, notation) if len(rows) else ():
+        if len(values) == len(texts):
+            return values, is_parsed
+        pieces.append((rows[positions], values))
+        is_open[rows[positions]] = False
     if len(rows := np.flatnonzero(is_open if is_optional else is_open | is_marker)):
         values, is_parsed[rows] = _parse_in_python(_only(texts, rows), column, kind, notation)
         pieces.append((rows, values))
@@ -80,9 +76,7 @@ def _parse_usual(texts: Array, kind: type, notation: ValueNotation) -> list[Piec
             check_years(days)
             return [(np.arange(len(days)), days)]
     elif kind is datetime:
-        times, is_parsed = parse_datetimes(texts, notation)
-        rows = np.flatnonzero(is_parsed)
-        return [(rows, _only(times, rows))]
+        return parse_datetimes(texts, notation)
     elif kind is Decimal and has_plain_numbers:
         return parse_decimals(texts)
     elif kind is int or (kind is float and notation.decimal == "."):
