@@ -11,8 +11,15 @@ from zlib import crc32
 
 HEAD = struct.Struct(">II")
 """The length of the payload in bytes, and then its CRC-32. Each takes 4 bytes, big-endian."""
+COLUMNS = b"\xc1"
+"""The first byte of a columnar payload in a `.rows` file. MessagePack never uses this byte as a type marker."""
 
 
 def head_of(payload: bytes) -> bytes:
     """Return the head of the block that holds `payload`. The payload must not be empty, because length 0 marks the end."""
     return HEAD.pack(len(payload), crc32(payload))
+
+
+def framed(payload: bytes) -> bytes:
+    """Return a block: the payload, preceded by its length and checksum."""
+    return head_of(payload) + payload

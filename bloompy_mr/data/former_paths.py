@@ -50,6 +50,7 @@ _MOVED = {
     "bloompy_fs.terms": "bloompy_fs.common",
     "bloompy_fs.terms.naming": "bloompy_fs.common.operation_dispatch",
     "bloompy_mr.early": "bloompy_mr.online.early",
+    "bloompy_mr.flows.columnar_map": "bloompy_mr.flows.work",
     "bloompy_mr.flows.early": "bloompy_mr.flows.snapshots",
     "bloompy_mr.flows.shuffle_collectors_and_reducers": "bloompy_mr.flows.shuffle",
     "bloompy_mr.jobs.running": "bloompy_mr.jobs.task_context",

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Collection, Mapping
+from typing import TYPE_CHECKING, Any, Protocol
 
 from attrs import field, frozen
 
 from bloompy.engine.rows.tick_types import Environment
 from bloompy.program import Bloom
 from bloompy_mr.data.default_sizes import SMALL_BYTES
-from bloompy_mr.flows.collection_data import WorkDirectory
+from bloompy_mr.flows.collection_data import CollectionData, WorkDirectory
 from bloompy_mr.flows.columns.batches.table_cache import TableCache
 from bloompy_mr.flows.report import Run
 from bloompy_mr.flows.work import RuleWork
@@ -18,7 +18,6 @@ from bloompy_mr.io.splits import PlacedSplit
 from bloompy_mr.jobs.work_interface import Work
 
 if TYPE_CHECKING:
-    from bloompy_mr.flows.evaluation import FlowEvaluation
     from bloompy_mr.online.early import EarlyOutputWatcher
 
 
@@ -39,9 +38,19 @@ class FinishedFlowJob:
     slowest: tuple[int, float] | None = None
 
 
+class UnfinishedEvaluation(Protocol):
+    """What partial results need of a `FlowEvaluation` whose job is still running."""
+
+    @property
+    def held(self) -> Mapping[str, CollectionData]: ...
+    @property
+    def waiting(self) -> Mapping[str, Collection[str]]: ...
+    def foreseen(self, partial_rows: dict[str, CollectionData], /) -> Mapping[str, CollectionData]: ...
+
+
 type Submit = Callable[[Work, list[PlacedSplit], EarlyOutputWatcher | None], FinishedFlowJob]
 """A function that runs a job over some splits, with an optional watcher for partial results."""
-type Early = Callable[[RuleWork, list[PlacedSplit], FlowEvaluation], EarlyOutputWatcher | None]
+type Early = Callable[[RuleWork, list[PlacedSplit], UnfinishedEvaluation], EarlyOutputWatcher | None]
 """A function that returns the watcher for a job's partial results. It returns None if the job has no partial results."""
 
 

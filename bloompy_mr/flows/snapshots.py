@@ -25,7 +25,7 @@ from bloompy_mr.online.early import EarlyOutputWatcher, GroupAnswers, ReduceGrou
 
 if TYPE_CHECKING:
     from bloompy.program import Bloom
-    from bloompy_mr.flows.evaluation import FlowEvaluation
+    from bloompy_mr.flows.run_context import UnfinishedEvaluation
 
 _log = logging.getLogger("bloompy.client")
 
@@ -87,7 +87,7 @@ class SnapshotPublisher:
         # For each output in the latest snapshot, the fraction of the input that it covered.
         self._shown = dict[str, float]()
 
-    def watch(self, work: RuleWork, placed: Sequence[PlacedSplit], evaluation: FlowEvaluation) -> EarlyOutputWatcher | None:
+    def watch(self, work: RuleWork, placed: Sequence[PlacedSplit], evaluation: UnfinishedEvaluation) -> EarlyOutputWatcher | None:
         """Return a watcher for the partial results of a job, or None if these results cannot contribute to the wanted outputs.
 
         Args:
@@ -124,7 +124,9 @@ class SnapshotPublisher:
         if not self._shown and not any(watcher.silent for watcher in self._watchers):
             _log.warning("there were no partial results: no job was needed, or every output needs a second large job")
 
-    def _snapshot(self, evaluation: FlowEvaluation, partial_rows: dict[str, CollectionData], shares: dict[str, float]) -> Snapshot | None:
+    def _snapshot(
+        self, evaluation: UnfinishedEvaluation, partial_rows: dict[str, CollectionData], shares: dict[str, float]
+    ) -> Snapshot | None:
         """Evaluate the flow on the partial rows of some collections, and return a snapshot. Return None if it would show nothing new."""
         derived = evaluation.foreseen(partial_rows)
         # Finished collections cover all input. A derived collection covers as much as the least complete of its inputs.

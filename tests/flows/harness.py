@@ -9,8 +9,8 @@ from typing import Any
 
 from bloompy_mr import files
 from bloompy_mr.flows.formats.reader import Bad
-from bloompy_mr.flows.formats.writer import writer_of
 from bloompy_mr.flows.input_file_collections import DataSet, found
+from bloompy_mr.flows.output_files import writer_of
 from bloompy_mr.io.file_systems import files_of
 
 

@@ -170,7 +170,7 @@ def options_for(way: str, directory: Path) -> dict[str, Any]:
 @pytest.mark.parametrize("zone", CHANGES)
 def test_keys_order_and_outputs(zone: str, way: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     if way == "tasks by rows":
-        monkeypatch.setattr("bloompy_mr.flows.columnar_map.LEAST_BYTES", 1 << 30)
+        monkeypatch.setattr("bloompy_mr.flows.work.LEAST_BYTES", 1 << 30)
     readings = readings_in(zone, zone, tmp_path / "readings.parquet")
     flow = program_for(zone, tmp_path).Grouped(readings=readings, counts=tmp_path / "counts.csv", later=tmp_path / "later.csv")
     report = flow.run(**options_for(way, tmp_path))

@@ -283,7 +283,7 @@ def compare_ways(seed: int, joins: bool, directory: Path, monkeypatch: pytest.Mo
     results["memory"], _ = outcome(flow, directory / f"{seed}-memory.{suffix}")
     with monkeypatch.context() as patch:
         patch.setattr("bloompy_mr.flows.columnar_steps.steps.in_threads", lambda *_: "is told to")
-        patch.setattr("bloompy_mr.flows.columnar_map.LEAST_BYTES", 1 << 30)
+        patch.setattr("bloompy_mr.flows.work.LEAST_BYTES", 1 << 30)
         results["rows"], _ = outcome(flow, directory / f"{seed}-rows.{suffix}", small=0, workers=2)
     results["threads"], by_columns = outcome(flow, directory / f"{seed}-threads.{suffix}", small=0, workers=2)
     results["tasks"], _ = outcome(flow, directory / f"{seed}-tasks.{suffix}", small=0, on=InProcess(directory / "tasks"))

@@ -17,6 +17,7 @@ from bloompy_mr import Flow, files
 from bloompy_mr.errors import JobFailed
 from bloompy_mr.flows.value_digests import digest
 from bloompy_mr.io.input_listing import SUCCESS
+from tests.flows.harness import imported, saved
 from tests.flows.inprocess import InProcess
 
 STOP = {"a", "the", "of", "and", "rose"}
@@ -189,3 +190,39 @@ class Late(Committing):
 
 def test_of_two_runs_with_one_step_both_have_it(directory: Path) -> None:
     assert reused(directory, client=Late) == [False, False]
+
+
+READING = """
+import gzip, time
+from gzip import open as unpacked
+from pathlib import Path
+from bloompy import agg, interface, rule
+from bloompy_mr import Flow, files
+
+def weight():
+    return {call}
+
+class Weighing(Flow):
+    books = files("none")
+    total = interface.output("-> n")
+
+    @rule
+    def weigh(self):
+        self.total <= (agg.sum(weight()) for line in self.books if line.text or {inline})
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("call", "inline", "is_reused"), [
+    ("1", "0", True),
+    ("time.time()", "0", False),
+    ("1 or open('rate')", "0", False),
+    ("1 or Path('rate').read_text()", "0", False),
+    ("1 or Path('rate').open()", "0", False),
+    ("1 or gzip.open('rate')", "0", False),
+    ("1 or unpacked('rate')", "0", False),
+    ("1", "Path('rate').read_text()", False),
+])
+def test_a_step_that_may_read_the_clock_or_a_file_is_never_reused(directory: Path, call: str, inline: str, is_reused: bool) -> None:
+    flow = imported(saved(directory / "weighing.py", READING.format(call=call, inline=inline))).Weighing
+    assert [reused(directory, flow), reused(directory, flow)] == [[False], [is_reused]]

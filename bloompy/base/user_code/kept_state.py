@@ -23,12 +23,15 @@ _CHANGING_OPNAMES = frozenset({"STORE_ATTR", "STORE_SLICE", "STORE_SUBSCR", "DEL
 _THREAD_BOUND_CLASSES = frozenset({("_thread", "_local"), ("sqlite3", "Connection"), ("sqlite3", "Cursor")})
 
 
-def state_in(walk: Walk) -> str:
-    """Return the name of a variable through which a result may depend on earlier calls, or on its thread. Return "" if there is none."""
+def state_in(walk: Walk, *, of_threads: bool = True) -> str:
+    """Return the name of a variable through which a result may depend on earlier calls. Return "" if there is none.
+
+    With `of_threads`, a variable also counts if a result may depend on the thread that reads it.
+    """
     for reached in walk.run().reached:
         kind = type(reached.value)
         is_changed = issubclass(kind, MUTABLE_CONTAINERS) and reached.use is not None and reached.use.path[-1] in _CHANGING_METHODS
-        is_thread_bound = any((module_of(base), base.__name__) in _THREAD_BOUND_CLASSES for base in kind.__mro__)
+        is_thread_bound = of_threads and any((module_of(base), base.__name__) in _THREAD_BOUND_CLASSES for base in kind.__mro__)
         if (is_changed or is_thread_bound) and not reached.is_internal:
             return reached.name.partition(".")[0] or kind.__name__
     # The walk does not reach a container that the code only fills, as it does with a log.

@@ -17,6 +17,7 @@ import msgspec
 from attrs import define, evolve, frozen
 
 from bloompy.runtime.machine import current_machine
+from bloompy_mr.data.block_header_format import framed
 from bloompy_mr.errors import DataError, InputError, JobFailed
 from bloompy_mr.flows.column_planning import COUNTS
 from bloompy_mr.flows.columnar_steps import job_state
@@ -29,7 +30,7 @@ from bloompy_mr.flows.columns.execution.odd_groups import GroupBatch, OddGroups
 from bloompy_mr.flows.columns.files.block_codec import block_of, columns_in
 from bloompy_mr.flows.columns.joins.hash_partitions import HashPartitions, in_batches
 from bloompy_mr.flows.formats.csv_layout import long_fields
-from bloompy_mr.flows.formats.intermediate_rows import END, framed, read_blocks
+from bloompy_mr.flows.formats.intermediate_rows import END, read_blocks
 from bloompy_mr.flows.formats.reader import Bad
 from bloompy_mr.flows.records.order_preserving_shuffle import RecordEmission
 from bloompy_mr.flows.work import RuleWork

@@ -23,7 +23,7 @@ from attrs import frozen
 from bloompy.schema import PlainRow
 from bloompy.schema.type_checks import check_of
 from bloompy_mr.data import class_registry
-from bloompy_mr.data.block_header_format import HEAD, head_of
+from bloompy_mr.data.block_header_format import COLUMNS, HEAD, framed
 from bloompy_mr.data.named_zones import as_instant
 from bloompy_mr.data.serialization import Nested, are_plain, are_scalars, encoded, pack, unpack
 from bloompy_mr.errors import DataError
@@ -39,8 +39,6 @@ END = HEAD.pack(0, 0)
 """The end marker of a file: the header of a block of length 0."""
 EMPTY_BYTES = HEAD.size
 """The size of a file without rows."""
-COLUMNS = b"\xc1"
-"""The first byte of a columnar payload. MessagePack never uses this byte as a type marker."""
 _Scalar = str | int | float | bool | None
 _decode_flat = msgspec.msgpack.Decoder(list[tuple[_Scalar, ...]]).decode
 _decode_nested = msgspec.msgpack.Decoder(list[tuple[Nested, ...]]).decode
@@ -65,11 +63,6 @@ def block_of(rows: Sequence[PlainRow]) -> bytes:
         return framed(encoded(list(rows)))
     packed_rows = [row if are_scalars(map(type, row)) else [pack(value) for value in row] for row in rows]
     return framed(encoded(packed_rows))
-
-
-def framed(payload: bytes) -> bytes:
-    """Return a block: the payload, preceded by its length and checksum."""
-    return head_of(payload) + payload
 
 
 def read_rows(source: BinaryIO, path: str) -> Iterator[list[PlainRow]]:

@@ -18,8 +18,9 @@ from attrs import frozen
 from bloompy.errors import UsageError
 from bloompy.language.collection_options.arrow import needed, settled, table_of
 from bloompy.schema import Column, PlainRow, Schema
+from bloompy_mr.data.block_header_format import COLUMNS
 from bloompy_mr.errors import DataError, JobError
-from bloompy_mr.flows.formats.intermediate_rows import COLUMNS, rows_in
+from bloompy_mr.flows.formats.intermediate_rows import rows_in
 from bloompy_mr.flows.formats.object_warnings import object_class_in, warn_of_objects
 from bloompy_mr.flows.formats.parquet_values import PLACES_KEY, python_values, with_leaf_types
 from bloompy_mr.flows.formats.type_conversion import from_values, without_none

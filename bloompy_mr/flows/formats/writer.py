@@ -1,4 +1,4 @@
-"""Writes the rows of an output to a file. `writer_of` returns the writer for a file name.
+"""Writes the rows of an output to a file. `stream_writer_of` returns the writer for a file name.
 
 Reading the file with the same declaration must give the same rows again. So a writer rejects values that would come back changed.
 """
@@ -23,10 +23,11 @@ import msgspec
 from attrs import evolve, frozen
 
 from bloompy.schema import Column, PlainRow, Schema
+from bloompy_mr.data.block_header_format import COLUMNS
 from bloompy_mr.data.class_registry import FileClassRegistry
 from bloompy_mr.errors import DataError, JobError
 from bloompy_mr.flows.formats.formula_escaping import with_formulas_escaped
-from bloompy_mr.flows.formats.intermediate_rows import COLUMNS, rows_in, write_rows
+from bloompy_mr.flows.formats.intermediate_rows import rows_in, write_rows
 from bloompy_mr.flows.formats.object_warnings import object_class_in, warn_of_objects
 from bloompy_mr.flows.formats.options import format_of
 from bloompy_mr.flows.formats.type_conversion import CONVERSION_ERRORS, Parse, from_texts, from_values
@@ -57,23 +58,9 @@ class FormatWriter(ABC):
         self.write(out, schema, (row[:-1] for block in blocks for row in rows_in(block)))
 
 
-def writer_of(path: str, escape_formulas: bool = False) -> FormatWriter:
-    """Return the writer for a file name that ends in .csv, .tsv, .jsonl, .parquet or .rows. Any other name gets plain lines.
-
-    If the name also ends in .gz, .bz2 or .xz, the file is compressed. Parquet compresses its pages instead.
-
-    Args:
-        escape_formulas: whether CSV and TSV files mark the texts that a spreadsheet would take for formulas.
-
-    Raises:
-        JobError: the name is that of a format or compression that bloompy cannot write.
-    """
-    file_format = format_of(path) or "lines"
-    if file_format == "parquet":
-        from bloompy_mr.flows.formats.parquet_writer import ParquetWriter, codec_of
-
-        return ParquetWriter(codec_of(path))
-    writer = _WRITERS[file_format]
+def stream_writer_of(path: str, escape_formulas: bool) -> FormatWriter:
+    """Return the writer for any format but Parquet. The arguments and errors are those of `output_files.writer_of`."""
+    writer = _WRITERS[format_of(path) or "lines"]
     if isinstance(writer, CsvWriter):
         writer = evolve(writer, escape_formulas=escape_formulas)
     suffix = PurePosixPath(path).suffix.lower()

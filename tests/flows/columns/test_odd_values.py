@@ -51,7 +51,7 @@ LIMITS = {
     "columnar_steps.steps.COLUMN_FACTOR": [0, 10_000],
     "columnar_steps.job_state.MIN_COLUMN_GROUPS": [1, 50_000],
     "evaluation.LEAST_TASK_BYTES": [0],
-    "columnar_map.LEAST_BYTES": [0],
+    "work.LEAST_BYTES": [0],
     "columns.batches.odd_rows.FEW_ROWS": [1, 4, 256],
     "columns.execution.group_accumulator._MIN_MERGE_THRESHOLD": [3, 1 << 20],
     "columns.joins.hash_partitions.HELD_BYTES": [0, 1 << 20],

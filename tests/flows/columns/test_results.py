@@ -73,7 +73,7 @@ def few_rows_count_as_many(monkeypatch, tmp_path):
     monkeypatch.setattr("bloompy_mr.flows.collection_data._BLOCK_ROWS", 50)
     monkeypatch.setattr("bloompy_mr.flows.columns.execution.group_rows._CONVERTED_VALUES", 9)
     monkeypatch.setattr("bloompy_mr.flows.columns.files.parquet_reader.BATCH_ROWS", 60)
-    monkeypatch.setattr("bloompy_mr.flows.columnar_map.LEAST_BYTES", 0)
+    monkeypatch.setattr("bloompy_mr.flows.work.LEAST_BYTES", 0)
 
 
 def flow_class(directory, schema, *queries, seed=0, middle="agg.sum(r.small)"):

@@ -177,7 +177,7 @@ def in_process(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr(flow, "_lazy_submitter", lambda stack, on, *rest: FlowJobRunner(InProcess(tmp_path / "jobs"), *rest).run)
     monkeypatch.setattr("bloompy_mr.flows.columns.files.csv_parser.PIECE_BYTES", 500)
     monkeypatch.setattr("bloompy_mr.flows.columns.execution.group_accumulator._MIN_MERGE_THRESHOLD", 20)
-    monkeypatch.setattr("bloompy_mr.flows.columnar_map.LEAST_BYTES", 0)
+    monkeypatch.setattr("bloompy_mr.flows.work.LEAST_BYTES", 0)
 
 
 def rows(flow: Any, run: Any) -> Any:
@@ -219,7 +219,7 @@ def test_columns_give_what_rows_give(seeds: Seeds, tmp_path: Path, monkeypatch: 
             # Of the equal keys 0.0 and -0.0, a shuffle keeps the one that arrives first. Tasks by rows must then give the same sign.
             with monkeypatch.context() as patch:
                 patch.setattr(steps, "in_threads", lambda *_: "is told to")
-                patch.setattr("bloompy_mr.flows.columnar_map.LEAST_BYTES", 1 << 30)
+                patch.setattr("bloompy_mr.flows.work.LEAST_BYTES", 1 << 30)
                 expected_of_tasks, _ = rows(made(), lambda one: one.run(small=200, workers=2, split_bytes=3000))
         assert (found, by_tasks) == (expected, expected_of_tasks), f"seed {seed}\n{program.read_text()}"
         went += by_columns

@@ -14,9 +14,9 @@ from typing import Any
 import numpy as np
 import pyarrow as pa
 
+from bloompy_mr.data.block_header_format import COLUMNS, framed
 from bloompy_mr.flows.columns.arrays.array_conversion import Array, from_numpy, to_python
 from bloompy_mr.flows.columns.arrays.mixed_arrays import narrowed
-from bloompy_mr.flows.formats.intermediate_rows import COLUMNS, framed
 
 _HEAD = struct.Struct(">cIq3x")
 """The header of a block: the marker `COLUMNS`, the number of rows, and the serial number of the first row."""

@@ -13,14 +13,15 @@ import numpy as np
 import pyarrow as pa
 
 from bloompy_mr.flows.columns.arrays.array_conversion import Array, NumpyArray, as_numpy, from_numpy
-from bloompy_mr.flows.columns.arrays.epochs import check_years, utc_offsets
+from bloompy_mr.flows.columns.arrays.epochs import check_years
 from bloompy_mr.flows.columns.arrays.mixed_arrays import Piece, taken
 from bloompy_mr.flows.formats import arrow_compute as pc
 from bloompy_mr.flows.formats.number_date_normalization import DateRearrangement, rearrangement
+from bloompy_mr.flows.formats.parquet_values import in_microseconds
 from bloompy_mr.flows.formats.value_notation import ValueNotation, contradicting_formats
 
-_LOCAL_TIME = r"[0-9]{4}-[0-9]{2}-[0-9]{2}[T ][0-9]{2}:[0-9]{2}(?::[0-9]{2}(?:\.[0-9]+)?)?"
-_ISO = re.compile(rf"({_LOCAL_TIME}|[0-9-]{{10}}$)(Z|[+-](?:[01][0-9]|2[0-3]):[0-5][0-9])?")
+_AFTER_YEAR = "-[0-9]{2}-[0-9]{2}(?:[T ][0-9]{2}:[0-9]{2}(?::[0-9]{2})?)?"
+_ISO = re.compile(rf"([0-9]{{4}}{_AFTER_YEAR}(?:\.[0-9]{{1,9}})?)(Z|[+-](?:[01][0-9]|2[0-3]):[0-5][0-9])?")
 """A date or a time in the usual form. Group 1 is the local time, and group 2 the zone."""
 _MICROSECONDS_END = len("2024-03-31T14:05:59.123456")
 _SAMPLE_SIZE = 32
@@ -47,26 +48,24 @@ def parse_datetimes(texts: Array, notation: ValueNotation) -> list[Piece]:
     sample = [texts[i].as_py() for i in range(0, len(texts), len(texts) // _SAMPLE_SIZE + 1)]
     matches = [match for match in map(_ISO.fullmatch, sample) if match]
     zones = dict.fromkeys(match[2] or "" for match in matches)
-    is_plain = len(matches) == len(sample) and all(len(match[1]) <= _MICROSECONDS_END for match in matches)
+    unit = "us" if all(len(match[1]) <= _MICROSECONDS_END for match in matches) else "ns"
     for zone in zones:
+        type_ = pa.timestamp(unit, "+00:00" if zone in ("Z", "-00:00") else zone or None)
         with suppress(ValueError):  # A string names a day that doesn't exist, for example.
-            pieces.append(_parse_in_zone(texts, zone, is_plain))
+            pieces.append(_parse_in_zone(texts, zone, type_))
     return pieces
 
 
-def _parse_in_zone(texts: Array, zone: str, is_plain: bool) -> Piece:
-    """Parse the strings that end with `zone`. `is_plain` says whether pyarrow is likely to accept all of them as they are."""
-    name = "+00:00" if zone in ("Z", "-00:00") else zone
-    type_ = pa.timestamp("us", name or None)
-    if is_plain:
-        rows = np.flatnonzero(as_numpy(pc.ends_with(texts, zone))) if zone else np.arange(len(texts))
-        with suppress(pa.ArrowInvalid):
-            return rows, _cast(texts if len(rows) == len(texts) else taken(texts, rows), type_)
-    # The regex takes several times as long as the cast. pyarrow refuses digits beyond the microsecond, so they are cut off first.
-    rows = np.flatnonzero(as_numpy(pc.match_substring_regex(texts, f"^{_LOCAL_TIME}{re.escape(zone)}$")))
-    local_texts = pc.utf8_slice(taken(texts, rows), 0, -len(zone)) if zone else taken(texts, rows)
-    local_times = as_numpy(_cast(pc.utf8_slice(local_texts, 0, _MICROSECONDS_END), pa.timestamp("us")))
-    return rows, from_numpy(local_times - utc_offsets(local_times, name) if zone else local_times).view(type_)
+def _parse_in_zone(texts: Array, zone: str, type_: pa.DataType) -> Piece:
+    """Parse the strings that end with `zone`."""
+    rows = np.flatnonzero(as_numpy(pc.ends_with(texts, zone))) if zone else np.arange(len(texts))
+    with suppress(pa.ArrowInvalid):
+        return rows, _cast(texts if len(rows) == len(texts) else taken(texts, rows), type_)
+    # Leave out the odd strings, which takes several times as long as the cast. Nanoseconds reach only from 1677 to 2262.
+    years, digits = ("[0-9]{4}", 6) if type_.unit == "us" else ("(?:1[7-9]|2[01])[0-9]{2}", 9)
+    pattern = rf"^{years}{_AFTER_YEAR}(?:\.[0-9]{{1,{digits}}})?{re.escape(zone)}$"
+    rows = np.flatnonzero(as_numpy(pc.match_substring_regex(texts, pattern)))
+    return rows, _cast(taken(texts, rows), type_)
 
 
 def _parse_rearranged(texts: Array, digit_moves: DateRearrangement) -> Iterator[Piece]:
@@ -86,7 +85,7 @@ def _parse_rearranged(texts: Array, digit_moves: DateRearrangement) -> Iterator[
 
 def _cast(texts: Array, type_: pa.DataType) -> Array:
     """Raises ValueError unless all strings are times of this type in the years that Python has."""
-    times = pc.cast(texts, type_)
+    times = in_microseconds(pc.cast(texts, type_))
     check_years(times)
     return times
 
