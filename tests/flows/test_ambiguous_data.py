@@ -166,7 +166,7 @@ def test_text_after_a_closing_quote(outcome, options):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("half", ["\ud83d", "\ude00", "\ude00\ud83d", "\\\ud83d"], ids=ascii)
+@pytest.mark.parametrize("half", [chr(0xD83D), chr(0xDE00), "\ude00\ud83d", "\\\ud83d"], ids=ascii)
 def test_half_a_character_matters_only_in_a_field_that_is_read(outcome, half):
     query = "s.item for s in self.sales"
     assert outcome(json.dumps({"item": "😀\\ud83d", "price": 1, "text": half}), query=query, name="sales.jsonl") == ["😀\\ud83d"]

@@ -74,6 +74,7 @@ def comparable(row: tuple[Any, ...]) -> tuple[Any, ...]:
 
 
 @pytest.mark.campaign(size=12, regressions=[223, 917, 1334, 245177562])
+@pytest.mark.usefixtures("misleading_rules")
 def test_jobs_give_what_ticks_give(seeds: Seeds, tmp_path: Path) -> None:
     for seed in seeds:
         random, directory = Random(seed), tmp_path / f"{seed}"

@@ -15,6 +15,8 @@ from tests.flows.harness import imported
 from tests.flows.inprocess import InProcess
 from tests.misleading import misleading_rules_accepted
 
+pytestmark = pytest.mark.usefixtures("misleading_rules")  # A run checks the generated comparisons again.
+
 pa = pytest.importorskip("pyarrow")
 pq = pytest.importorskip("pyarrow.parquet")
 

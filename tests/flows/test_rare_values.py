@@ -30,6 +30,8 @@ parquet = pytest.importorskip("pyarrow.parquet")
 from tests.flows.columns.test_same_as_rows import in_process  # noqa: E402
 from tests.misleading import misleading_rules_accepted  # noqa: E402
 
+pytestmark = pytest.mark.usefixtures("misleading_rules")  # A run checks the generated comparisons again.
+
 KINDS = {"i": "int", "j": "int", "x": "float", "y": "float", "s": "str", "ok": "bool", "m": "Decimal", "t": "datetime", "d": "date"}
 USUAL: dict[str, list[Any]] = {
     "int": [1, 2, -7, 1_729_989_000],

@@ -216,11 +216,11 @@ class Weighing(Flow):
 @pytest.mark.parametrize(("call", "inline", "is_reused"), [
     ("1", "0", True),
     ("time.time()", "0", False),
-    ("1 or open('rate')", "0", False),
-    ("1 or Path('rate').read_text()", "0", False),
-    ("1 or Path('rate').open()", "0", False),
-    ("1 or gzip.open('rate')", "0", False),
-    ("1 or unpacked('rate')", "0", False),
+    ("abs(1) or open('rate')", "0", False),
+    ("abs(1) or Path('rate').read_text()", "0", False),
+    ("abs(1) or Path('rate').open()", "0", False),
+    ("abs(1) or gzip.open('rate')", "0", False),
+    ("abs(1) or unpacked('rate')", "0", False),
     ("1", "Path('rate').read_text()", False),
 ])
 def test_a_step_that_may_read_the_clock_or_a_file_is_never_reused(directory: Path, call: str, inline: str, is_reused: bool) -> None:

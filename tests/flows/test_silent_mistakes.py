@@ -65,10 +65,10 @@ def test_sound_comparisons_give_no_warning(tmp_path):
 
 
 @pytest.mark.parametrize("method", ["run", "tick"])
-def test_a_run_checks_the_params_of_its_instance(tmp_path, method):
-    flow, _ = defined(tmp_path, "g.n == self.limit")
-    with pytest.raises(MisleadingRule, match="compares an int with a text"):
-        getattr(flow(given=data(tmp_path, "1"), limit="1"), method)()
+def test_a_run_checks_the_files_of_its_instance(tmp_path, method):
+    flow, _ = defined(tmp_path, "g.text == 1")
+    with pytest.raises(MisleadingRule, match="g.text == 1 compares a text with an int"):
+        getattr(flow(given=data(tmp_path, "1")), method)()
 
 
 @pytest.fixture(scope="module")

@@ -27,6 +27,8 @@ from tests.flows.columns.test_same_as_rows import in_process, rows  # noqa: E402
 from tests.flows.columns.test_ungrouped_output import records_in  # noqa: E402
 from tests.misleading import misleading_rules_accepted  # noqa: E402
 
+pytestmark = pytest.mark.usefixtures("misleading_rules")  # A run checks the generated comparisons again.
+
 __all__ = ["in_process"]
 
 KINDS = {"t": "datetime", "u": "datetime", "d": "date", "e": "date", "ok": "bool", "on": "bool", "s": "str", "i": "int", "x": "float", "m": "Decimal"}

@@ -24,6 +24,8 @@ pq = pytest.importorskip("pyarrow.parquet")
 from bloompy_mr.flows.columns.execution.odd_groups import GroupMerger  # noqa: E402
 from tests.misleading import misleading_rules_accepted  # noqa: E402
 
+pytestmark = pytest.mark.usefixtures("misleading_rules")  # A run checks the generated comparisons again.
+
 REST = "ref: int, n: int, x: float, price: Decimal, maybe: Decimal | None, word: str | None, time: datetime"
 USUAL = {
     "ref": list(range(12)),

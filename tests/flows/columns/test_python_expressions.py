@@ -14,6 +14,8 @@ from tests.flows.harness import imported
 from tests.flows.inprocess import InProcess
 from tests.misleading import misleading_rules_accepted
 
+pytestmark = pytest.mark.usefixtures("misleading_rules")  # A run checks the generated comparisons again.
+
 pytest.importorskip("pyarrow")
 
 PROGRAM = """

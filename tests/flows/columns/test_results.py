@@ -26,6 +26,8 @@ from tests.flows.harness import imported, written
 from tests.flows.inprocess import InProcess
 from tests.misleading import misleading_rules_accepted
 
+pytestmark = pytest.mark.usefixtures("misleading_rules")  # A run checks the generated comparisons again.
+
 VALUES = {
     "small: int": list(range(1, 7)),
     "wide: int": [-(2**63), -(2**63) + 1, -1, 0, 1, 2**40, 2**63 - 2, 2**63 - 1],

@@ -27,6 +27,8 @@ from tests.flows.inprocess import InProcess
 from tests.flows.tasks import PageRank
 from tests.misleading import misleading_rules_accepted
 
+pytestmark = pytest.mark.usefixtures("misleading_rules")  # A run checks the generated comparisons again.
+
 pytest.importorskip("pyarrow")
 
 COLUMNS = {"a": "str", "b": "str", "i": "int", "j": "int", "x": "float", "y": "float"}

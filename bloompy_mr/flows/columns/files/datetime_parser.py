@@ -20,8 +20,9 @@ from bloompy_mr.flows.formats.number_date_normalization import DateRearrangement
 from bloompy_mr.flows.formats.parquet_values import in_microseconds
 from bloompy_mr.flows.formats.value_notation import ValueNotation, contradicting_formats
 
-_AFTER_YEAR = "-[0-9]{2}-[0-9]{2}(?:[T ][0-9]{2}:[0-9]{2}(?::[0-9]{2})?)?"
-_ISO = re.compile(rf"([0-9]{{4}}{_AFTER_YEAR}(?:\.[0-9]{{1,9}})?)(Z|[+-](?:[01][0-9]|2[0-3]):[0-5][0-9])?")
+_DAY = "-[0-9]{2}-[0-9]{2}"
+_CLOCK = r"[T ][0-9]{2}:[0-9]{2}(?::[0-9]{2}(?:\.[0-9]{1,%d})?)?"
+_ISO = re.compile(f"([0-9]{{4}}{_DAY}(?:{_CLOCK % 9}|$))(Z|[+-](?:[01][0-9]|2[0-3]):[0-5][0-9])?")
 """A date or a time in the usual form. Group 1 is the local time, and group 2 the zone."""
 _MICROSECONDS_END = len("2024-03-31T14:05:59.123456")
 _SAMPLE_SIZE = 32
@@ -63,7 +64,7 @@ def _parse_in_zone(texts: Array, zone: str, type_: pa.DataType) -> Piece:
         return rows, _cast(texts if len(rows) == len(texts) else taken(texts, rows), type_)
     # Leave out the odd strings, which takes several times as long as the cast. Nanoseconds reach only from 1677 to 2262.
     years, digits = ("[0-9]{4}", 6) if type_.unit == "us" else ("(?:1[7-9]|2[01])[0-9]{2}", 9)
-    pattern = rf"^{years}{_AFTER_YEAR}(?:\.[0-9]{{1,{digits}}})?{re.escape(zone)}$"
+    pattern = f"^{years}{_DAY}(?:{_CLOCK % digits}|$){re.escape(zone)}$"
     rows = np.flatnonzero(as_numpy(pc.match_substring_regex(texts, pattern)))
     return rows, _cast(taken(texts, rows), type_)
 
