@@ -168,6 +168,7 @@ class Text:
             more = more.partition(", null")[0]
         elif self.days != "%Y-%m-%d":
             more += f", dates=({self.days!r}, '{self.days}{self.sign}%H:%M:%S')"
+        more += "" if plain else f", may_lack={[name for name in KINDS if self.optional[name]]}"
         rule = self.rule()
         return f"""
 from datetime import date, datetime
