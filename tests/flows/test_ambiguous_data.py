@@ -149,6 +149,14 @@ def test_some_file_must_have_an_optional_column(outcome, name, text):
 
 
 @pytest.mark.slow
+def test_a_join_must_say_whether_none_matches_none(outcome):
+    declaration, pairs = '"item: str | None, price: int"', "agg.count() for s in self.sales for t in self.sales"
+    assert "None equals None" in outcome(table(",1 ,2 a,7"), declaration, f"{pairs} if s.item == t.item")
+    assert outcome(table(",1 ,2 a,7"), declaration, f"{pairs} if s.item == t.item and s.item is not None") == [1]
+    assert outcome(table(",1 ,2 a,7"), declaration, f"{pairs} if (s.item,) == (t.item,)") == [5]
+
+
+@pytest.mark.slow
 def test_a_field_of_json_may_first_appear_late(outcome):
     text = '{"item": "a", "price": 1}\n' * 4000 + '{"item": "a", "price": 1, "coupon": "x"}\n'
     assert outcome(text, '"item, price: int, coupon: str | None"', f"{SUM} if s.coupon", "sales.jsonl") == [1]

@@ -222,10 +222,9 @@ for way in FROM_FUNCTIONS:
     assert first == second
 
 
-def test_a_reused_step_that_reads_a_file_says_so(tmp_path, caplog):
-    for is_reused in (False, True):
-        assert run_with_work(tmp_path, f"Path({__file__!r}).read_text()[0]", "from pathlib import Path")[1] == is_reused
-        assert ("is reused, but it calls leaf" in caplog.text) == is_reused
+def test_a_step_that_reads_a_file_is_not_reused(tmp_path):
+    for _ in range(2):
+        assert not run_with_work(tmp_path, f"Path({__file__!r}).read_text()[0]", "from pathlib import Path")[1]
 
 
 @pytest.mark.parametrize(("call", "leaf"), [

@@ -77,7 +77,7 @@ def _parse_rearranged(texts: Array, digit_moves: DateRearrangement) -> Iterator[
         characters = np.frombuffer(pc.take(texts, from_numpy(rows)).buffers()[2], np.uint8, len(rows) * len(source)).reshape(len(rows), -1)
         places = np.flatnonzero(source != ord("0"))
         fits: NumpyArray = (characters[:, places] == source[places]).all(axis=1)
-        moved = np.tile(target, (np.count_nonzero(fits), 1))
+        moved = np.repeat(target[None], int(np.count_nonzero(fits)), axis=0)
         moved[:, list(digit_moves.moves)] = (characters if fits.all() else characters[fits])[:, list(digit_moves.moves.values())]
         offsets = np.arange(len(moved) + 1, dtype=np.int32) * len(target)
         iso_texts = pa.Array.from_buffers(pa.string(), len(moved), [None, pa.py_buffer(offsets), pa.py_buffer(moved.ravel())])
