@@ -24,6 +24,8 @@ pq = pytest.importorskip("pyarrow.parquet")
 from bloompy_mr.flows.columns.execution.odd_groups import GroupMerger  # noqa: E402
 from tests.misleading import misleading_rules_accepted  # noqa: E402
 
+pytestmark = pytest.mark.usefixtures("misleading_rules")  # A run checks the generated comparisons again.
+
 REST = "ref: int, n: int, x: float, price: Decimal, maybe: Decimal | None, word: str | None, time: datetime"
 USUAL = {
     "ref": list(range(12)),
@@ -51,7 +53,7 @@ LIMITS = {
     "columnar_steps.steps.COLUMN_FACTOR": [0, 10_000],
     "columnar_steps.job_state.MIN_COLUMN_GROUPS": [1, 50_000],
     "evaluation.LEAST_TASK_BYTES": [0],
-    "columnar_map.LEAST_BYTES": [0],
+    "work.LEAST_BYTES": [0],
     "columns.batches.odd_rows.FEW_ROWS": [1, 4, 256],
     "columns.execution.group_accumulator._MIN_MERGE_THRESHOLD": [3, 1 << 20],
     "columns.joins.hash_partitions.HELD_BYTES": [0, 1 << 20],
