@@ -13,8 +13,8 @@ from bloompy.base.user_code.walk import QUICK_ITEMS, Walk
 from bloompy_mr.errors import JobError
 from bloompy_mr.jobs.job import Job
 
-_ACCUMULATORS = (int, float, Decimal, set, list, deque, Counter, defaultdict)
-"""A changing variable of another type, such as a dict or None, is mostly a cache, which changes no result."""
+_ACCUMULATORS = (int, float, Decimal, set, list, dict, deque, Counter, defaultdict)
+"""A changing variable of another type, such as None, is mostly loaded on first use. A dict may be a cache, but we can't tell."""
 _ITERATORS: tuple[type, ...] = (type(iter(range(0))), type(iter([])), type(iter(())), enumerate)
 """Each process would begin these from the start. Generators and `itertools` need no check, because they can't be pickled."""
 
@@ -28,7 +28,10 @@ def refuse_shared_state(job: Job, has_several_maps: bool) -> None:
     shared = [name for name in _accumulators(mapping) if has_several_maps or _mentions(reducing, name)]
     shared += _accumulators(reducing) if job.reduce_tasks > 1 else ()
     if shared:
-        hint = "use a key or bloompy_mr.count instead; if each task should have its own state, set that up in begin_map or begin_reduce"
+        hint = (
+            "use a key or bloompy_mr.count instead, or functools.cache for a cache; "
+            "if each task should have its own state, set that up in begin_map or begin_reduce"
+        )
         raise JobError(f"job {job.name!r} keeps state in {shared[0]}, but its tasks run in different processes", hint=hint)
 
 

@@ -12,7 +12,8 @@ from bloompy_mr.jobs import jobfile
 from bloompy_mr.jobs.job import job_of
 
 SCRIPT = """
-import collections
+import collections, functools
+cached = functools.cache(lambda line: len(line))
 TOTAL, SEEN, NUMBERS, CACHE, WORDS = 0, set(), iter(range(99)), dict(), ["a"]
 def counted():
     global TOTAL
@@ -34,8 +35,9 @@ KEPT = {
     "counted()": "TOTAL", "SEEN.add(line)": "SEEN", "next(NUMBERS)": "NUMBERS", "self.lines += 1": "self.lines", "self.helper()": "self.lines",
     "self.lines = self.lines + 1": "self.lines", "self.seen.add(line)": "self.seen", "self.counts[line] += 1": "self.counts",
     "next(self.numbers)": "self.numbers", "self.groups[key].append(line)": "self.groups", "Counting.everything.append(line)": "Counting.everything",
+    "CACHE[line] = CACHE.get(line, 0) + 1": "CACHE", "self.cache[line] = self.limit": "self.cache",
 }  # fmt: skip
-HARMLESS = ["CACHE[line] = 1", "self.cache[line] = self.limit", "self.model = self.model or len(WORDS)", "seen = set(); seen.add(self.limit)"]
+HARMLESS = ["CACHE.get(line)", "cached(line)", "self.model = self.model or len(WORDS)", "seen = set(); seen.add(self.limit)"]
 
 
 def submit(in_map: str = "pass", in_reduce: str = "pass", maps: int = 1, **changes: Any) -> jobfile.JobFile:
@@ -55,5 +57,5 @@ def test_state_is_refused_if_tasks_would_share_it(statement: str, name: str) -> 
 
 
 @pytest.mark.parametrize("statement", HARMLESS)
-def test_caches_and_local_variables_are_accepted(statement: str) -> None:
+def test_cached_functions_and_local_variables_are_accepted(statement: str) -> None:
     assert submit(statement, statement, maps=2, reduces=2)
