@@ -18,7 +18,9 @@ SIZES = (200, 2_000)
 LEASES = """
 grace_s = param(5)
 lease, ask = table("k: int -> holder, expires, since"), interface.input("k")
-expired, late, patient, some, held = (scratch("k") for _ in range(5))
+expired, late, patient, some, held, beaten = (scratch("k") for _ in range(6))
+beat = periodic(1)
+self.beaten <= (x.k for b in self.beat for x in self.lease if b.time - x.since > self.grace_s + 5)
 self.expired <= (x.k for x in self.lease if x.expires <= self.now)
 self.late <= (x.k for x in self.lease if x.since + self.grace_s < self.now - 5)
 self.patient <= (k for k, holder, expires, since in self.lease if holder is not None and self.now - since > 2 * self.grace_s)
@@ -95,6 +97,22 @@ def test_a_tick_costs_the_same_whatever_the_size(make, change, now, more):
         exec(change, {name: getattr(program, name) for name in ("lease", "ask", "player") if hasattr(program, name)})
         lines.append(lines_of(lambda program=program: program.tick(now)))
     assert lines[0] <= lines[1] <= lines[0] + more
+
+
+@pytest.mark.parametrize("condition", ["x.due <= b.time", "b.time - x.due > 3", "not x.due + 2 > b.time - 1", "b.time + 5 < x.due"])
+def test_the_time_of_a_timer_finds_the_rows_that_a_scan_would(condition):
+    cls = written(f"""
+    item, beat, due = table("k -> due"), periodic(1), scratch("no, k")
+    self.due <= ((b.no, x.k) for b in self.beat for x in self.item if {condition})
+    """)
+    fast, reference = cls(), cls(evaluator="naive")
+    for now in range(0, 60, 4):
+        for program in (fast, reference):
+            program.item.upsert(*((k, k + now // 2) for k in range(0, 100, now + 1)))
+            program.tick(now=now)
+        assert fast.due == reference.due
+    assert fast.due
+    assert ("await x of item" in str(fast.explain())) == (condition != "b.time + 5 < x.due")
 
 
 def test_deadlines_that_are_put_off_again_and_again_take_no_room():

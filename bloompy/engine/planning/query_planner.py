@@ -406,8 +406,10 @@ class _Planner:
         parameters = self.scope.parameters
         if self.layouts[scan.collection].kind is RelationKind.TRANSIENT or any(equality.needs for equality in equalities):
             return None
+        placed = [clause for i, clause in enumerate(self.body) if isinstance(clause, Scan) and i not in self.unplaced]
+        timer_rows = [clause.target for clause in placed if self.layouts[clause.collection].is_timer and isinstance(clause.target, str)]
         for test in self.tests.values():
-            deadline = deadline_of(test.condition.test, scan, parameters)
+            deadline = deadline_of(test.condition.test, scan, parameters, timer_rows)
             if deadline is not None:
                 row_filters = [of_row(other.condition.test, scan, parameters) for other in self.tests.values() if other.safe]
                 return evolve(deadline, only=tuple(row_filter for row_filter in row_filters if row_filter is not None))

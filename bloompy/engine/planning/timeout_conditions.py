@@ -1,8 +1,8 @@
 """Recognises timeout conditions, such as `x.since + T < self.now`, so that a rule reads only the rows that are due.
 
-In such a condition, one side depends only on the row, and the other only on the time of the tick. Rows are immutable, so the row's side has
-a fixed value: the row's *due time*. An index keeps the rows sorted by due time, and returns the rows that are due
-(`bloompy.engine.rows.deadlines`).
+In such a condition, one side depends only on the row, and the other only on a *clock*, which is `self.now` or the `time` of a timer's row.
+Rows are immutable, so the row's side has a fixed value: the row's *due time*. An index keeps the rows sorted by due time, and returns
+the rows that are due (`bloompy.engine.rows.deadlines`).
 
 The rule still tests the condition for each row that the index returns. So the index may return too many rows, but never too few.
 That tolerance makes it safe to move terms across the comparison, despite rounding errors. For example, `self.now - x.at > x.patience` gives
@@ -12,7 +12,7 @@ the due time `x.at + x.patience`, and the generated code rounds that sum down a 
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from functools import lru_cache
 from itertools import pairwise
 from typing import Any
@@ -25,6 +25,8 @@ from bloompy.language.ir.nodes import Const, Expression, Field, Global, Paramete
 
 ROW = "·row"
 """The name of the row variable in the generated function that computes a due time."""
+CLOCK = "·clock"
+"""The name of the clock's value in the generated function that computes up to which time rows are due."""
 
 _SCALARS = (int, float, str, type(None))
 """Params of these types are immutable, so the due time of a row may depend on them."""
@@ -46,37 +48,51 @@ class Deadline:
     Attributes:
         test: the condition as the user wrote it.
         time: the terms that depend on the row. Their sum is the row's due time.
-        until: the terms that are the same for all rows of a tick: `self.now`, constants and params.
+        clock: the expression that reads the time.
+        until: the terms that are the same for all rows: the variable `CLOCK`, constants and params.
         only: extra filters. These are other conditions of the rule that read only the row and cannot raise.
             A row that fails one of them is never due.
     """
 
     test: Expression
     time: tuple[Expression, ...]
+    clock: Expression
     until: tuple[Expression, ...]
     only: tuple[Expression, ...] = ()
 
 
-def deadline_of(test: Expression, scan: Scan, parameters: Mapping[str, Any]) -> Deadline | None:
+def deadline_of(test: Expression, scan: Scan, parameters: Mapping[str, Any], timer_rows: Collection[str]) -> Deadline | None:
     """Return the deadline that a condition sets for the rows of a scan, or None if the condition is not a timeout.
 
     Args:
         test: the condition.
         scan: a scan of a relation whose rows persist from tick to tick.
         parameters: the values of the instance's params.
+        timer_rows: the variables that already hold the row of a timer.
     """
     for lesser, greater in _inequalities(test):
         # If the condition holds, then `greater - lesser >= 0`. Split that difference into its terms.
         terms = [*_terms(greater, scan, parameters, False), *_terms(lesser, scan, parameters, True)]
-        now_is_negative = [negative for term, _, negative in terms if term == TickValue("now")]
-        # `self.now` must occur exactly once, with a positive sign. Only then does the condition become true as time passes.
-        if now_is_negative == [False] and all(kind != "" for _, kind, _ in terms):
+        varying = [(term, negative) for term, kind, negative in terms if kind == "other"]
+        if len(varying) != 1:
+            continue
+        ((clock, is_subtracted),) = varying
+        # The clock must have a positive sign. Only then does the condition become true as time passes.
+        if _is_clock(clock, timer_rows) and not is_subtracted:
             # The terms of the row move to the other side of the comparison, so their signs flip.
             time = tuple(_signed(term, not negative) for term, kind, negative in terms if kind == "row")
-            until = tuple(_signed(term, negative) for term, kind, negative in terms if kind == "tick")
+            constants = [_signed(term, negative) for term, kind, negative in terms if kind == "constant"]
             if time:
-                return Deadline(test, time, until)
+                return Deadline(test, time, clock, (Variable(CLOCK), *constants))
     return None
+
+
+def _is_clock(expression: Expression, timer_rows: Collection[str]) -> bool:
+    """Return whether an expression is `self.now`, or the time in one of the timers' rows."""
+    match expression:
+        case Field(RowVariable(name), "time"):
+            return name in timer_rows
+    return expression == TickValue("now")
 
 
 def of_row(expression: Expression, scan: Scan, parameters: Mapping[str, Any]) -> Expression | None:
@@ -125,7 +141,7 @@ def _inequalities(test: Expression) -> Iterator[tuple[Expression, Expression]]:
 def _terms(expression: Expression, scan: Scan, parameters: Mapping[str, Any], negative: bool) -> Iterator[tuple[Expression, str, bool]]:
     """Split an expression into the terms of a sum, and yield `(term, kind, is_subtracted)` for each term.
 
-    The kind is "row" if the term depends only on the scan's row, "tick" if it is the same for all rows of a tick, and otherwise "".
+    The kind is "row" if the term depends only on the scan's row, "constant" if it never changes, and otherwise "other".
     `negative` says whether the whole expression is subtracted.
     """
     row_term = of_row(expression, scan, parameters)
@@ -139,8 +155,7 @@ def _terms(expression: Expression, scan: Scan, parameters: Mapping[str, Any], ne
         case Python("-_0", (part,)):
             yield from _terms(part, scan, parameters, not negative)
         case _:
-            is_same_for_all_rows = expression == TickValue("now") or _is_constant(expression)
-            yield expression, "tick" if is_same_for_all_rows else "", negative
+            yield expression, "constant" if _is_constant(expression) else "other", negative
 
 
 def _mentions_row(expression: Expression) -> bool:
