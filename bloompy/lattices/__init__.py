@@ -14,7 +14,8 @@ Lattices have these costs:
 
 - A view without recursion keeps the values of each key, and merges them again only if it loses one.
 - In a recursive view, an addition costs only what grows. After a deletion below the view, bloompy recomputes it.
-- A growing set is copied once for each tick, rule and round of a recursion, not for each element.
+- A growing set is copied once for each tick and rule, not for each element. A recursion passes on only the new elements, and copies the
+  set when it ends. Maps, bags, and sets that a recursive rule needs as a whole, as in `len(x.set) > 2`, are copied in each round.
 - A rule with one `for e in x.set` or `e in x.set` reads only the new elements. A rule that reads only other columns costs nothing when
   the value grows.
 - A scratch with lattice columns and both standing and transient rows is recomputed in every tick.

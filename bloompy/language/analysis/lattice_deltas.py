@@ -2,7 +2,7 @@
 
 Iterating over a set and testing membership are morphisms (Bloom^L, section 3.2). A morphism `f` distributes over union:
 `f(a | b) == f(a) | f(b)`. Suppose that a rule uses a set exactly once, in one of these ways. The rule can then be evaluated on the new
-elements alone.
+elements alone. The same holds for a rule that only passes the set on to a lattice in its head, perhaps through other morphisms.
 """
 
 from __future__ import annotations
@@ -11,7 +11,8 @@ from collections.abc import Mapping
 
 from bloompy.language.analysis.dependencies import expressions
 from bloompy.language.ir.nodes import Condition, Expression, Field, Iterate, Python, RowVariable, Scan, Select, Variable
-from bloompy.lattices import Lattice, lset
+from bloompy.language.ir.walk import walk
+from bloompy.lattices import Lattice, lpset, lset
 from bloompy.schema import Schema
 
 
@@ -33,6 +34,64 @@ def elementwise_scans(query: Select, schemas: Mapping[str, Schema]) -> dict[int,
                 if _is_set(lattice) and _by_element(query, value):
                     uses_elements[position] = True
     return uses_elements
+
+
+def has_only_sets(schema: Schema) -> bool:
+    """Return whether a collection has lattice columns, and all of them are built-in sets."""
+    return bool(schema.lattices) and all(kind in (lset, lpset) for _, kind in schema.lattices)
+
+
+def distributive_scans(query: Select, head: Schema, schemas: Mapping[str, Schema]) -> frozenset[int]:
+    """Return the positions of the scans that can be given only the new elements of a row's sets, if the results are merged into `head`."""
+    positions = set(elementwise_scans(query, schemas))
+    head_lattices = dict(head.lattices)
+    for position, clause in enumerate(query.body):
+        if isinstance(clause, Scan) and has_only_sets(schemas[clause.collection]):
+            uses = _uses(query, clause, dict(schemas[clause.collection].lattices))
+            if uses is None:
+                continue
+            values = [value for value, _ in uses]
+            readers = {i: column for i, column in enumerate(query.head) if _count(values, column)}
+            are_all_in_head = sum(_count(values, column) for column in readers.values()) == len(values)
+            if are_all_in_head and all(_merges_in_parts(column, head_lattices.get(i), values) for i, column in readers.items()):
+                positions.add(position)
+    return frozenset(positions)
+
+
+def _count(values: list[Expression], expression: Expression) -> int:
+    """Return how often an expression reads one of the `values`."""
+    return sum(node in values for node in walk(expression))
+
+
+def _merges_in_parts(column: Expression, kind: type[Lattice] | None, sets: list[Expression]) -> bool:
+    """Return whether a head column of the lattice `kind` gets the same value from the parts of the `sets` as from the whole."""
+    if isinstance(column, Python) and column.growth is not None:
+        return kind is not None and column.growth.result in (kind, None) and _is_morphism_call(column, sets)
+    return kind in (lset, lpset) and _distributes(column, sets)
+
+
+def _distributes(expression: Expression, sets: list[Expression]) -> bool:
+    """Return whether an expression that reads some of the `sets` yields a set, and distributes over their union."""
+    match expression:
+        case Python("_0 | _1", operands):
+            return all(_distributes(operand, sets) for operand in operands if _count(sets, operand))
+        case Python("_0 & _1", operands):
+            return _only_one_distributes(operands, sets)
+        case Python("_0 - _1", (left, right)):
+            return _distributes(left, sets) and not _count(sets, right)
+        case Python(growth=growth) if growth is not None:
+            return growth.result in (lset, lpset) and _is_morphism_call(expression, sets)
+    return expression in sets
+
+
+def _is_morphism_call(call: Python, sets: list[Expression]) -> bool:
+    return call.growth is not None and call.growth.morphism and _only_one_distributes(call.parts, sets)
+
+
+def _only_one_distributes(operands: tuple[Expression, ...], sets: list[Expression]) -> bool:
+    """Return whether exactly one operand reads the `sets`, and distributes. With two, the new elements would never meet the old ones."""
+    readers = [operand for operand in operands if _count(sets, operand)]
+    return len(readers) == 1 and _distributes(readers[0], sets)
 
 
 def _uses(query: Select, scan: Scan, lattices: Mapping[int, type[Lattice]]) -> list[tuple[Expression, type[Lattice]]] | None:
