@@ -236,6 +236,8 @@ class lbag(Lattice):
         # The counts are copied only at the first change, so a merge that adds nothing returns `first` itself.
         counts: dict[Any, int] | None = None
         for other in others:
+            if other._counts.items() <= first._counts.items():  # as in `lmap.merge_all`
+                continue
             for element, count in other._counts.items():
                 if count > (first._counts if counts is None else counts).get(element, 0):
                     counts = dict(first._counts) if counts is None else counts
@@ -363,8 +365,13 @@ class lmap(Lattice):
         # The items are copied only at the first change, so a merge that adds nothing returns `first` itself.
         items: dict[Any, Any] | None = None
         for other in others:
+            # The engine merges the old version of a map into the new one, to see whether it has grown. They share nearly all items.
+            if other._items.items() <= first._items.items():
+                continue
             for key, value in other._items.items():
                 current = (first._items if items is None else items).get(key, _NOTHING)
+                if current is value:
+                    continue
                 merged = value if current is _NOTHING else cls.of.merge(current, value)
                 if merged is not current and merged != current:
                     items = dict(first._items) if items is None else items

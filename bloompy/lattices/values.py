@@ -124,6 +124,10 @@ class Map(Mapping[Any, Any]):
         """Return the number of keys. Monotone, to lmax."""
         return len(self._items)
 
+    def _unordered_items(self) -> dict[Any, Any]:
+        """Return the items for an encoder, which must not change them. Sorting them is slow."""
+        return self._items
+
     def __eq__(self, other: object) -> bool:
         if isinstance(other, Map):
             return self._items == other._items

@@ -33,8 +33,8 @@ class Cost(NamedTuple):
     peak_bytes: int
 
 
-def cost_of(work: Callable[[], object]) -> Cost:
-    """Call a function, and return what it has cost. It runs about five times slower than usual."""
+def cost_of(work: Callable[[], object], *, with_memory: bool = True) -> Cost:
+    """Call a function, and return what it has cost. It runs about ten times slower than usual, or twice if the memory is left at 0."""
     steps = 0
 
     def count(*_: object) -> None:
@@ -49,7 +49,8 @@ def cost_of(work: Callable[[], object]) -> Cost:
         gc.disable()  # A collection would run the finalizers of other tests' objects.
         for event in events:
             monitoring.register_callback(_TOOL, event, count)
-        tracemalloc.start()
+        if with_memory:
+            tracemalloc.start()
         monitoring.set_events(_TOOL, sum(events))
         work()
         return Cost(steps, tracemalloc.get_traced_memory()[1])

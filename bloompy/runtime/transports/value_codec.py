@@ -13,6 +13,7 @@ Map is put into a column.
 
 from __future__ import annotations
 
+from collections.abc import Collection, Iterable
 from enum import Enum
 from typing import Any
 
@@ -103,19 +104,34 @@ def pack(value: Any, depth: int = NESTING_LIMIT, keeps_names: bool = False) -> A
         check_equals_plain_tuple(value)
         return values
     if kind is frozenset:
-        # Sorting the encoded members gives equal sets the same bytes in every process.
-        items = sorted(ENCODER.encode(pack(item, depth - 1, keeps_names)) for item in value)
-        return Ext(_FROZENSET, ENCODER.encode([msgspec.Raw(item) for item in items]))
+        return Ext(_FROZENSET, _encode_members(value, _are_scalars(value), depth - 1, keeps_names))
     if kind is Map or kind is Bag:
-        pairs = value.items() if kind is Map else value._unordered_counts().items()
-        items = sorted(ENCODER.encode(pack(pair, depth - 1, keeps_names)) for pair in pairs)
-        return Ext(_MAP if kind is Map else _BAG, ENCODER.encode([msgspec.Raw(item) for item in items]))
+        items = value._unordered_items() if kind is Map else value._unordered_counts()
+        are_flat = depth > 1 and _are_scalars(items) and _are_scalars(items.values())
+        return Ext(_MAP if kind is Map else _BAG, _encode_members(items.items(), are_flat, depth - 1, keeps_names))
     if value is LEAST or value is GREATEST:
         return float(value)
     raise WireError(
         f"a value of type {kind.__qualname__} cannot be sent or stored: {short_repr(value)}",
         hint="use None, bool, int, float, str, bytes, tuple or frozenset, or declare the column's type; lattices may be Map or Bag",
     )
+
+
+def _are_scalars(values: Iterable[Any]) -> bool:
+    return set(map(type, values)).issubset(SCALARS)
+
+
+def _encode_members(members: Collection[Any], are_flat: bool, depth: int, keeps_names: bool) -> bytes:
+    """Encode the members of a set, or the pairs of a map, as an array. Sorting gives equal values the same bytes in every process.
+
+    A durable lattice is encoded again whenever it grows, so members that hold only scalars (`are_flat`) take no step in Python.
+    """
+    if are_flat:
+        try:
+            return ENCODER.encode(list(map(msgspec.Raw, sorted(map(ENCODER.encode, members)))))
+        except OverflowError:
+            pass  # a member has a large integer, which needs packing
+    return ENCODER.encode(list(map(msgspec.Raw, sorted(ENCODER.encode(pack(member, depth, keeps_names)) for member in members))))
 
 
 def without_enums(value: Any) -> Any:
