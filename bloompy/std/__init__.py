@@ -12,7 +12,7 @@ Begin with `delivery.py`, the interface through which other protocols send messa
 - Agreement and locks: `tally`, `voting`, `two_phase_commit`, `leases`, `fence`.
 - Networks: `links`, `routing`, `trees`, `gather` with `meter`, `inference` with `factors`.
 - Time and ids: `clocks`, `timers`, `retry`, `unique_ids`.
-- Query planning: `system_r`.
+- Query planning: `join_search`, `system_r`, `cascades`.
 
 This folder may import any folder except `runtime`, `sim`, `inspection`, `testing` and `commands`.
 """
@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from bloompy.std.carts import Cart, DestructiveCart, DisorderlyCart
+    from bloompy.std.cascades import Cascades
     from bloompy.std.causal import CausalDelivery
     from bloompy.std.chord import Chord
     from bloompy.std.clocks import LamportClock, VectorClock, concurrent, happened_before
@@ -63,6 +64,7 @@ else:
         __name__,
         {
             "bloompy.std.carts": ["Cart", "DestructiveCart", "DisorderlyCart"],
+            "bloompy.std.cascades": ["Cascades"],
             "bloompy.std.causal": ["CausalDelivery"],
             "bloompy.std.chord": ["Chord"],
             "bloompy.std.clocks": ["LamportClock", "VectorClock", "concurrent", "happened_before"],
@@ -103,6 +105,7 @@ __all__ = [
     "BestEffortDelivery",
     "BestEffortMulticast",
     "Cart",
+    "Cascades",
     "CausalDelivery",
     "Chord",
     "Coordinator",

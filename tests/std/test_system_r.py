@@ -1,4 +1,4 @@
-"""System R's search against trying all orders."""
+"""The searches of System R and Cascades against trying all orders."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ import pytest
 from bloompy import Bloom, exec_source, rule, scratch, table
 from bloompy.errors import UsageError
 from bloompy.stages import staged
-from bloompy.std import SystemR, join_orders
+from bloompy.std import Cascades, Chord, SystemR, join_orders
 from tests.campaigns.seeds import Seeds
 
 TABLES, COLUMNS = ("t0", "t1", "t2", "t3"), ("a", "b")
@@ -69,10 +69,28 @@ def check_random_queries(draw: random.Random, products: bool) -> None:
     statistics: dict[str, Any] = {"rows": frozenset(rows.items()), "values": frozenset((*at, count) for at, count in values.items())}
     search = SystemR(described=made.program_ir, products=products, **statistics)
     search.tick()
+    top_down = Cascades(described=made.program_ir, products=products, **statistics)
+    top_down.tick()
     for number, query in enumerate(queries):
         orders = [one for one in permutations(range(len(query.tables))) if products or query.postpones_products(one)]
         cost, order = min((query.cost(one), one) for one in orders)
-        assert search.best[number] == (number, order, cost), str(query)
+        assert search.best[number] == top_down.best[number] == (number, order, cost), str(query)
+    # A search costs one plan for each step that extends a planned subset.
+    all_plans = {(step.rule, step.after, step.atom) for step in search.move if (step.rule, step.before) in search.plan}
+    pruned_plans = {(step.rule, step.atoms, step.atom) for step in top_down.branch}
+    assert pruned_plans < all_plans
+    assert top_down.size.rows() <= search.size.rows()
+    print(f"Cascades costs {len(pruned_plans)} plans, and System R {len(all_plans)}")
+
+
+@pytest.mark.slow
+def test_both_searches_agree_on_a_real_program() -> None:
+    rows = frozenset((collection.name, len(collection.name) ** 2) for collection in Chord.program_ir.collections)
+    bottom_up, top_down = (search(described=Chord.program_ir, rows=rows) for search in (SystemR, Cascades))
+    bottom_up.tick()
+    top_down.tick()
+    assert any(len(best.order) > 1 for best in bottom_up.best)
+    assert top_down.best == bottom_up.best
 
 
 class Orders(Bloom):
@@ -104,8 +122,9 @@ def test_its_order_stands_beside_the_planners(evaluator: str) -> None:
     assert str(found).splitlines()[:2] == ["Orders.find", "  System R  item in recalled, o in order, c in customer  (cost 21)"]
 
 
-def test_as_a_stage_it_changes_nothing() -> None:
-    assert staged(Orders, SystemR).program_ir.rules == Orders.program_ir.rules
+@pytest.mark.parametrize("search", [SystemR, Cascades])
+def test_as_a_stage_it_changes_nothing(search: Any) -> None:
+    assert staged(Orders, search).program_ir.rules == Orders.program_ir.rules
 
 
 def test_statistics_need_an_instance() -> None:
