@@ -67,7 +67,7 @@ class Membership(Bloom):
     new = scratch("member")             # a `told` node that becomes a member now
     lost = scratch("member")            # a member that is removed in this tick
     doubted = scratch("member")         # a member that the failure detector suspects in this tick
-    heard_of = scratch("member")        # a member to gossip about: it is new, or not suspected
+    heard_of = scratch("member")        # a member to gossip about at a beat or hello: it is new, or not suspected
     place = scratch("member -> place")  # at a beat: the position of a `heard_of` member by address, from 0
     places = scratch("-> count")        # at a beat: the number of members in `heard_of`
 
@@ -90,7 +90,8 @@ class Membership(Bloom):
     @rule
     def gossiping(self) -> None:
         # Do not gossip about suspected members. Otherwise nodes would keep reintroducing a crashed member to each other.
-        self.heard_of <= (m for m in self.member if m not in self.doubted)
+        self.heard_of <= (m for b in self.beat for m in self.member if m not in self.doubted)
+        self.heard_of <= (m for h in self.hello for m in self.member if m not in self.doubted)
         self.heard_of <= self.new
         # Tell a joining node about all members, and about this node.
         self.known <~ (row(x, to=h.sender) for h in self.hello for x in self.heard_of)
