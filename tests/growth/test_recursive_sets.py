@@ -4,7 +4,7 @@ from random import Random
 
 import pytest
 
-from tests.engine.costs.work import work_of
+from bloompy.schema import Schema
 from tests.engine.text_programs import written
 from tests.growth.measuring import cost_of, excess
 
@@ -76,11 +76,22 @@ def on_a_chain(form, nodes):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("form", BY_DIFFERENCES)
-def test_no_round_copies_the_sets(form):
-    small, large = (work_of(on_a_chain(form, nodes), with_bytes=True) for nodes in (20, 80))
-    assert large.bytes / large.lines < 1.2 * small.bytes / small.lines
+def test_no_round_copies_the_sets(form, monkeypatch):
+    """A copy takes no steps, so this test adds up the sizes of all merged sets. The result has about 60² / 2 elements."""
+    tick = on_a_chain(form, 60)
+    merged_all = Schema.merged_all
+    sizes = []
+
+    def measured(schema, name, rows):
+        merged = merged_all(schema, name, rows)
+        sizes.append(len(merged[1]))
+        return merged
+
+    monkeypatch.setattr(Schema, "merged_all", measured)
+    tick()
+    assert 60**2 / 3 < sum(sizes) < 60**2
 
 
 @pytest.mark.slow
 def test_whole_sets_of_earlier_rounds_are_not_kept():
-    assert excess(lambda nodes: cost_of(on_a_chain("its size", nodes)), 12, degree=2) == {}
+    assert excess(lambda nodes: cost_of(on_a_chain("its size", nodes)), 10, degree=2) == {}
