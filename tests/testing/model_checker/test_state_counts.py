@@ -56,9 +56,9 @@ def in_doubt(crash: str | None, *timers: str, loss: int = 0) -> Model:
     pytest.param(partial(two_phase, 7), 296_448, marks=pytest.mark.slow),  # a minute
     (partial(paxos, 1), 140),
     pytest.param(partial(paxos, 2), 15_120, marks=pytest.mark.slow),
-    (partial(atomic, None), 183),
-    (partial(atomic, "c"), 647),
-    (partial(atomic, "p1"), 571),
+    (partial(atomic, None), 147),
+    (partial(atomic, "c"), 575),
+    (partial(atomic, "p1"), 458),
     (partial(in_doubt, None, "c", "p1"), 39),
     (partial(in_doubt, "c", "c", "p1"), 123),
     (partial(in_doubt, "p1", "c", "p1"), 113),
