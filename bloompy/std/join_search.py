@@ -31,8 +31,8 @@ class JoinSearch(Stage):
 
     Params:
         rows: pairs of a collection and its number of rows. The default for a collection is 1.
-        values: triples of a collection, a column and its number of distinct values. The default for a column is 10, as in the paper.
-        products: whether to try a Cartesian product even where a join is possible. The paper does not try such products.
+        values: triples of a collection, a column and its number of distinct values. The default for a column is 10, as in System R.
+        products: whether to try a Cartesian product even where a join is possible. System R does not try such products.
 
     Views:
         size: the estimated number of rows in the join of a set of atoms, for the sets that the search has considered.
@@ -78,5 +78,6 @@ class JoinSearch(Stage):
                         for s in self.source(rule=e.rule, atom=e.atom) for t in self.source(rule=e.rule, atom=e.other_atom)
                         for v in self.variety(collection=s.collection, column=e.column)
                         for w in self.variety(collection=t.collection, column=e.other_column))
+        # The searches follow these links in order to postpone Cartesian products.
         self.link <= ((e.rule, e.atom, e.other_atom) for e in self.equal
                       if (e.rule, e.atom) in self.source and (e.rule, e.other_atom) in self.source)

@@ -49,3 +49,15 @@ def test_how_votes_are_batched_elects_no_other_choice(votes: list[tuple[Any, ...
         many.vote.insert(*votes[i : i + size])
         batched += many.tick().inserted.get("elected", ())
     assert sorted(batched) == sorted(found[0])
+
+
+def test_a_tally_counts_all_ballots_at_once_and_forgets_deleted_votes():
+    tally = MajorityTally(electorate=("a", "b", "c"))
+    for vote in ((1, "a", "yes"), (2, "a", "no"), (1, "b", "yes")):
+        tally.vote.insert(vote)
+        tally.tick()
+    assert (tally.count, tally.elected) == ({(1, "yes", 2), (2, "no", 1)}, {(1, "yes")})
+    tally.counted.delete((2, "a"))
+    tally.tick()
+    tally.tick()
+    assert tally.count == {(1, "yes", 2)}
