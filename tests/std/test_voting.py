@@ -8,6 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from bloompy import table
 from bloompy.std.tally import MajorityTally, RatioTally, Tally, UnanimousTally
 
 VOTERS = ("a", "b", "c")
@@ -23,6 +24,19 @@ def results(tally: Tally, votes: list[tuple[Any, ...]]) -> tuple[list[Any], list
         elected += tick.inserted.get("elected", ())
         failed += tick.inserted.get("failed", ())
     return elected, failed
+
+
+def test_a_ballot_is_won_without_a_new_vote_if_the_quorum_shrinks() -> None:
+    class Lenient(Tally):
+        absent = table("voter")
+
+        def enough(self):
+            return len(self.electorate) - len(self.absent)
+
+    tally = Lenient(electorate=VOTERS)
+    assert results(tally, [(1, "a", "x"), (1, "b", "x")]) == ([], [])
+    tally.absent.insert(("c",))
+    assert list(tally.tick().inserted["elected"]) == [(1, "x")]
 
 
 @pytest.mark.parametrize(("tally", "voters", "needed"), [
