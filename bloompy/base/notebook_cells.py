@@ -62,7 +62,9 @@ def print_as_text(result: object, printer: Any, cycle: bool) -> None:
 
     A base class would not do, because IPython prefers the `__repr__` that attrs gives to the class itself.
     """
-    printer.text(str(result))
+    from bloompy.base.markup.size_limit import abridged  # Only notebooks need this import.
+
+    printer.text("\n".join(abridged(str(result).split("\n"))))
 
 
 def html_if_long(result: object) -> str | None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterator, Sequence
+from copy import copy
 from typing import Any
 
 from bloompy.base.display_names import DisplayNames
@@ -11,6 +12,9 @@ from bloompy.base.human_readable_text import counted, time_text
 from bloompy.base.plain_text import fitted_to_stdout
 from bloompy.language.ir.nodes import Program
 from bloompy.runtime.recording.trace_events import Event, Partition, line
+
+_DISPLAYED_EVENTS = 10_000
+"""A notebook draws a run from at most this many events, because the cost of a picture grows with their number."""
 
 
 class Trace:
@@ -98,14 +102,30 @@ class Trace:
 
     def _repr_html_(self) -> str:
         # Most runs are never drawn, so the drawing code is imported on first use.
+        from bloompy.base.markup import height_limit, html_markup
         from bloompy.inspection.pictures.spacetime import spacetime_html
 
-        return spacetime_html(self.with_names())
+        if len(self) <= _DISPLAYED_EVENTS:
+            return spacetime_html(self.with_names())
+        note = f"This picture covers the last {_DISPLAYED_EVENTS:,} of {len(self):,} events. To draw the whole run: sim.picture()"
+        # The roles depend on the earlier events, so the picture shows none.
+        return height_limit.limited(html_markup.framed(html_markup.quiet(note)), spacetime_html(self._end().with_names(), role=""))
 
-    def _repr_svg_(self) -> str:
+    def _repr_svg_(self) -> str | None:
+        from bloompy.base.markup.size_limit import PICTURE_CHARACTERS
         from bloompy.inspection.pictures.spacetime import spacetime_svg
 
-        return spacetime_svg(self.with_names())
+        if len(self) > _DISPLAYED_EVENTS:
+            return None
+        svg = spacetime_svg(self.with_names())
+        return svg if len(svg) <= PICTURE_CHARACTERS else None
+
+    def _end(self) -> Trace:
+        """Return a trace with only the events that a notebook displays, and the partitions that last into their time."""
+        end = copy(self)
+        end.events = self.events[-_DISPLAYED_EVENTS:]
+        end.partitions = [each for each in self.partitions if each.end is None or each.end >= end.events[0].time]
+        return end
 
     def with_names(self) -> Trace:
         """Return the trace for drawing: a copy in which servers have their names in place of their addresses."""

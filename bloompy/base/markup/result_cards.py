@@ -8,6 +8,7 @@ from typing import Literal
 
 from bloompy.base.human_readable_text import printable
 from bloompy.base.markup import html_markup, report_titles
+from bloompy.base.markup.size_limit import abridged
 
 type Verdict = Literal["passed", "failed", "undecided"]
 """A search is "undecided" if it found no failure, but ended early or checked less than it was meant to."""
@@ -31,13 +32,14 @@ def remarks(*texts: str) -> str:
 
 def text_block(lines: Iterable[str]) -> str:
     """Return lines of plain text with their indentation, or "" if there are none."""
-    markup = "".join(map(_wrapping_line, lines))
+    markup = "".join(map(_wrapping_line, abridged(list(lines))))
     return f"<pre class='lines' style='margin:0 0 8px;word-break:normal'>{markup}</pre>" if markup else ""
 
 
 def text_picture(text: str) -> str:
     """Return a diagram that is drawn with characters, or "" if it is empty. Its lines never wrap."""
-    return text and f"<pre class='lines' style='margin:0 0 8px;white-space:pre;overflow-x:auto'>{escape(text)}</pre>"
+    shown = "\n".join(abridged(text.split("\n")))
+    return shown and f"<pre class='lines' style='margin:0 0 8px;white-space:pre;overflow-x:auto'>{escape(shown)}</pre>"
 
 
 def _wrapping_line(line: str) -> str:

@@ -28,6 +28,8 @@ def display_width(text: str) -> int:
 def cut(text: object, columns: int) -> str:
     """Return a text as one line of at most `columns` terminal columns. If the text is too long, it ends in "…"."""
     shown = one_line(text)
+    if shown.isascii():  # Each character takes one column, so the rest needs no look.
+        shown = shown[: max(columns, 0) + 1]
     if display_width(shown) <= columns:
         return shown
     prefix = []

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 from bloompy.base.display_names import DisplayNames
 from bloompy.base.human_readable_text import counted
 from bloompy.base.markup import html_markup
+from bloompy.base.markup.size_limit import PICTURE_CHARACTERS
 from bloompy.base.markup.value_format import one_line
 from bloompy.base.plain_text import fitted_to_stdout
 from bloompy.inspection.pictures.event_selection import choose
@@ -128,7 +129,11 @@ class SpaceTime:
         return f"<SpaceTime of {self.summary()}>"
 
     def _repr_html_(self) -> str:
-        return html_markup.scrollable(self.svg())
+        svg = self.svg()
+        if len(svg) > PICTURE_CHARACTERS and self._limit is None:  # Whoever passes a limit has chosen the size.
+            advice = f"To see it anyway: sim.picture(limit={SHOWN_MOMENTS})"
+            return html_markup.framed(html_markup.quiet(f"The picture of {self.summary()} is too large for a notebook. {advice}"))
+        return html_markup.scrollable(svg)
 
 
 def spacetime_svg(events: Iterable[Event], **options: object) -> str:

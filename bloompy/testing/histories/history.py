@@ -188,7 +188,7 @@ class History:
         return Timeline(self.operations, tuple(marked))
 
     def _repr_html_(self) -> str:
-        return self.timeline().html()
+        return self.timeline()._repr_html_()
 
 
 def cut(operation: Operation, position: int) -> Operation:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from attrs import evolve, field, frozen
 
 from bloompy.base.human_readable_text import printable
+from bloompy.base.notebook_cells import print_as_text
 from bloompy.base.plain_text import fitted_to_stdout
 from bloompy.sim.argument_checks import allowed
 from bloompy.testing.histories.history import History
@@ -190,17 +191,22 @@ class Result:
     def __repr__(self) -> str:
         return str(self)
 
+    _repr_pretty_ = print_as_text
+
     def _repr_html_(self) -> str:
-        from bloompy.base.markup import html_markup  # Imported here, because only notebooks need it.
+        from bloompy.base.markup import html_markup, size_limit  # Imported here, because only notebooks need them.
 
         css_class = " class='wrong'" if self._violations else ""
-        paragraphs = "".join(f"<p{css_class}>{html_markup.safe(line.removeprefix('- '))}</p>" for line in self._detail_lines())
-        picture = html_markup.scrollable(self.timeline().svg()) if self._violations else ""
+        lines = size_limit.abridged(self._detail_lines())
+        paragraphs = "".join(f"<p{css_class}>{html_markup.safe(line.removeprefix('- '))}</p>" for line in lines)
+        picture = html_markup.scrollable(self.timeline()._displayed().svg()) if self._violations else ""
         return html_markup.framed(html_markup.bold_paragraph(self._headline()), paragraphs, picture)
 
     def timeline(self) -> Timeline:
-        """Draw the operations that matter for the violations, and mark the offending ones. Without violations, draw all operations."""
-        marked = [operation for violation in self._violations for operation in violation.operations]
+        """Draw the operations that matter for the printed violations, and mark the offending ones. Without violations, draw them all."""
+        from bloompy.testing.histories.timeline import ROWS
+
+        marked = [operation for violation in self._violations[:SHOWN] for operation in violation.operations[:ROWS]]
         return self.history.timeline(marked).around(marked)
 
 

@@ -12,6 +12,7 @@ from textwrap import wrap
 from attrs import define, field
 
 from bloompy.base.markup import theme
+from bloompy.base.markup.size_limit import LINE_CHARACTERS
 from bloompy.base.markup.svg import document, element, text, title
 from bloompy.base.markup.value_format import cut, value_text
 from bloompy.inspection.pictures.spacetime_layout import CHARACTER, WIDTH, name_lines
@@ -170,7 +171,7 @@ class HistoryPicture:
             fill_class = "sheet"
         return element(
             "g",
-            title(operation),
+            title(cut(operation, LINE_CHARACTERS)),
             element("rect", class_=fill_class, **bounds),
             element("rect", class_="wrong-line" if wrong else "life-line", stroke_width=2 if wrong else 1, stroke_dasharray=dash, **bounds),
             *(

@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from typing import Any
 
-from attrs import evolve, field, frozen
+from attrs import field, frozen
 
 from bloompy.base.human_readable_text import time_text
-from bloompy.base.notebook_cells import print_as_text
 from bloompy.base.plain_text import fitted_to_stdout
 from bloompy.testing.histories.operation import Operation
 
 ROWS = 24
 """`around` stops adding surrounding operations once the timeline has this many operations."""
+_DISPLAYED_OPERATIONS = 100
+"""A notebook displays at most this many operations."""
 _EARLIER_OPERATIONS = 6
 """`around` keeps up to this many operations that ended before the operations in its argument `wanted` began."""
 _BARS_WIDTH = 48
@@ -56,7 +58,8 @@ class Timeline:
                 break
             shown_positions.add(operation.invoked)
         shown = tuple(operation for operation in self.operations if operation.invoked in shown_positions)
-        return evolve(self, operations=shown, left_out=self.left_out + len(self.operations) - len(shown))
+        marked = tuple(operation for operation in self.marked if operation.invoked in shown_positions)
+        return Timeline(shown, marked, self.left_out + len(self.operations) - len(shown))
 
     def _likely_writes(self, wanted: Sequence[Operation]) -> list[Operation]:
         """For each wanted operation, guess which write it has read.
@@ -101,10 +104,20 @@ class Timeline:
         omitted_note = html_markup.quiet(f"{self.left_out:,} more operations are not shown") if self.left_out else ""
         return html_markup.framed(omitted_note, html_markup.scrollable(self.svg()))
 
-    _repr_pretty_ = print_as_text
+    def _displayed(self) -> Timeline:
+        """Return the part that a notebook displays. Of a long timeline, that is the beginning, or the place of the first mistakes."""
+        if len(self.operations) <= _DISPLAYED_OPERATIONS:
+            return self
+        if self.marked:
+            return self.around(self.marked[:ROWS])
+        left_out = self.left_out + len(self.operations) - _DISPLAYED_OPERATIONS
+        return Timeline(self.operations[:_DISPLAYED_OPERATIONS], left_out=left_out)
+
+    def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
+        printer.text(self._displayed().text())
 
     def _repr_html_(self) -> str:
-        return self.html()
+        return self._displayed().html()
 
     def __str__(self) -> str:
         return self.text()
