@@ -8,8 +8,10 @@ L. Rodrigues, "Introduction to Reliable and Secure Distributed Programming", 201
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection
 from itertools import combinations, pairwise
+from operator import itemgetter
 from typing import Any, Literal
 
 from attrs import define, field
@@ -18,7 +20,7 @@ from bloompy.base.strongly_connected_components import strongly_connected
 from bloompy.errors import HistoryError, UsageError
 from bloompy.sim.vacuity.discarded_verdicts import must_use
 from bloompy.testing.histories.history import History
-from bloompy.testing.histories.operation import Operation, Process, literal
+from bloompy.testing.histories.operation import Operation, Process, end_of, literal
 from bloompy.testing.histories.result import Result, Violation, result_of
 from bloompy.testing.histories.weak_history_detection import NO_EFFECTS, CoverageGap, coverage_of, no_reads
 
@@ -89,9 +91,9 @@ class _BroadcastLog:
         correct = list(self.delivered if self.given is None else self.given)
         self._check_reliability(correct)
         if "fifo" in orders:
-            self._check_predecessors("fifo", self._fifo_predecessors())
+            self._check_fifo_order()
         if "causal" in orders:
-            self._check_predecessors("causal", self._causal_predecessors())
+            self._check_causal_order()
         if "total" in orders:
             self._check_total_order()
         counts = {"messages": len(self.sent), "deliveries": sum(map(len, self.delivered.values()))}
@@ -171,38 +173,52 @@ class _BroadcastLog:
         delivered = {message for messages in self.delivered.values() for message in messages}
         return [broadcast for message, broadcast in self.sent.items() if broadcast.ok or message in delivered]
 
-    def _fifo_predecessors(self) -> dict[Any, list[Any]]:
-        """For each message, return a list with the previous message of the same sender. The list is empty for a sender's first message."""
+    def _check_fifo_order(self) -> None:
+        """Report each delivery that comes before that of the sender's previous message."""
         last_message: dict[Process, Any] = {}
-        predecessors: dict[Any, list[Any]] = {}
+        previous: dict[Any, Any] = {}
         for broadcast in self._certain_broadcasts():
-            predecessors[broadcast.argument] = [last_message[broadcast.process]] if broadcast.process in last_message else []
+            if broadcast.process in last_message:
+                previous[broadcast.argument] = last_message[broadcast.process]
             last_message[broadcast.process] = broadcast.argument
-        return predecessors
-
-    def _causal_predecessors(self) -> dict[Any, list[Any]]:
-        """For each message, return the messages that its sender had broadcast or delivered before."""
-        predecessors = {}
-        broadcasts = self._certain_broadcasts()
-        for broadcast in broadcasts:
-            sender = broadcast.process
-            own = [other.argument for other in broadcasts if other.process == sender and other.invoked < broadcast.invoked]
-            received = [message for message, delivery in self.delivered[sender].items() if (delivery.completed or 0) < broadcast.invoked]
-            # Phantom messages are left out, and so is the message itself.
-            genuine = [message for message in received if message in self.sent and message != broadcast.argument]
-            predecessors[broadcast.argument] = [*own, *genuine]
-        return predecessors
-
-    def _check_predecessors(self, kind: str, predecessors: dict[Any, list[Any]]) -> None:
-        """Report a violation named `kind` wherever a process delivers a message before one of that message's predecessors."""
         for process, deliveries in self.delivered.items():
             already_delivered: set[Any] = set()
-            for message, delivery in deliveries.items():
-                for missing in [other for other in predecessors.get(message, ()) if other not in already_delivered][:1]:
-                    other = self.sent[missing]
-                    text = f"{process} delivered {literal(message)}, but not {literal(missing)} before it ({other})"
-                    self._report_missing(process, missing, kind, text, other, self.sent[message], delivery)
+            for message in deliveries:
+                if message in previous and previous[message] not in already_delivered:
+                    self._report_overtaking("fifo", process, message, previous[message])
                 already_delivered.add(message)
+
+    def _check_causal_order(self) -> None:
+        """Report each delivery that comes before that of a message which the sender had broadcast or delivered earlier."""
+        # Each process has two lists of (position, message). The predecessors of a message that it broadcasts are a prefix of each.
+        sent_by: dict[Process, list[tuple[int, Any]]] = {process: [] for process in self.delivered}
+        for broadcast in self._certain_broadcasts():
+            sent_by[broadcast.process].append((broadcast.invoked, broadcast.argument))
+        seen_by = {
+            process: sorted(((end_of(each), message) for message, each in deliveries.items() if message in self.sent), key=itemgetter(0))
+            for process, deliveries in self.delivered.items()
+        }
+        for process, deliveries in self.delivered.items():
+            already_delivered: set[Any] = set()
+            # How many messages at the start of each list this process has delivered. It only grows, so no list is read twice.
+            caught_up: Counter[tuple[Process, str]] = Counter()
+            for message in filter(self.sent.__contains__, deliveries):
+                already_delivered.add(message)
+                sender = self.sent[message].process
+                for name, past in (("sent", sent_by[sender]), ("seen", seen_by[sender])):
+                    i = caught_up[sender, name]
+                    while i < len(past) and past[i][1] in already_delivered:
+                        i += 1
+                    caught_up[sender, name] = i
+                    if i < len(past) and past[i][0] < self.sent[message].invoked:
+                        self._report_overtaking("causal", process, message, past[i][1])
+                        break
+
+    def _report_overtaking(self, kind: str, process: Process, message: Any, missing: Any) -> None:
+        """Report that a process has delivered `message` without having delivered its predecessor `missing`."""
+        other = self.sent[missing]
+        text = f"{process} delivered {literal(message)}, but not {literal(missing)} before it ({other})"
+        self._report_missing(process, missing, kind, text, other, self.sent[message], self.delivered[process][message])
 
     def _check_total_order(self) -> None:
         """Check that all processes deliver in one common order. Report at most one violation."""

@@ -21,16 +21,17 @@ from attrs import define, evolve, field, frozen
 from bloompy.base.human_readable_text import counted, printable
 from bloompy.sim.vacuity.discarded_verdicts import must_use
 from bloompy.testing.histories.history import History, cut
-from bloompy.testing.histories.linearization_search import LinearizationBudget, LinearizationOutcome, LinearizationSearch
+from bloompy.testing.histories.linearization_search import LinearizationOutcome, LinearizationSearch
 from bloompy.testing.histories.model_vacuity import gap_of
 from bloompy.testing.histories.models import Model
 from bloompy.testing.histories.operation import Operation, end_of, literal, seconds, with_answer
 from bloompy.testing.histories.result import Result, Violation
 from bloompy.testing.histories.sealed_history import Question, SealedHistory
+from bloompy.testing.histories.search_budget import SearchBudget
 from bloompy.testing.histories.weak_history_detection import coverage_of
 
 CONFIGURATIONS = 1_000_000
-"""How many configurations a check may try by default. Reaching this limit takes a few seconds and a few hundred megabytes."""
+"""How many configurations a check may try by default. Reaching this limit takes a few seconds and up to about a gigabyte."""
 
 _FIRST_ROUND = 20_000
 """In the first round, the search of each key may try this many configurations."""
@@ -84,7 +85,7 @@ def linearizable(
         history: the recorded operations.
         model: a specification of how a correct system behaves, such as `models.register()`.
         configurations: the maximum number of configurations to try, where a configuration is a set of completed operations together with
-            the resulting state.
+            the resulting state. This also limits the memory for the states, to 500 bytes for each configuration.
         limit_s: the maximum number of seconds to search.
         partition: whether to check each key separately, which is much faster and leads to the same verdict.
 
@@ -94,7 +95,7 @@ def linearizable(
     if isinstance(history, SealedHistory) and configurations >= CONFIGURATIONS and limit_s is None:
         return cast("Linearizability", history.assume_correct(Question(model, keeps_real_time=True, partition=partition)))
     deadline = None if limit_s is None else time.monotonic() + limit_s
-    budget = LinearizationBudget(configurations, deadline)
+    budget = SearchBudget(configurations, deadline)
     with budget.progress:
         return _LinearizabilityCheck(history, model, budget).run(partition)
 
@@ -118,12 +119,12 @@ class _LinearizabilityCheck:
     Attributes:
         history: the history to check.
         model: the model. If the keys are checked separately, `run` replaces it with `model.single`, the simpler model for one key.
-        budget: the configurations and the time that remain, for all keys together.
+        budget: the configurations, the memory and the time that remain, for all keys together.
     """
 
     history: History
     model: Model
-    budget: LinearizationBudget
+    budget: SearchBudget
 
     def run(self, partition: bool) -> Linearizability:
         """Check the history, with a search for each key if `partition` is true."""
@@ -146,7 +147,7 @@ class _LinearizabilityCheck:
         tried = sum(outcome.configurations for outcome in outcomes.values())
         undecided = {key: outcome for key, outcome in outcomes.items() if outcome.valid is None}
         if undecided:
-            reason = _why_unknown(undecided, len(outcomes), tried)
+            reason = _why_unknown(undecided, len(outcomes), self.budget.limit_text(tried))
             return Linearizability("linearizable", None, (), reason, {}, self.history, configurations=tried)
         orders = {key: outcome.order for key, outcome in outcomes.items()}
         counts = {"operations": len(self.history)}
@@ -157,14 +158,10 @@ class _LinearizabilityCheck:
 
         The limit keeps a hard key from using up the budget before the check finds a violation on an easy key.
         """
-        budget = LinearizationBudget(min(_FIRST_ROUND, self.budget.configurations), self.budget.until_s)
-        granted = budget.configurations
-        try:
+        with self.budget.share(_FIRST_ROUND) as budget:
             return self._run(search, budget)
-        finally:
-            self.budget.configurations -= granted - budget.configurations
 
-    def _run(self, search: LinearizationSearch, budget: LinearizationBudget) -> LinearizationOutcome:
+    def _run(self, search: LinearizationSearch, budget: SearchBudget) -> LinearizationOutcome:
         """Run the search of one key. If the key fails, a later Ctrl-C says so."""
         outcome = search.run(budget)
         if outcome.valid is False:
@@ -179,14 +176,15 @@ class _LinearizabilityCheck:
     ) -> Linearizability:
         """Build the result for an invalid history. If several keys failed, the result explains the key with the earliest wrong answer."""
         tried = sum(outcome.configurations for outcome in failed.values())
-        # To explain the failure, we must run more searches. They get a separate budget, in proportion to the work so far.
-        budget = LinearizationBudget(max(2 * tried, _FIRST_ROUND), self.budget.until_s)
+        # To explain the failure, we must run more searches. They get a separate budget, in proportion to the work so far, and the
+        # memory that is left.
+        budget = SearchBudget(max(2 * tried, _FIRST_ROUND), self.budget.until_s, self.budget.free_bytes)
         end, is_shortest, key = self._earliest_failure(parts, failed, budget)
         prefix = History(_prefix(parts[key], end))
         (operation,) = (candidate for candidate in prefix if candidate.completed == end)
         if end == _stuck_position(failed[key]) and self._later_results_are_irrelevant(parts[key], end):
             # The finished search has already visited every state that is possible at this point.
-            states = searches[key].states_at(failed[key].furthest)
+            states = searches[key].states_at(failed[key].furthest, budget)
         else:
             states = self._states_before(prefix, operation, budget)
         violations = [Violation("impossible answer", self._explanation(key, operation, states, is_shortest), (operation,))]
@@ -207,7 +205,7 @@ class _LinearizabilityCheck:
         )
 
     def _earliest_failure(
-        self, parts: dict[Hashable, list[Operation]], failed: dict[Hashable, LinearizationOutcome], budget: LinearizationBudget
+        self, parts: dict[Hashable, list[Operation]], failed: dict[Hashable, LinearizationOutcome], budget: SearchBudget
     ) -> tuple[int, bool, Hashable]:
         """Find the key whose invalid prefix ends first. Return that end, whether the prefix is certainly the shortest, and the key."""
         earliest_end: int | None = None
@@ -236,7 +234,7 @@ class _LinearizabilityCheck:
         properties = (self.model.observes, self.model.overwrites)
         return all(any(holds(operation) and holds(cut(operation, end)) for holds in properties) for operation in in_flight)
 
-    def _shortest_invalid_prefix(self, operations: list[Operation], stuck: int, budget: LinearizationBudget) -> tuple[int, bool]:
+    def _shortest_invalid_prefix(self, operations: list[Operation], stuck: int, budget: SearchBudget) -> tuple[int, bool]:
         """Return the position at which the shortest invalid prefix ends, and whether that prefix is certainly the shortest.
 
         The search of the whole history got stuck at position `stuck`. But that search also used the results of operations that were still
@@ -265,7 +263,7 @@ class _LinearizabilityCheck:
         first_invalid = ends[bisect.bisect_left(ends, True, 1, len(ends) - 1, key=fails)]
         return first_invalid, None not in verdicts.values()
 
-    def _states_before(self, prefix: History, operation: Operation, budget: LinearizationBudget) -> tuple[str, ...] | None:
+    def _states_before(self, prefix: History, operation: Operation, budget: SearchBudget) -> tuple[str, ...] | None:
         """Return the states that the other operations of `prefix` can produce just before `operation` ends. None means unknown."""
         others = [cut(other, end_of(operation) - 1) for other in prefix if other is not operation]
         return LinearizationSearch(others, self.model).states_at_the_end(budget)
@@ -301,12 +299,12 @@ def _stuck_position(outcome: LinearizationOutcome) -> int:
     return end_of(outcome.stuck)
 
 
-def _why_unknown(undecided: Mapping[Hashable, LinearizationOutcome], key_count: int, tried: int) -> str:
-    """Say how far the search for the first undecided key got. `tried` counts the configurations of all keys."""
+def _why_unknown(undecided: Mapping[Hashable, LinearizationOutcome], key_count: int, limit_text: str) -> str:
+    """Say how far the search for the first undecided key got. `limit_text` says why it has stopped."""
     key, outcome = next(iter(undecided.items()))
     on_key = "" if key is None else f" on {printable(literal(key))}"
     others = f"; {len(undecided) - 1:,} more of the {key_count:,} keys are undecided" if len(undecided) > 1 else ""
     return (
-        f"the search reached its limit after {tried:,} configurations. It found an order for the first {outcome.furthest:,} of "
+        f"{limit_text}. It found an order for the first {outcome.furthest:,} of "
         f"{counted(outcome.steps, 'completed operation')}{on_key}{others}. Raise configurations or limit_s, or use more keys"
     )

@@ -31,55 +31,30 @@ Sources: J. Wing, C. Gong, "Testing and Verifying Concurrent Objects", JPDC 1993
 
 from __future__ import annotations
 
-import time
 from collections.abc import Sequence
 from itertools import chain
 
-from attrs import define, field, frozen
+from attrs import frozen
 
-from bloompy.base.progress_line import ProgressLine
 from bloompy.testing.histories.linearization_preprocessing import CompletionStep, steps_of
 from bloompy.testing.histories.memoized_model import IMPOSSIBLE, MemoizedModel
 from bloompy.testing.histories.models import Model
 from bloompy.testing.histories.operation import Operation
+from bloompy.testing.histories.search_budget import SearchBudget
 
 _ANY = -1
 """A bit set with all bits. If an operation has this set as its beneficiaries, the search always tries the operation."""
 
 _MAX_STATES = 10_000
 """`states_at` gives up after this many pairs of (state, used `info` operations)."""
+_MAX_CHARACTERS = 1_000_000
+"""`states_at` also gives up once the texts of the states are this long."""
 
 _MAX_BENEFICIARIES = 4
 """`_beneficiaries` stops once it has found this many operations, and returns `_ANY`."""
 
-_CONFIGURATIONS_PER_CLOCK_CHECK = 4096
-"""The search checks the clock after this many configurations."""
-
-
-@define
-class LinearizationBudget:
-    """The work that a check may still do. Searches subtract the configurations that they create.
-
-    Attributes:
-        configurations: how many more configurations may be created, for all keys together.
-        until_s: the deadline by `time.monotonic`, or None for no deadline.
-        progress: the line that shows how much of the budget is left. The check enters it.
-    """
-
-    configurations: int
-    until_s: float | None = None
-    progress: ProgressLine = field(init=False, repr=False, eq=False)
-
-    def __attrs_post_init__(self) -> None:
-        limit = self.configurations
-        self.progress = ProgressLine("ordering a history", lambda: f"{limit - self.configurations:,} of at most {limit:,} configurations")
-
-    def portion(self) -> int:
-        """Return how many configurations a search may create before it must ask again. Return 0 if the budget is spent."""
-        self.progress.update()
-        if self.until_s is not None and time.monotonic() >= self.until_s:
-            return 0
-        return max(0, min(_CONFIGURATIONS_PER_CLOCK_CHECK, self.configurations))
+_MOVE_BYTES = 150
+"""The memory of one cached move."""
 
 
 @frozen
@@ -140,19 +115,20 @@ class LinearizationSearch:
         self._final_node = 0  # The node that passed the last step, once there is one.
         self._add(0, 0, 0, -1, 0)
 
-    def run(self, budget: LinearizationBudget) -> LinearizationOutcome:
+    def run(self, budget: SearchBudget) -> LinearizationOutcome:
         """Search until a configuration passes the last step, none is left, or the budget is spent. A later call continues the search."""
         while portion := budget.portion():
-            before = len(self._nodes)
-            valid = self._expand_until(before + portion)
-            budget.configurations -= len(self._nodes) - before
+            nodes_before, bytes_before = len(self._nodes), self._model.held_bytes
+            valid = self._expand_until(nodes_before + portion, bytes_before + budget.free_bytes)
+            budget.configurations -= len(self._nodes) - nodes_before
+            budget.free_bytes -= self._model.held_bytes - bytes_before
             if valid is not None:
                 return self._outcome(valid)
         return self._outcome(None)
 
-    def _expand_until(self, limit: int) -> bool | None:
-        """Expand configurations until there are `limit` of them. Return whether the operations are linearizable, or None at the limit."""
-        while len(self._nodes) < limit:
+    def _expand_until(self, max_nodes: int, max_bytes: int) -> bool | None:
+        """Expand configurations until one of the limits. Return whether the operations are linearizable, or None at a limit."""
+        while len(self._nodes) < max_nodes and self._model.held_bytes < max_bytes:
             node = self._pop_node()
             if node is None:
                 return False
@@ -161,7 +137,8 @@ class LinearizationSearch:
             if at == len(self._steps):
                 self._final_node = node
                 return True
-            for bit, next_state, prerequisites, beneficiaries in self._moves[at].get(state) or self._moves_at(at, state):
+            moves = self._moves[at].get(state)
+            for bit, next_state, prerequisites, beneficiaries in self._moves_at(at, state) if moves is None else moves:
                 # The operation must be unused, its prerequisites must be done, and one of its beneficiaries must still be waiting.
                 if not done & bit and done & prerequisites == prerequisites and beneficiaries & ~done:
                     self._add(at, next_state, done | bit, node, bit)
@@ -194,6 +171,7 @@ class LinearizationSearch:
         stacks[info_count].append(len(self._nodes))
         self._nodes.append((at, state, done))
         self._parents.append((parent, bit))
+        self._model.held_bytes += done.bit_length() // 4  # The bits of many `info` operations add up, here and in `_minimal_infos`.
         self._top = max(self._top, at)
         self._furthest = max(self._furthest, at)
 
@@ -254,11 +232,13 @@ class LinearizationSearch:
             if next_state not in (IMPOSSIBLE, state):
                 if next_state not in beneficiaries:
                     beneficiaries[next_state] = self._beneficiaries(step, state, next_state)
-                moves.append((move.bit, next_state, move.first, beneficiaries[next_state] & ~move.bit))
+                if others := beneficiaries[next_state] & ~move.bit:
+                    moves.append((move.bit, next_state, move.first, others))
         for move in step.changers:
             next_state = self._model.step(state, move.kind)
             if next_state != IMPOSSIBLE:
                 moves.append((move.bit, next_state, move.first, _ANY))
+        self._model.held_bytes += _MOVE_BYTES * len(moves)
         self._moves[at][state] = tuple(moves)
         return self._moves[at][state]
 
@@ -280,7 +260,7 @@ class LinearizationSearch:
                     return _ANY
         return beneficiaries
 
-    def states_at_the_end(self, budget: LinearizationBudget) -> tuple[str, ...] | None:
+    def states_at_the_end(self, budget: SearchBudget) -> tuple[str, ...] | None:
         """Search exhaustively, and return all states that are possible after the last step, as text.
 
         Return None if the budget runs out, or if there are too many states.
@@ -288,9 +268,9 @@ class LinearizationSearch:
         # `run` stops at each configuration that passes the last step. Continue until no configuration is left.
         while (outcome := self.run(budget)).valid:
             pass
-        return None if outcome.valid is None else self.states_at(len(self._steps))
+        return None if outcome.valid is None else self.states_at(len(self._steps), budget)
 
-    def states_at(self, at: int) -> tuple[str, ...] | None:
+    def states_at(self, at: int, budget: SearchBudget) -> tuple[str, ...] | None:
         """Return all states that are possible just before step `at`, as text, or None if there are too many.
 
         Call this only after the search has run out of configurations. The search skips `info` operations that have no beneficiaries.
@@ -299,6 +279,7 @@ class LinearizationSearch:
         infos = self._infos if at == len(self._steps) else self._infos[: self._steps[at].infos]
         todo = [(state, done >> self._width) for step_index, state, done in self._nodes if step_index == at]
         seen = dict.fromkeys(todo)
+        max_bytes = self._model.held_bytes + budget.free_bytes
         for state, used in todo:
             for move in infos:
                 next_state = self._model.step(state, move.kind)
@@ -307,9 +288,16 @@ class LinearizationSearch:
                 if not used & bit and next_state not in (IMPOSSIBLE, state) and reached not in seen:
                     seen[reached] = None
                     todo.append(reached)
-            if len(seen) > _MAX_STATES:
+            if len(seen) > _MAX_STATES or self._model.held_bytes > max_bytes:
                 return None
-        return tuple(map(self._model.show, dict.fromkeys(state for state, _ in seen)))
+        texts = []
+        characters = 0
+        for state in dict.fromkeys(state for state, _ in seen):
+            if characters > _MAX_CHARACTERS:
+                return None
+            texts.append(self._model.show(state))
+            characters += len(texts[-1])
+        return tuple(texts)
 
     def _outcome(self, valid: bool | None) -> LinearizationOutcome:
         """Build the outcome of the search so far, with the verdict `valid`."""

@@ -11,9 +11,15 @@ from typing import Any
 from bloompy.errors import UsageError
 from bloompy.testing.histories.models import INCONSISTENT, Model
 from bloompy.testing.histories.operation import Operation
+from bloompy.testing.histories.search_budget import added_bytes
 
 IMPOSSIBLE = -1
 """Returned instead of a state number if the operation's recorded result is impossible in the current state."""
+
+_TRANSITION_BYTES = 50
+"""The memory of one cached transition."""
+_STATES_PER_SAMPLE = 31
+"""Measuring a state takes longer than computing it, so one stands for this many. A prime is unlikely to match a rhythm of the history."""
 
 
 class MemoizedModel:
@@ -26,12 +32,14 @@ class MemoizedModel:
         model: the wrapped model.
         states: the states by their numbers, in the order of their discovery. State 0 is the initial state.
         classes: one operation of each class, by the number of the class.
+        held_bytes: an estimate of the memory of the states and transitions. A search adds that of its own caches.
     """
 
     def __init__(self, model: Model) -> None:
         self.model = model
         self.states: list[Any] = []
         self.classes: list[Operation] = []
+        self.held_bytes = 0
         self._state_numbers: dict[Any, int] = {}
         self._class_numbers: dict[Hashable, int] = {}
         self._transitions: list[dict[int, int]] = []  # For each class, a map from the current state to the next state.
@@ -68,7 +76,11 @@ class MemoizedModel:
             except Exception as error:
                 error.add_note(f"in the model {self.model.name!r}, at {operation}, in the state {self.states[state]!r}")
                 raise
+            known_states = len(self.states)
             next_state = IMPOSSIBLE if raw_state is INCONSISTENT else self._state_number(raw_state, operation)
+            self.held_bytes += _TRANSITION_BYTES
+            if next_state == known_states and next_state % _STATES_PER_SAMPLE == 0:
+                self.held_bytes += _STATES_PER_SAMPLE * added_bytes(raw_state, self.states[state], operation.argument, operation.result)
             if transitions and self._overwrites[kind] and next_state != next(iter(transitions.values())):
                 raise UsageError(
                     f"the model {self.model.name!r} says that {operation.function!r} overwrites, but the new state depends on the old one",

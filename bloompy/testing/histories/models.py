@@ -13,7 +13,6 @@ result. If the result is unknown, `operation.returned(value)` is true for any va
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Callable, Collection, Hashable
 from enum import Enum
 from typing import Any, Final
@@ -22,6 +21,7 @@ from attrs import frozen
 
 from bloompy.errors import UsageError
 from bloompy.testing.histories.operation import Operation, literal
+from bloompy.testing.histories.shared_sets import toggled
 
 __all__ = [
     "DONE",
@@ -336,19 +336,23 @@ def elements() -> Model:
     def step(state: Any, operation: Operation) -> Any:
         match operation.function:
             case "add":
-                return state | {operation.argument}
+                return state if operation.argument in state else toggled(state, operation.argument)
             case "remove":
-                return state - {operation.argument}
+                return toggled(state, operation.argument) if operation.argument in state else state
             case "contains":
                 return state if operation.returned(operation.argument in state) else INCONSISTENT
             case "read":
-                return state if operation.unknown or Counter(iter(operation.result)) == Counter(state) else INCONSISTENT
+                is_right = operation.unknown or (len(operation.result) == len(state) and set(operation.result) == set(state))
+                return state if is_right else INCONSISTENT
         raise _unknown_operation("set", operation, "add, remove, contains, read")
 
     def key(operation: Operation) -> Any:
         return None if operation.function == "read" else operation.argument
 
-    return Model("set", frozenset(), step, key, lambda operation: operation.function in ("contains", "read"), process_matters=False)
+    def observes(operation: Operation) -> bool:
+        return operation.function in ("contains", "read")
+
+    return Model("set", frozenset(), step, key, observes, show=lambda state: literal(frozenset(state)), process_matters=False)
 
 
 def lock() -> Model:

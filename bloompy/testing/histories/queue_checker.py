@@ -12,6 +12,7 @@ Source: T. Henzinger, A. Sezgin, V. Vafeiadis, "Aspect-Oriented Linearizability 
 from __future__ import annotations
 
 import math
+from bisect import bisect_left, bisect_right
 from collections import Counter
 from typing import Any
 
@@ -113,23 +114,24 @@ class _QueueLog:
     def _check_counts(self) -> None:
         """Report each element that was dequeued more often than it had been enqueued at that point."""
         for element, dequeues in self.dequeued.items():
-            enqueues = self.enqueued.get(element, [])
+            beginnings = [enqueue.invoked for enqueue in self.enqueued.get(element, [])]
+            evidence = tuple(dequeues)
             for i, dequeue in enumerate(sorted(dequeues, key=end_of)):
-                enqueues_begun = sum(enqueue.invoked < end_of(dequeue) for enqueue in enqueues)
+                enqueues_begun = bisect_left(beginnings, end_of(dequeue))
                 if not enqueues_begun:
                     self._report("phantom", f"{dequeue}, but nobody had enqueued {literal(element)}", dequeue)
                 elif i >= enqueues_begun:
                     times = f"came out {counted(i + 1, 'time')}, but went in {counted(enqueues_begun, 'time')}"
-                    self._report("duplicated", f"{literal(element)} {times}: {dequeue}", *dequeues)
+                    self.violations.append(Violation("duplicated", f"{literal(element)} {times}: {dequeue}", evidence))
 
     def _check_losses(self) -> None:
         """Report elements that went in and never came out, unless the dequeues of unknown outcome can account for them."""
         remaining: Counter[Any] = Counter()
         for element, enqueues in self.enqueued.items():
-            certain = [enqueue for enqueue in enqueues if enqueue.ok]
+            certain = [enqueue.invoked for enqueue in enqueues if enqueue.ok]
             ends = sorted(map(end_of, self.dequeued.get(element, [])))
             # Enqueues of unknown outcome must have supplied the dequeues that ended before enough certain ones had begun.
-            shortfalls = (count - sum(enqueue.invoked < end for enqueue in certain) for count, end in enumerate(ends, 1))
+            shortfalls = (count - bisect_left(certain, end) for count, end in enumerate(ends, 1))
             supplied = min(max([0, *shortfalls]), len(enqueues) - len(certain))
             remaining[element] = len(certain) + supplied - len(ends)
         lost = [element for element, count in remaining.items() if count > 0]
@@ -185,13 +187,16 @@ class _QueueLog:
 
     def _check_empty_dequeues(self) -> None:
         """Report each dequeue that found nothing, although the queue was certainly never empty while the dequeue ran."""
-        # A stay is an interval in which one element was certainly in the queue.
-        stays = [(end_of(enqueue), self._stays_until(enqueue)) for enqueue in self._certain_enqueues()]
+        # An element was certainly in the queue from the end of its enqueue until its removal began. Merge these stays where they overlap.
+        begins: list[int] = []
+        ends: list[float] = []
+        for enqueue in self._certain_enqueues():
+            if ends and end_of(enqueue) <= ends[-1]:
+                ends[-1] = max(ends[-1], self._stays_until(enqueue))
+            else:
+                begins.append(end_of(enqueue))
+                ends.append(self._stays_until(enqueue))
         for dequeue in self.empty:
-            # Starting where the dequeue began, follow overlapping stays to find the first moment at which the queue may be empty.
-            occupied_until: float = dequeue.invoked
-            for begin, end in stays:
-                if begin <= occupied_until < end:
-                    occupied_until = end
-            if occupied_until >= end_of(dequeue):
+            stays_begun = bisect_right(begins, dequeue.invoked)
+            if stays_begun and ends[stays_begun - 1] >= end_of(dequeue):
                 self._report("not empty", f"{dequeue}, but the queue was never empty in that time", dequeue)

@@ -5,6 +5,7 @@ The operations are `add x`, and `read`, which returns all elements. Jepsen's che
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections import Counter
 from collections.abc import Iterable
 from itertools import groupby
@@ -63,30 +64,31 @@ def check_set(history: History, *, linearizable: bool = False) -> Result:
     """
     elements, violations = _index_elements(history)
     reads = [operation for operation in history if operation.function == "read" and operation.ok]
+    beginnings = [read.invoked for read in reads]
     never_read = 0
     stale = 0
     for element, record in elements.items():
         present_since = record.known
         if present_since is None:
             continue
-        later_reads = [read for read in reads if read.invoked > present_since]
-        if not later_reads and not record.reads:
+        later = range(bisect_right(beginnings, present_since), len(reads))
+        if not later and not record.reads:
             never_read += 1
         # A read is identified by the position at which it began.
         reads_with_element = {read.invoked for read in record.reads}
-        missing_from = [read for read in later_reads if read.invoked not in reads_with_element]
-        last_seen = max(((read.completed or 0) for read in record.reads), default=0)
-        lost_in = [read for read in missing_from if read.invoked > last_seen]
-        if lost_in:
-            read_text = f"the read of {lost_in[0].process} at {time_text(lost_in[0].start_s)}"
+        missing_from = next((reads[i] for i in later if beginnings[i] not in reads_with_element), None)
+        last_seen = max([present_since, *((read.completed or 0) for read in record.reads)])
+        if beginnings and beginnings[-1] > last_seen:
+            lost_in = reads[bisect_right(beginnings, last_seen)]
+            read_text = f"the read of {lost_in.process} at {time_text(lost_in.start_s)}"
             text = f"{_evidence_of_presence(element, record, present_since)}, but is missing from {read_text}, and from all later ones"
-            violations.append(Violation("lost", text, (*record.adds[:1], lost_in[0])))
-        elif missing_from:
+            violations.append(Violation("lost", text, (*record.adds[:1], lost_in)))
+        elif missing_from is not None:
             stale += 1
             if linearizable:
-                read_text = f"the read of {missing_from[0].process} at {time_text(missing_from[0].start_s)}"
+                read_text = f"the read of {missing_from.process} at {time_text(missing_from.start_s)}"
                 text = f"{_evidence_of_presence(element, record, present_since)}, but is missing from {read_text}"
-                violations.append(Violation("stale", text, (*record.adds[:1], missing_from[0])))
+                violations.append(Violation("stale", text, (*record.adds[:1], missing_from)))
     if linearizable and not violations:
         violations += _order_violations(elements, reads)
     counts = {"elements": len(elements), "reads": len(reads), "never read": never_read, "stale": stale}
