@@ -38,6 +38,7 @@ GUARDS = [
     "overload",
     "cliffs",
     "data_path",
+    "file_reads",
     "small_files",
     "whole_processes",
     "simulated_stack",

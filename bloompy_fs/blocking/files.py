@@ -25,7 +25,11 @@ if TYPE_CHECKING:
 
 _LOG = logging.getLogger("bloompy.client")
 
-READ_BYTES = 1024 * 1024
+READ_BUFFER_BYTES = 64 * 1024
+"""The buffer of a file that is open for reading. Even the smallest read after a seek fetches this much."""
+_AHEAD_FACTOR = 8
+"""A new stream goes beyond the current read by this many times what has been read since the last seek."""
+_WRITE_BUFFER_BYTES = 1024 * 1024
 _WRITE_BYTES = 4 * 1024 * 1024
 
 
@@ -33,7 +37,8 @@ class RawFileReader(io.RawIOBase):
     """An unbuffered, seekable reader of one file.
 
     The first read fetches only the requested bytes. The same is true for a read after a seek to another position.
-    A read that continues the previous one opens a stream to the end of the file, so that sequential reads benefit from read-ahead.
+    A read that continues the previous one opens a longer stream, so that sequential reads benefit from read-ahead. Its length is in
+    proportion to what has been read in sequence, which limits the bytes that the next seek wastes.
 
     Attributes:
         layout: the chunks that the file had when it was opened.
@@ -50,6 +55,8 @@ class RawFileReader(io.RawIOBase):
         self._release_stream: Callable[[], object] = lambda: None
         self._stream_in_use = asyncio.Lock()
         self._unread = memoryview(b"")  # the part of the stream's last block that has not been returned yet
+        self._stream_end = 0  # the offset at which the open stream ends
+        self._sequence_start = 0  # where the last read after a seek began
         self._last_read_end = -1  # where the last successful read ended; -1 before the first read and after a failure
 
     def readable(self) -> bool:
@@ -88,7 +95,11 @@ class RawFileReader(io.RawIOBase):
             return []
         is_sequential = self._position == self._last_read_end
         self._last_read_end = -1  # if the read fails, the position of the stream is unknown, so the next read must open a new one
-        parts = self._use_stream(self._fetch_parts, count, is_sequential)
+        if is_sequential and count <= len(self._unread):  # This spares most small reads a round trip to the event loop.
+            parts = [self._unread[:count]]
+            self._unread = self._unread[count:]
+        else:
+            parts = self._use_stream(self._fetch_parts, count, is_sequential)
         self._position += count
         self._last_read_end = self._position
         return parts
@@ -109,15 +120,18 @@ class RawFileReader(io.RawIOBase):
         """Fetch `count` bytes from the DataNodes, in the client's event loop. Only a sequential read leaves the stream open."""
         if not is_sequential:
             await self._close_stream()
-            self._stream = self._open_stream(count)
-        elif self._stream is None:
-            self._stream = self._open_stream(self._size - self._position)
+            self._sequence_start = self._position
         parts = []
-        while count:
+        position, end = self._position, self._position + count
+        while position < end:
+            if self._stream is None or position == self._stream_end:
+                await self._close_stream()
+                ahead = _AHEAD_FACTOR * (self._position - self._sequence_start)
+                self._open_stream(position, min(end + ahead, self._size))
             self._unread = self._unread or await self._next_block()
-            parts.append(self._unread[:count])
-            self._unread = self._unread[count:]
-            count -= len(parts[-1])
+            parts.append(self._unread[: end - position])
+            self._unread = self._unread[end - position :]
+            position += len(parts[-1])
         if not is_sequential:
             await self._close_stream()
         return parts
@@ -129,11 +143,11 @@ class RawFileReader(io.RawIOBase):
             return memoryview(block)
         raise ChunkLost(errno.EIO, f"it ends too early, at byte {self._position}; this is a bug in the file system", self.name)
 
-    def _open_stream(self, length: int) -> AsyncGenerator[bytes]:
-        """Return a new stream of `length` bytes that starts at the current position."""
-        stream = self._client._client.blocks_in(self.layout, self._position, length)
-        self._release_stream = keep_from_collector(stream, self)
-        return stream
+    def _open_stream(self, start: int, end: int) -> None:
+        """Open a stream of the bytes between two offsets."""
+        self._stream = self._client._client.blocks_in(self.layout, start, end - start)
+        self._stream_end = end
+        self._release_stream = keep_from_collector(self._stream, self)
 
     async def _close_stream(self) -> None:
         """Close the stream, and drop the bytes that were read ahead."""
@@ -202,7 +216,7 @@ class BufferedFileWriter(io.BufferedWriter):
     def __init__(self, client: Client, writer: AsyncFileWriter, is_appending: bool) -> None:
         client._run(writer.begin)
         self._raw_writer = _RawFileWriter(client, writer)
-        super().__init__(self._raw_writer, READ_BYTES)
+        super().__init__(self._raw_writer, _WRITE_BUFFER_BYTES)
         self._client = client
         self._is_appending = is_appending
         self._exception_at_open = current_exception_id()

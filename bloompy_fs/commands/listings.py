@@ -18,7 +18,7 @@ from bloompy.commands.output import as_click_error, data_of, json_option, number
 from bloompy_fs.commands.byte_sizes import ByteSize, human
 from bloompy_fs.commands.command_group import client_command
 from bloompy_fs.commands.error_reports import ErrorReporter, each
-from bloompy_fs.commands.path_arguments import expand_paths, resolve_path
+from bloompy_fs.commands.path_arguments import expand_paths, matches_of, resolve_path
 
 if TYPE_CHECKING:  # these modules are slow to import, and --help does not need them
     from bloompy_fs.blocking import Client
@@ -57,7 +57,7 @@ def ls(
     with ErrorReporter() as failures:
 
         def entries_at(path: str) -> Iterator[Status]:
-            """Yield the entries to list for one argument: the path itself, or the contents of a directory."""
+            """Yield the entries to list for one path: the path itself, or the contents of a directory."""
             with failures.one_of_many():
                 status = client.stat(path)
                 if directory or not status.is_dir:
@@ -67,7 +67,16 @@ def ls(
                 else:
                     yield from client.ls(path)
 
-        rows: Iterable[Status] = chain.from_iterable(map(entries_at, expand_paths(client, paths or ("/",))))
+        def entries_of_argument(path: str) -> Iterator[Status]:
+            """Yield the entries for a path or a pattern. A file that matches needs no further request, unless it may be a link."""
+            if not (matches := matches_of(client, path)):
+                yield from entries_at(path)
+                return
+            has_links = client._has_links()
+            for match in matches:
+                yield from entries_at(match.path) if match.is_dir or has_links else [match]
+
+        rows: Iterable[Status] = chain.from_iterable(map(entries_of_argument, [*map(resolve_path, paths or ("/",))]))
         if by_size:
             rows = sorted(rows, key=lambda status: status.size, reverse=not reverse)
         elif by_time:

@@ -11,6 +11,7 @@ import click
 
 if TYPE_CHECKING:  # the client is slow to import, and --help does not need it
     from bloompy_fs.blocking import Client
+    from bloompy_fs.files import Status
 
 _URL = re.compile(r"([A-Za-z][A-Za-z0-9+.-]*)://([^/]*)(.*)", re.DOTALL)
 """Matches a URL. The groups are its scheme, its address and its path."""
@@ -82,17 +83,23 @@ def hint_of_home(context: click.Context) -> str:
     return hint if exists else f"{hint}; create it: bloompy fs mkdir -p {home_path}"
 
 
+def matches_of(client: Client, path: str) -> list[Status]:
+    """Return the matches of an absolute path if it is a glob pattern, and not literally the name of a file. Otherwise return []."""
+    from bloompy_fs.common.globs import is_pattern
+
+    return client.glob(path) if is_pattern(path) and not client.exists(path) else []
+
+
 def expand_paths(client: Client, texts: Iterable[str], *, skip_links: bool = False) -> Iterator[str]:
     """Yield the absolute paths for path arguments, with glob patterns expanded.
 
     As in a shell, a pattern without matches is yielded unchanged. If a file's name is literally the pattern, only that file is yielded.
     With `skip_links`, the links that a wildcard matches are left out.
     """
-    from bloompy_fs.common.globs import is_pattern
     from bloompy_fs.common.paths import PinnedPath
 
     for path in list(map(resolve_path, texts)):
-        matches = client.glob(path) if is_pattern(path) and not client.exists(path) else []
+        matches = matches_of(client, path)
         if matches and skip_links:
             pinned: list[str] = [PinnedPath(status.path, status.fid) for status in client._without_links(matches)]
             yield from pinned or [path]

@@ -21,7 +21,7 @@ FOREIGN = [
 ]  # fmt: skip
 """These benchmarks need a peer that only `.ci/foreign` installs, or a lab of hosts for a minute."""
 EXPENSIVE = [
-    "policies", "groups", "data_path", "instructions", "replicated_namenode", "local_jobs", "simulated_stack",
+    "policies", "groups", "data_path", "file_reads", "instructions", "replicated_namenode", "local_jobs", "simulated_stack",
     "whole_processes", "flows", "subclassed_store", "subclassed_namenode", "small_files", "small_stack",
     "large_cluster", "restart", "longest_tick", "many_datanodes", "many_trackers", "boom_experiment", "snapshots", "overload",
 ]  # fmt: skip
