@@ -1,4 +1,7 @@
-"""The longest pause of any replica during a snapshot of a million keys or files, beside that with 100,000, in CPU time.
+"""The longest pause of any replica during a snapshot of a million keys or files, beside that of a plain dict, in CPU time.
+
+A table is a dict, and Python copies a dict in one go whenever it outgrows its memory. No slicing of the snapshot can shorten that pause,
+so the guard allows a small multiple of it. Work on the whole state in a single tick would take seconds.
 
 The replicas are simulated, so they have no disk, and garbage collection is off. The receiver first lacks all rows, and then only a few.
 """
@@ -21,6 +24,9 @@ from bloompy import Bloom, table
 from bloompy.sim import Simulation
 
 KEPT_SLOTS = 4
+
+LIMIT = 3
+"""A table and its indexes have equally many entries, so they may all grow in the same tick."""
 
 
 class Keys(Bloom):
@@ -111,18 +117,26 @@ def measured_s(system: str, size: int) -> float:
         gc.enable()
 
 
+def dict_pause_s(size: int) -> float:
+    """Return the longest time that one insertion takes while a dict is filled with as many keys."""
+    rows = list(keys(size))
+    stored = {}
+    longest_s = 0.0
+    for row in rows:
+        before_s = time.thread_time()
+        stored[row[0]] = row
+        longest_s = max(longest_s, time.thread_time() - before_s)
+    return longest_s
+
+
 def figures(small: bool = False) -> list[Figure]:
-    size = 100 if small else 100_000
-    shown = []
+    size = 1_000 if small else 1_000_000
+    floor_s = dict_pause_s(size)
+    shown = [Figure(f"a dict, {size:,}", 1_000 * floor_s, "ms")]
     for system in SYSTEMS:
-        measured_s(system, size // 10)  # The first use of a rule compiles it.
-        few_s = measured_s(system, size)
-        many_s = measured_s(system, 10 * size)
-        shown += [
-            Figure(f"{system}, {size:,}", 1_000 * few_s, "ms"),
-            Figure(f"{system}, {10 * size:,}", 1_000 * many_s, "ms", 100),
-            Figure(system, many_s / few_s, f"times that with {size:,}", 2),
-        ]
+        measured_s(system, size // 100)  # The first use of a rule compiles it.
+        pause_s = measured_s(system, size)
+        shown += [Figure(f"{system}, {size:,}", 1_000 * pause_s, "ms"), Figure(system, pause_s / floor_s, "times a dict", LIMIT)]
     return shown
 
 
