@@ -7,6 +7,7 @@ import time
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from types import FunctionType, ModuleType
+from typing import Any
 
 from attrs import Factory, define, field
 
@@ -93,7 +94,7 @@ def _contents(value: object) -> Iterable[object]:
         return [*value, *value.values()]
     if isinstance(value, tuple | list | frozenset | set):
         return value
-    state = object.__getstate__(value)  # This is None, the `__dict__`, or a pair of that and the slots.
+    state: Any = object.__getstate__(value)  # This is None, the `__dict__`, or a pair of that and the slots.
     return [attribute for attributes in (state if isinstance(state, tuple) else [state]) if attributes for attribute in attributes.values()]
 
 

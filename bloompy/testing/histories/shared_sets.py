@@ -20,7 +20,7 @@ _MAX_DEPTH = 8
 """No set is split at this depth, because elements with equal hashes would never separate."""
 
 
-@frozen(cache_hash=True)
+@frozen(cache_hash=True, order=False)
 class _SplitSet(Set[Hashable]):
     """A large set, whose elements are spread over `parts` by their hashes. `depth` is its distance from the root of the trie."""
 
@@ -38,7 +38,7 @@ class _SplitSet(Set[Hashable]):
         return element in self.parts[_part_of(element, self.depth)]
 
     @classmethod
-    def _from_iterable(cls, elements: Iterable[Any]) -> frozenset[Any]:  # type: ignore[override]
+    def _from_iterable(cls, elements: Iterable[Any]) -> frozenset[Any]:
         """Build the result of an inherited operator, such as `|`."""
         return frozenset(elements)
 
