@@ -83,18 +83,27 @@ def line_of(record: tuple[str, ...], quoting: Any) -> str:
 QUOTED = st.lists(st.text(st.sampled_from('aa,"'), max_size=3).map('"{}"'.format), min_size=1, max_size=3).map(",".join)
 
 
+def strict_fields_of(line: str) -> list[str] | None:
+    """Return the fields of a line, or None if it leaves a quote open or has text after a closing one."""
+    try:
+        return next(csv.reader([line], strict=True))
+    except csv.Error:
+        return None
+
+
 @pytest.mark.slow
 @settings(max_examples=40)
 @given(lines=st.lists(QUOTED | st.text(st.sampled_from('aa,"'), min_size=1, max_size=4), min_size=1, max_size=3), width=st.integers(1, 3))
 @example(lines=['"', 'aa"'], width=1)
+@example(lines=['""a"'], width=1)
 def test_quotes_mean_what_they_mean_to_csv(tmp_path_factory: Any, lines: list[str], width: int):
     lines = [line for line in lines if line.strip(",")] or ["a"]  # separators alone are no record
-    found = [list(csv.reader([line, ""])) for line in lines]
+    found = list(map(strict_fields_of, lines))
     path = saved(tmp_path_factory.getbasetemp() / "quotes.csv", "\n".join(lines) + "\n")
     schema = ", ".join("abc"[:width])
-    fitting = [tuple(fields) for fields, *_ in found if len(fields) == width]
-    others = [fields for fields, *_ in found if len(fields) != width]
-    if all(len(one) == 2 for one in found) and not any(map(any, others)):  # what holds nothing is no record
+    fitting = [tuple(fields) for fields in found if fields and len(fields) == width]
+    others = [fields for fields in found if fields and len(fields) != width]
+    if None not in found and not any(map(any, others)):  # what holds nothing is no record
         assert sorted(rows(path, schema, header=False, delimiter=",")) == sorted(fitting)
     else:
         with pytest.raises(InputError):
