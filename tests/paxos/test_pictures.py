@@ -1,15 +1,18 @@
 """A picture of a replicated log shows commands and the rounds of reads, and no bookkeeping."""
 
+import html
 import re
 from contextlib import suppress
 
 import pytest
 
-from bloompy import module
+from bloompy import Bloom, interface, module, rule, table
 from bloompy.errors import CallTimeout
 from bloompy.inspection.pictures.change_notes import brief_text
+from bloompy.inspection.pictures.spacetime import SpaceTime
 from bloompy.runtime.transports.value_codec import ENCODER
-from bloompy_paxos import ReplicatedKeyValueStore, SimulatedGroup
+from bloompy.sim import Simulation
+from bloompy_paxos import ReplicatedKeyValueStore, SimulatedGroup, replicated
 from bloompy_paxos.boom import BoomPaxos
 from bloompy_paxos.common.batches import value_of
 
@@ -23,7 +26,9 @@ def drawn_text(group: SimulatedGroup) -> str:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("store", "round_of_read"), [(ReplicatedKeyValueStore, ("heartbeat(", "alive(")), (SmallStore, ("accept(", "accepted("))])
+@pytest.mark.parametrize(
+    ("store", "round_of_read"), [(ReplicatedKeyValueStore, ("heartbeat(", "alive(")), (SmallStore, ("accept(", "accepted("))]
+)
 def test_a_write_a_pause_and_a_read(store: type[ReplicatedKeyValueStore], round_of_read: tuple[str, str]) -> None:
     group = SimulatedGroup(store)
     group.put("ann", "x", 1)
@@ -43,6 +48,35 @@ def test_a_write_a_pause_and_a_read(store: type[ReplicatedKeyValueStore], round_
         group.get("bob", "x", replica=leader, limit_s=0.1)
     story = group.picture().story
     assert any(story.label(arrow).startswith(round_of_read[0]) for arrow in story.arrows if arrow.fate == "lost")
+
+
+class Notes(Bloom):
+    write = interface.input("no: int, text: str")
+    erase = interface.input("no: int")
+    note = table("no: int -> text: str", durable=True)
+
+    @rule
+    def keep(self):
+        self.note <= self.write
+        self.note < -(n for e in self.erase for n in self.note(no=e.no))
+
+
+@pytest.mark.slow
+def test_the_log_of_a_replicated_class_shows_its_entries_and_who_leads_or_is_down() -> None:
+    sim = Simulation()
+    group = sim.add(replicated(Notes), "notes", show_log=True)
+    group.write.insert((1, "hello"))
+    sim.run_until(lambda: len(group.note), limit_s=30)
+    old = group.leader
+    old.crash()
+    group.erase.insert((1,))
+    sim.run_until(lambda: not len(group.note), limit_s=30)
+    whole = SpaceTime(sim.trace, limit=1_000, width=3_000)
+    for picture in (html.unescape(whole.svg()), whole.text(400, note_lines=None)):
+        assert "\\x" not in picture
+        for entry in (f"‹{old.address} begins to lead›", ": +note(no=1, text=hello)›", ": -note(no=1)›", "‹input of notes."):
+            assert entry in picture
+    assert re.search(rf"{group.leader.address}: leading since [\d.]+ s; {old.address}: down since", whole.svg())
 
 
 def test_a_shortened_value_keeps_its_commands() -> None:

@@ -10,6 +10,7 @@ from itertools import groupby
 from bloompy.base.human_readable_text import counted
 from bloompy.base.markup.row_format import RowChange, rounded_text
 from bloompy.base.markup.value_format import cut, display_width
+from bloompy.inspection.pictures.group_entries import Described
 from bloompy.inspection.pictures.log_entries import commands_in
 
 _TABLE = re.compile(r"([\w.]+)(?:\(|: [^:]* → )")
@@ -31,7 +32,7 @@ def brief_text(value: object) -> str:
             texts.append(counted(others, "more command"))
         return f"(…, {', '.join(texts)})"
     text = rounded_text(value)
-    if len(text) <= _VALUE_START + _VALUE_END + 6:
+    if isinstance(value, Described) or len(text) <= _VALUE_START + _VALUE_END + 6:
         return text
     if type(value) is tuple:
         if entries := [i for i, item in enumerate(value) if _has_entry(item)]:
@@ -44,13 +45,13 @@ def brief_text(value: object) -> str:
 
 
 def _command_text(command: object) -> str:
-    """Format a command. A group logs the effects of a tick as bytes, whose start would tell the reader nothing."""
+    """Format a command. Of one that is many bytes, give the size, because its start would tell the reader nothing."""
     text = rounded_text(command)
     return counted(len(command), "byte") if isinstance(command, bytes) and len(text) > _COMMAND_COLUMNS else cut(text, _COMMAND_COLUMNS)
 
 
 def _has_entry(value: object) -> bool:
-    return type(value) is tuple and (bool(commands_in(value)) or any(map(_has_entry, value)))
+    return isinstance(value, Described) or type(value) is tuple and (bool(commands_in(value)) or any(map(_has_entry, value)))
 
 
 def _with_only(items: tuple[object, ...], *indexes: int) -> str:

@@ -185,7 +185,11 @@ class SpaceTimeLayout:
                 self.last_roles[node] = [cut(role.text, narrow), *(_wrapped(since, narrow) if role.since_s else [])]
             if role.leads:
                 leaders.append(f"{one_line(node)}: {role.text} {since}")
-        self.headline = _wrapped("; ".join(leaders), wide)
+        # Beside the leaders, name the nodes with a role that are down in the end.
+        changes = {moment.node: moment for moment in story.moments if moment.kind in ("crash", "stop", "start", "restart")}
+        downs = [moment for node, moment in changes.items() if moment.kind in ("crash", "stop") and node in story.last_roles]
+        down_texts = [f"{one_line(moment.node)}: down since {time_text(moment.time)}" for moment in downs]
+        self.headline = _wrapped("; ".join([*leaders, *down_texts]), wide)
         self.wrapped_footnote = _wrapped(self.footnote, wide)
 
     def _wrap_level_labels(self) -> None:

@@ -19,6 +19,7 @@ from bloompy.base.human_readable_text import StepNumber, counted, time_text
 from bloompy.base.markup.row_format import RowChange, row_changes, row_text
 from bloompy.base.markup.value_format import one_line
 from bloompy.inspection.pictures.change_notes import brief_text
+from bloompy.inspection.pictures.group_entries import GroupEntries
 from bloompy.inspection.pictures.mirror_payloads import MirrorPayloads
 from bloompy.inspection.pictures.node_roles import Role, RoleTracker
 from bloompy.inspection.pictures.noise import without_idle_messages
@@ -317,10 +318,11 @@ def build_model(
         noise: the names of the collections that are noise, by node.
     """
     tracker = RoleTracker(programs or {}, role, getattr(events, "leader_collections", {}))
+    builder = DiagramBuilder(programs or {}, frozenset(without))
     for event in earlier:
         tracker.take(event)
+        builder.rows(event)  # An earlier entry of a log may name the tables of later ones.
     first_roles = dict(tracker.roles)
-    builder = DiagramBuilder(programs or {}, frozenset(without))
     if noise:
         builder.noise = noise
         events = without_idle_messages(list(events), programs or {}, noise)
@@ -348,6 +350,7 @@ class DiagramBuilder:
         arrived: the arrivals at each node since its last tick.
         addresses: the index of each channel's address column.
         mirror_payloads: unpacks the messages of the mirror protocol.
+        group_entries: describes the entries in the log of a replicated class.
         tables: the pairs (node, collection name) whose changes are shown.
     """
 
@@ -367,6 +370,7 @@ class DiagramBuilder:
         variants = Counter(channel for channel, _ in declared)
         self.addresses = {channel: address for channel, address in declared if variants[channel] == 1}
         self.mirror_payloads = MirrorPayloads(programs.values())
+        self.group_entries = GroupEntries()
         self.tables = {(node, collection.name) for node, program in programs.items() for collection in of_interest(program)}
 
     def story(self, failure: str | None, cuts: list[PartitionSpan]) -> DiagramModel:
@@ -450,7 +454,8 @@ class DiagramBuilder:
             declared = self.programs[event.node].by_name.get(name)
             if rows and declared is not None and declared.kind == "input" and not self._is_left_out(event.node, name):
                 others = f" and {counted(len(rows) - 1, 'more row')}" if len(rows) > 1 else ""
-                texts.append(row_text(name.rpartition(".")[2], declared.schema.names, rows[0], show=brief_text) + others)
+                (first,) = self.group_entries.readable(name, rows[:1])
+                texts.append(row_text(name.rpartition(".")[2], declared.schema.names, first, show=brief_text) + others)
         return texts
 
     def _is_left_out(self, node: str, collection: str) -> bool:
@@ -469,13 +474,13 @@ class DiagramBuilder:
             return []
         changes = []
         for name in {**event.tick.deleted, **event.tick.inserted}:
-            rows = event.tick.deleted.get(name, ()), event.tick.inserted.get(name, ())
-            if self._is_left_out(event.node, name):
+            if self._is_left_out(event.node, name) or (self.programs and (event.node, name) not in self.tables):
                 continue
-            if (event.node, name) in self.tables:
+            rows = [self.group_entries.readable(name, changed.get(name, ())) for changed in (event.tick.deleted, event.tick.inserted)]
+            if self.programs:
                 schema = self.programs[event.node].schemas[name]
                 changes += row_changes(name, schema.names, schema.key_indexes, *rows)
-            elif not self.programs:
+            else:
                 changes += row_changes(name, (), (), *rows)
         return sorted(changes, key=lambda change: change.new is not None)
 
@@ -483,7 +488,8 @@ class DiagramBuilder:
 
     def rows(self, event: Event) -> dict[str, Sequence[Any]]:
         """Return the rows of a frame that the diagram shows, by channel."""
-        return {name: rows for name, rows in self.mirror_payloads.rows(event.rows).items() if name not in self.without}
+        unpacked = self.mirror_payloads.rows(event.rows)
+        return {name: self.group_entries.readable(name, rows) for name, rows in unpacked.items() if name not in self.without}
 
     def send(self, event: Event) -> None:
         """Start an arrow for a frame, unless all of its rows are left out."""
