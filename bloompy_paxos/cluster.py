@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Self, overload
 
 from bloompy.commands.serving.launchers import Server, wait_for
 from bloompy.commands.serving.local_cluster import changes_servers
+from bloompy.commands.serving.member_web_ports import MemberWebPorts
 from bloompy.commands.serving.program_option import own_defaults, program_arguments
 from bloompy.commands.serving.restartable_cluster import RestartableCluster, RunningServers, ServerControl
 from bloompy.errors import UsageError
@@ -95,6 +96,7 @@ class LocalCluster(RestartableCluster):
 
     MODULE = "bloompy_paxos"
     secret: str
+    _web: MemberWebPorts | None = None  # `bloompy paxos serve --local` sets it for --web
 
     def __init__(
         self,
@@ -343,11 +345,12 @@ class LocalCluster(RestartableCluster):
         members = identity.members if (identity := identity_of(directory)) else None
         tls_options = [] if self._tls is None else ["--tls", str(self._tls.directory)]
         program_options = program_arguments(setup.program, setup.parameters) if self._processes else []
+        web_options = self._web.options(address, self.addresses) if self._web else []
         return self._launch(
             lambda: replica_server(
                 directory, address, members, self.secret or None, tls=self._tls, program=setup.program, **setup.parameters
             ),
-            ["serve", str(directory), *tls_options, *program_options],
+            ["serve", str(directory), *tls_options, *program_options, *web_options],
             directory.name,
             "" if self._processes else name,
             address,

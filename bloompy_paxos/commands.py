@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 import sys
 from collections.abc import Sequence
 from contextlib import suppress
@@ -313,10 +314,9 @@ def serve(
     settings = typed_settings(program, settings)
     if local is not None:
         # Only options on the command line conflict with --local. Values in a configuration file are meant for single replicas.
-        if typed("listen", "address", "first", "join", "web", "web_secret_file"):
-            others = "--listen, --address, --members, --join, --web and --web-secret-file"
-            raise click.UsageError(f"--local cannot be used with {others}: it chooses the addresses itself")
-        _serve_all(directory, local, program, settings, secret, serving.name)
+        if typed("listen", "address", "first", "join"):
+            raise click.UsageError("--local cannot be used with --listen, --address, --members and --join: it chooses the addresses itself")
+        _serve_all(directory, local, program, settings, secret, serving)
         return
     if first is not None and join:
         raise click.UsageError("give --members to a first member of a group, or --join to a later one, not both")
@@ -402,11 +402,12 @@ def _local_group_secret(directory: Path) -> bytes | None:
 
 
 def _serve_all(
-    directory: Path, count: int, program: type[ReplicatedState] | None, settings: dict[str, Any], secret: Secret, name: str
+    directory: Path, count: int, program: type[ReplicatedState] | None, settings: dict[str, Any], secret: Secret, serving: ServerOptions
 ) -> None:
     """Run a whole group on this machine, one process for each replica. Report each replica that exits. Stop on Ctrl-C or SIGTERM."""
     from bloompy.commands.serving.launchers import ProcessServer
     from bloompy.runtime.transports.credentials import credentials_of
+    from bloompy_paxos.addresses.replica_address_file import NAME as GROUP_FILE
     from bloompy_paxos.cluster import LocalCluster
     from bloompy_paxos.server import check_replica_params, state_machine_name
 
@@ -416,18 +417,22 @@ def _serve_all(
     if len(credentials.secrets) > 1:
         raise click.UsageError("--local cannot be used with a second secret: its replicas restart together, so give only the new one")
     cluster = LocalCluster(count, directory, processes=True, secret=credentials.secret, tls=credentials.tls, program=program, **settings)
-    cluster.prefix = name
+    cluster.prefix = serving.name
+    web = cluster._web = serving.member_ports()
     # The signal handler is installed only after the cluster has started. Until then, a signal ends the command at once.
     with cluster, StopSignal() as stop:
         if len(cluster.addresses) != count:
             click.echo(f"{directory} already has a group of {len(cluster.addresses)} replicas, so these start, not {count}", err=True)
         running = {address: server for address, server in cluster.servers.items() if isinstance(server, ProcessServer)}
         click.echo(f"{counted(len(running), 'replica')}, with data in {directory}:")
+        scheme = "http" if credentials.tls is None else "https"
         for address, server in running.items():
-            click.echo(f"  {address}  process {server.process.pid}")
+            click.echo(f"  {address}  process {server.process.pid}" + (f"  {scheme}://{web.addresses[address]}/" if web else ""))
+        if web and credentials.tls is None and serving.web_secret_file is None:
+            click.echo(f'The password of these pages is the "secret" in {directory / GROUP_FILE}, with any user name.')
         place = f"{directory}" + ("" if credentials.tls is None else f" --tls {credentials.tls.directory}")
         requests = [] if program and state_machine_name(program) else ["put greeting hello", "get greeting"]
-        examples = [*(f"paxos --at {place} {request}" for request in requests), f"group status --group {place}"]
+        examples = [*(f"paxos --at {place} {request}" for request in requests), f"group status --group {place}", f"ui --connect {place}"]
         click.echo("\n".join(["In another terminal:", *(f"  bloompy {example}" for example in examples), "Ctrl-C stops them."]))
         sys.stdout.flush()
         notify_systemd("READY=1")
@@ -436,6 +441,7 @@ def _serve_all(
                 if server.process.poll() is not None:
                     del running[address]
                     restart_command = f"bloompy paxos serve {server.log.with_suffix('')}{program_words(program, settings)}"
+                    restart_command += f" {shlex.join(web.options(address, cluster.addresses))}" if web else ""
                     click.echo(f"{address} ended with exit status {server.process.returncode}. To restart it: {restart_command}")
                     sys.stdout.flush()
         click.echo("stopping the replicas")

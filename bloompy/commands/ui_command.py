@@ -6,6 +6,8 @@ import os
 import webbrowser
 from collections.abc import Callable, Sequence
 from contextlib import closing
+from pathlib import Path
+from pkgutil import resolve_name
 from typing import TYPE_CHECKING
 
 import click
@@ -14,7 +16,6 @@ from bloompy.base.human_readable_text import printable
 from bloompy.base.os_compat.paths import shell_quoted
 from bloompy.commands.command_base import ConfigurableCommand
 from bloompy.commands.credential_options import secret_option
-from bloompy.commands.options import typed
 from bloompy.commands.serving.log_setup import ServerLog
 from bloompy.commands.serving.stop_signals import StopSignal
 
@@ -22,6 +23,8 @@ if TYPE_CHECKING:
     from bloompy.inspection.ui.request_routing import PageSite
     from bloompy.runtime.transports.credentials import Secret
 
+_SERVERS_IN = "bloompy_paxos.operating.discovery:servers_in"
+"""Finds the addresses and the secret in the directory of a local group. That package is built on this one, so we only name it."""
 _NO_TARGET_MESSAGE = """name a test, a cluster or an incident:
   bloompy ui FILE.py:TEST          shows the run in which a test fails
   bloompy ui --connect HOST:PORT   shows a running cluster; name any of its nodes
@@ -32,7 +35,13 @@ To try it without either: bloompy tour network"""
 @click.command(cls=ConfigurableCommand)
 @click.argument("target", metavar="[FILE.py:TEST | FILE.run]", required=False)
 @click.option("--replay", metavar="TOKEN", help="Show the run with this replay token, from a failure report.")
-@click.option("--connect", "addresses", multiple=True, metavar="HOST:PORT", help="A node of a running cluster. Can be repeated.")
+@click.option(
+    "--connect",
+    "addresses",
+    multiple=True,
+    metavar="HOST:PORT",
+    help="A node of a cluster, or the directory of a local group. Can be repeated.",
+)
 @click.option("--program", "programs", multiple=True, metavar="MODULE:CLASS", help="One of your own classes that the recorded nodes run.")
 @click.option(
     "--listen",
@@ -80,7 +89,7 @@ def ui(
         _show_cluster(addresses, programs, listen, secret, not no_browser)
 
 
-def _show_cluster(addresses: tuple[str, ...], programs: Sequence[str], listen: str, secret: Secret, opens: bool) -> None:
+def _show_cluster(places: tuple[str, ...], programs: Sequence[str], listen: str, secret: Secret, opens: bool) -> None:
     """Serve the page of a running cluster until Ctrl-C or SIGTERM. `opens` says whether to open a browser."""
     from bloompy.commands.program_loader import load_class
     from bloompy.inspection.ui.cluster.site import cluster_site
@@ -89,14 +98,22 @@ def _show_cluster(addresses: tuple[str, ...], programs: Sequence[str], listen: s
 
     # The constructor configures logging.
     ServerLog()
+    addresses: list[str] = []
+    for place in places:
+        if os.path.isdir(place):
+            servers = resolve_name(_SERVERS_IN)(Path(place), secret, "--connect")
+            addresses += [member for members in servers.layout for member in members]
+            secret = servers.secret
+        else:
+            addresses.append(place)
     # Reject malformed addresses early.
     for address in addresses:
         for member in members_of(address):
             split_address(member)
-    site = cluster_site(addresses, secret, opens=True, programs=[*map(load_class, programs)])
+    site = cluster_site(addresses, secret, opens=True, downloads=True, programs=[*map(load_class, programs)])
     with closing(site):
         # Report unreachable nodes in the terminal as soon as the page is being served.
-        _serve(site, listen, secret, opens, lambda: _report_unreachable(site.cluster.silent()), locked=bool(secret))
+        _serve(site, listen, secret, opens, lambda: _report_unreachable(site.cluster.silent()))
 
 
 def _show_incident(path: str, programs: Sequence[str], listen: str, secret: Secret, opens: bool) -> None:
@@ -129,30 +146,29 @@ def show_run(target: str, word: str | None, listen: str, secret: Secret, opens: 
     from bloompy.testing.ui_run_selection import run_for_inspection
 
     loaded = load(target)
-    # The page requires an access key only if the secret was given on the command line. A secret from the environment or from `bloompy.toml`
-    # is meant for clusters.
-    locked = typed("secret", "secret_file")
     if not callable(loaded):
-        _serve(site_of(loaded, title=target), listen, secret, opens, locked=locked)
+        _serve(site_of(loaded, title=target), listen, secret, opens)
         return
     test, run = run_for_inspection(loaded, word)
     outcome = run.outcome if isinstance(run, Shrunk) else run
     replay_command = f"bloompy ui {shell_quoted(target)} --replay={outcome.word}"
-    _serve(site_of(run, test, title=target, again=replay_command), listen, secret, opens, locked=locked)
+    _serve(site_of(run, test, title=target, again=replay_command), listen, secret, opens)
 
 
-def _serve(site: PageSite, listen: str, secret: Secret, opens: bool, first: Callable[[], object] = lambda: None, *, locked: bool) -> None:
+def _serve(
+    site: PageSite, listen: str, secret: Secret, opens: bool, first: Callable[[], object] = lambda: None, *, locked: bool = False
+) -> None:
     """Serve a page and print its URL, until Ctrl-C or SIGTERM.
 
     Args:
         listen: the address to serve at. If other machines can reach it, the page requires the key in the printed URL.
         opens: whether to open a browser.
         first: called once the server is listening, before the URL is printed.
-        locked: whether a page at a loopback address requires the key in the printed URL.
+        locked: whether a page at a loopback address requires the key in the printed URL even without a secret.
     """
     from bloompy.inspection.ui.authentication import PageServer
 
-    with StopSignal() as stop, PageServer(site, listen, secret, locked=locked) as server:
+    with StopSignal() as stop, PageServer(site, listen, secret, locked=locked or bool(secret)) as server:
         first()
         click.echo(server.url)
         if opens:

@@ -12,6 +12,7 @@ from bloompy.commands.program_loader import load_class
 from bloompy.commands.serving.group_directory import GROUP_FILE, GroupDirectory, local_address, repair_hint
 from bloompy.commands.serving.launchers import ProcessServer
 from bloompy.commands.serving.local_cluster import LocalServers
+from bloompy.commands.serving.member_web_ports import MemberWebPorts
 from bloompy.errors import StoreError, UsageError
 from bloompy.runtime.groups.shape import shape_of
 from bloompy.runtime.not_running import set_at_start
@@ -27,6 +28,7 @@ class LocalGroup(LocalServers):
         directory: keeps the group's address, stores and logs. With None, the group lasts only for the block.
         secret: the credentials of all members.
         options: further options of `bloompy run` for each member.
+        web: the monitoring ports of the members, or None.
 
     Attributes:
         target: the class that `launch` starts.
@@ -41,7 +43,12 @@ class LocalGroup(LocalServers):
     group: GroupDirectory = set_at_start()
 
     def __init__(
-        self, target: str, directory: str | os.PathLike[str] | None = None, secret: Secret = None, options: Sequence[str] = ()
+        self,
+        target: str,
+        directory: str | os.PathLike[str] | None = None,
+        secret: Secret = None,
+        options: Sequence[str] = (),
+        web: MemberWebPorts | None = None,
     ) -> None:
         self.servers: dict[str, ProcessServer] = {}
         super().__init__(self.servers, directory=directory, processes=True)  # type: ignore[arg-type]  # no member is a thread
@@ -49,6 +56,7 @@ class LocalGroup(LocalServers):
         self._program = load_class(target)
         self._credentials = secret
         self._options = options
+        self._web = web
         if (shape := shape_of(self._program)) is None:
             hint = "leave out --local, or make the class with replicated(…) or partitioned(…)"
             raise UsageError(f"{target} runs on a single node, so there is no group to start", hint=hint)
@@ -82,6 +90,7 @@ class LocalGroup(LocalServers):
         name = group.names()[member]
         arguments = ["run", self.target, "--group", group.address, "--listen", member, *self._options]
         arguments += ["--store", str(group.store_of(member))] if tables_of(self._program) else []
+        arguments += self._web.options(member, list(group.names())) if self._web else []
         arguments += ["--name", f"{self.prefix}-{name}" if self.prefix else name]
         self.servers[member] = ProcessServer(self.MODULE, arguments, self._credentials, name, self.directory)
         return self.servers[member]

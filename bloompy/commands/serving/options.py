@@ -23,6 +23,7 @@ from bloompy.commands.options import export, typed
 from bloompy.commands.serving.log_setup import FORMS, LEVELS, Form, ServerLog
 
 if TYPE_CHECKING:  # Slow imports are deferred, so that --help is fast.
+    from bloompy.commands.serving.member_web_ports import MemberWebPorts
     from bloompy.inspection.monitoring.metrics import Metric
     from bloompy.runtime.node import Node
     from bloompy.runtime.observing.health import Health
@@ -104,6 +105,16 @@ class ServerOptions:
         """Raise UsageError if the user typed --web-secret-file without --web."""
         if self.web is None and typed("web_secret_file"):
             raise click.UsageError("--web-secret-file needs --web HOST:PORT")
+
+    def member_ports(self) -> MemberWebPorts | None:
+        """Return the ports for the members of `--local`, or None unless the user typed --web. A configuration is for single servers."""
+        from bloompy.commands.serving.member_web_ports import MemberWebPorts
+
+        if self.web is not None and typed("web"):
+            return MemberWebPorts(self.web, self.web_secret_file)
+        if typed("web_secret_file"):
+            raise click.UsageError("--web-secret-file needs --web HOST:PORT")
+        return None
 
     def password(self) -> bytes | None:
         """Return the monitoring password, or None if the user has set none."""
