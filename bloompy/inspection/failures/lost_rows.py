@@ -48,10 +48,12 @@ class LostRows:
             for fact in self._last_taken[message]:
                 self._frames.setdefault(fact, []).append(event.frame)
 
-    def went_down(self, last_tick: Event) -> None:
-        """Note that a node has gone down after a tick. The rows of this moment that have not left yet are lost."""
-        for message in [message for message in self._waiting if message[0] == last_tick.node]:
-            self._frames.update((fact, []) for fact in self._waiting.pop(message) if fact.time == last_tick.time)
+    def went_down(self, last_tick: Event) -> list[Fact]:
+        """Note that a node has gone down after a tick. The rows of this moment that have not left yet are lost. Return them."""
+        messages = [message for message in self._waiting if message[0] == last_tick.node]
+        unsent = [fact for message in messages for fact in self._waiting.pop(message) if fact.time == last_tick.time]
+        self._frames.update((fact, []) for fact in unsent)
+        return unsent
 
     def __contains__(self, fact: Fact) -> bool:
         return fact in self._frames and not any(self._surviving_copies[frame] for frame in self._frames[fact])

@@ -18,6 +18,7 @@ from bloompy.inspection.pictures.tables import of_interest
 from bloompy.inspection.ui.run.page_json_structs import Arrow, CollectionRow, Declaration, Leadership, Moment, RunHeadline, RunStory
 from bloompy.inspection.ui.run.run_history import RunHistory
 from bloompy.inspection.ui.run.table_changes import TableChangeTracker
+from bloompy.inspection.ui.run.unsent_messages import with_unsent_messages
 from bloompy.language.compiler.quoting.collection_comments import comment_of
 from bloompy.language.ir.nodes import Program
 
@@ -48,9 +49,9 @@ def build_story(
         without: the channels whose messages are left out.
         selected: the numbers of the events that the report of a failed test has selected.
     """
-    return story_from_diagram(
-        build_model(past.events, past.programs, without, failure or None, past.partitions), past, numbered, focus, selected
-    )
+    events = with_unsent_messages(past.events, past.programs)
+    model = build_model(events, past.programs, without, failure or None, past.partitions)
+    return story_from_diagram(model, past, numbered, focus, selected)
 
 
 def story_from_diagram(
