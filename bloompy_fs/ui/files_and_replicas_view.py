@@ -56,6 +56,7 @@ def files(read: Read, given: Mapping[str, str]) -> dict[str, Any]:
         - "in", "from", "total": the directory, the number of skipped rows, and the number of all rows.
         - "rows": short files first, then other files or directories. `_FileDescriber.file` describes a file. A directory is
           {path, few}, where "few" counts the short chunks below it.
+        - "directories": the names of all subdirectories, if "rows" is a flat list of files. Otherwise "rows" has them, and this is empty.
         - "partly": whether there are more short chunks than the view has looked up.
         - "file", "why": the selected file, and why the selected chunk is short; each may be None.
         - "sizes", "writers", "clients": the sizes of the subdirectories, the open files, and the recently active users.
@@ -84,6 +85,7 @@ def files(read: Read, given: Mapping[str, str]) -> dict[str, Any]:
 
     selected = tree.find(given["file"]) if given.get("file") else None
     view |= {"in": directory, "from": first, "total": window.total, "rows": rows, "partly": view["short"] > MAX_SHORT_CHUNKS}
+    view["directories"] = tree.inside(directory_fid)[0] if _is_flat(tree) else []
     view["file"] = None
     if selected:
         selected_fid, selected_is_dir = selected
@@ -143,7 +145,7 @@ def _figures(read: Read) -> dict[str, Any]:
         "readonly": bool(read("readonly")),
         "writing": len(read("open_file")),
         "moving": len(read("moving")),
-        "files": len(read("last_seq")),
+        "files": sum(entries - directories for _, entries, directories in read("children").values()) - len(read("unfinished")),
         "chunks": only("chunk_count"),
         "short": len(read("short")),
         "lost": only("missing_count"),
@@ -214,6 +216,11 @@ class _DirectoryWindow:
     under_replicated: Counter[str]
 
 
+def _is_flat(tree: NamespaceTree) -> bool:
+    """Return whether the namespace is small enough to list all files below a directory."""
+    return len(tree.inode) <= MAX_FLAT_NAMES
+
+
 def _window(tree: NamespaceTree, at_risk: _FilesAtRisk, directory: str, first: int) -> _DirectoryWindow:
     """Return the page of a directory's listing that begins at the row `first`.
 
@@ -233,7 +240,7 @@ def _window(tree: NamespaceTree, at_risk: _FilesAtRisk, directory: str, first: i
         entry_name = path[len(prefix) :].partition("/")[0]
         few[prefix + entry_name] += at_risk.under_replicated[fid]
 
-    if len(tree.inode) <= MAX_FLAT_NAMES:
+    if _is_flat(tree):
         rest = sorted(
             (path, fid, False)
             for fid in tree.files()

@@ -63,10 +63,10 @@ def _needs_no_frames(error: BaseException) -> bool:
     return isinstance(error, BloomError) or hasattr(error, "__notes__") or (isinstance(error, OSError) and bool(error.filename))
 
 
-def shortened(text: str) -> str:
-    """Cut the middle out of a long text, and escape characters that UTF-8 cannot encode."""
-    if len(text) > MAX_CHARACTERS:
-        half = MAX_CHARACTERS // 2
+def shortened(text: str, limit: int = MAX_CHARACTERS) -> str:
+    """Cut the middle out of a text with more than `limit` characters, and escape characters that UTF-8 cannot encode."""
+    if len(text) > limit:
+        half = limit // 2
         text = f"{text[:half]}\n… {len(text) - 2 * half:,} characters omitted …\n{text[-half:]}"
     return text.encode("utf-8", "backslashreplace").decode()
 

@@ -20,6 +20,7 @@ from bloompy.inspection.ui.query_params import number
 from bloompy.runtime.explainer.page_data import Read
 from bloompy_mr.io.splits import Split
 from bloompy_mr.jobs.client_protocol import ANSWERED, WAITING
+from bloompy_mr.jobs.failure_messages import shortened
 from bloompy_mr.rules.short_jobs import LateForShortJobs
 from bloompy_mr.ui.speculation_savings import saved_s
 
@@ -36,6 +37,8 @@ BARS = 400
 """The maximum number of attempts shown. If there are more, we prefer the tasks that got a speculative attempt."""
 LOOKED_AT = 5_000
 """To find a job's attempts, we first search only this many of the newest attempts."""
+ERROR_CHARACTERS = 400_000
+"""The errors of the shown attempts share this many characters equally. An error that exceeds its share loses its middle."""
 
 
 def jobs(read: Read, given: Mapping[str, str]) -> dict[str, Any]:
@@ -96,6 +99,9 @@ def _job_details(read: Read, job: Mapping[str, Any]) -> dict[str, Any]:
     partial_results = _partial_results(read, jobid)
     attempts = [_attempt(read, row) | {"early": partial_results.get(row[:3], [])} for row in _attempts_to_show(read, job)]
     attempts.sort(key=lambda attempt: (attempt["start"], attempt["job"], attempt["task"]))
+    with_errors = [attempt for attempt in attempts if attempt["error"]]
+    for attempt in with_errors:
+        attempt["error"] = shortened(attempt["error"], ERROR_CHARACTERS // len(with_errors))
     details["attempts"] = attempts
     if len(attempts) == BARS:
         # The list may have been cut off, so use the JobTracker's own counts.
@@ -231,7 +237,7 @@ def _attempt(read: Read, row: tuple[Any, ...]) -> dict[str, Any]:
         slow = [slow_n, slow_progress, time_left if isfinite(time_left) else None]
     return {
         "job": jobid, "task": taskid, "n": n, "kind": kind, "number": partition, "tracker": tracker,
-        "asked": assigned_at, "start": start, "end": end, "state": state, "error": error[:500],
+        "asked": assigned_at, "start": start, "end": end, "state": state, "error": error,
         "second": is_speculative, "progress": progress, "slow": slow,
     }  # fmt: skip
 

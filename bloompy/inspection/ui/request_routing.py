@@ -54,6 +54,7 @@ class About(Struct, omit_defaults=True):
         views: an entry for each view, by name, in the order of the tabs. It is True if the view has something to show.
             Otherwise it is an `EmptyView` with the reason.
         waits: True while no node of the cluster answers.
+        downloads: whether the user can download the files of the cluster.
     """
 
     title: str
@@ -61,6 +62,7 @@ class About(Struct, omit_defaults=True):
     live: bool
     views: dict[str, bool | EmptyView]
     waits: bool = False
+    downloads: bool = False
 
 
 @define

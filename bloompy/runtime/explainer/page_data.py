@@ -8,10 +8,12 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Collection, Iterator, Mapping
+from hashlib import blake2b
 from importlib import import_module
 from itertools import islice
 from typing import Any, NamedTuple
 
+from bloompy.base.stable_repr import stable_repr
 from bloompy.engine.evaluator_protocols import Evaluator
 from bloompy.engine.machine import Machine
 from bloompy.engine.rows.tick_types import PlainRow
@@ -217,7 +219,7 @@ def _table_window(program: Program, read: Read, recent: RecentChanges, now: floa
     """Return the `name`, `columns`, `comment` and `total` size of a table, and up to `ROWS` of its `rows`, recently changed ones first.
 
     Each row is a dict. `how` is "+" for inserted, "-" for deleted, or "" if no change is known. `ago` is the seconds since that change.
-    `cells` has the values as texts, and `key` has the key as JSON.
+    `cells` has the values as texts, and `key` is from `_json_key`.
     """
     from bloompy.language.compiler.quoting.collection_comments import comment_of  # imported late, because only an observed node needs it
 
@@ -277,30 +279,47 @@ def _cells(row: PlainRow) -> list[str]:
 _JSON_SCALARS = (str, int, float, bool, type(None))
 
 
-def _json_key(schema: Schema, row: PlainRow) -> str | None:
-    """Return the key columns of a row as a JSON list. A page uses this key to ask about the row. Return None if JSON cannot hold them.
+_DIGEST = "digest:"
+
+
+def _json_key(schema: Schema, row: PlainRow) -> str:
+    """Return the text with which a page asks about a row: its key columns as a JSON list, or their digest if JSON cannot hold them.
 
     The key travels as text, because a browser would round long numbers if it parsed them.
     """
-    key = [row[i] for i in schema.key_indexes]
+    key = tuple(row[i] for i in schema.key_indexes)
+    if _fits_json(key):
+        return json.dumps(key)
+    return _DIGEST + blake2b(stable_repr(key).encode(errors="backslashreplace"), digest_size=16).hexdigest()
+
+
+def _fits_json(value: Any) -> bool:
+    """Return whether `key_of_json` can restore a value from JSON."""
     # `value == value` is false for NaN.
-    return json.dumps(key) if all(type(value) in _JSON_SCALARS and value == value for value in key) else None
+    return all(map(_fits_json, value)) if type(value) is tuple else type(value) in _JSON_SCALARS and value == value
 
 
-def key_of_json(schema: Schema, text: str) -> Any:
-    """Parse a JSON list of key columns, and return the key. A key with one column is the value itself, not a tuple.
+def key_of_json(schema: Schema, text: str, read: Callable[[], Mapping[Key, PlainRow]]) -> tuple[Any, ...]:
+    """Return the key columns for a text from `_json_key`. Even a single one is in a tuple, or its value could be mistaken for a row.
+
+    Args:
+        read: returns the rows of the collection, among which a digest is looked up.
 
     Raises:
-        UsageError: if the text is not a JSON list with one value for each key column.
+        UsageError: if no row has the digest, or if the text is not a JSON list with one value for each key column.
     """
+    if text.startswith(_DIGEST):
+        for row in read().values():
+            if _json_key(schema, row) == text:
+                return tuple(row[i] for i in schema.key_indexes)
+        raise UsageError("the row is not in its table at this time")
     try:
         values = json.loads(text)
     except ValueError:
         values = None
     if not isinstance(values, list) or len(values) != len(schema.key_indexes):
         raise UsageError(f"{text!r:.80} is not a key of {schema}", hint="write a list of its columns as JSON")
-    key = tuple(map(_with_tuples, values))
-    return key[0] if len(key) == 1 else key
+    return tuple(map(_with_tuples, values))
 
 
 def _with_tuples(value: Any) -> Any:

@@ -177,7 +177,7 @@ def _answer_why(world: RecordedNodeWorld, warnings: list[str], question: str, ti
     if "row" in arguments:
         row = row_of_text(program.schemas, name, arguments["row"])
     else:
-        row = page_data.key_of_json(page_data.schema_in(program, name), arguments.get("key", "[]"))
+        row = page_data.key_of_json(page_data.schema_in(program, name), arguments.get("key", "[]"), lambda: world.replay.at(tick)[name])
     answer: Why | WhyNot
     if question == "why" or world.holds(name, row, tick):
         answer = world.why(name, row, tick, _FACT_LIMITS.get(form, PAGE_FACTS))

@@ -15,7 +15,7 @@ from contextlib import suppress
 from functools import partial
 from threading import Thread
 from time import monotonic
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import msgspec
 
@@ -66,6 +66,13 @@ _MAX_CACHED_ANSWERS = 32
 """The cache of answers is cleared when it has this many entries."""
 
 
+class _CachedAnswer(NamedTuple):
+    """An answer, and the processor time that it took."""
+
+    json: bytes
+    cost_s: float
+
+
 class AnswerThrottle:
     """A cache that limits the time spent on repeated questions to `SHARE`.
 
@@ -74,23 +81,25 @@ class AnswerThrottle:
 
     def __init__(self) -> None:
         self._cached_until = 0.0  # until this monotonic time, cached answers are not recomputed
-        self._seen_kinds: set[str] = set()  # the kinds of question that were answered at least once
-        self._answers: dict[tuple[str, tuple[tuple[str, str], ...]], bytes] = {}  # by kind and arguments
+        self._last_costs_s: dict[str, float] = {}  # the processor time of the last answer, by kind
+        self._answers: dict[tuple[str, tuple[tuple[str, str], ...]], _CachedAnswer] = {}  # by kind and arguments
 
     def answer(self, kind: str, arguments: Mapping[str, str], compute: Callable[[Mapping[str, str]], Any]) -> bytes:
         """Return `compute(arguments)` as JSON. Return the cached answer instead if there is one and the time budget is used up."""
         cache_key = kind, tuple(sorted(arguments.items()))
-        if monotonic() >= self._cached_until or cache_key not in self._answers:
+        cached = self._answers.get(cache_key)
+        if cached is None or monotonic() >= self._cached_until:
             start = thread_time()
             answer = as_json(compute(arguments))
-            # The first answer of each kind includes one-time imports, so its time does not count against the budget.
-            if kind in self._seen_kinds:
-                self._cached_until = max(self._cached_until, monotonic()) + (thread_time() - start) / SHARE
-            self._seen_kinds.add(kind)
+            cost_s = thread_time() - start
+            # Only a cost that repeats counts against the budget. One import or compilation would otherwise freeze the page for minutes.
+            cost_before_s = cached.cost_s if cached else self._last_costs_s.get(kind, 0.0)
+            self._cached_until = max(self._cached_until, monotonic()) + min(cost_s, cost_before_s) / SHARE
+            self._last_costs_s[kind] = cost_s
             if len(self._answers) >= _MAX_CACHED_ANSWERS:
                 self._answers.clear()
-            self._answers[cache_key] = answer
-        return self._answers[cache_key]
+            cached = self._answers[cache_key] = _CachedAnswer(answer, cost_s)
+        return cached.json
 
 
 class Introspection:
@@ -244,7 +253,7 @@ class Introspection:
         if self._explainer_error("why", arguments) is None or not self._can_replay or arguments.keys() & {"at", "row"}:
             return self._ask_explainer("why", arguments)
         name = arguments.get("collection", "")
-        key = key_of_json(schema_in(self._machine.program, name), arguments.get("key", "[]"))
+        key = key_of_json(schema_in(self._machine.program, name), arguments.get("key", "[]"), partial(self._machine.read, name))
         if self._replay is None:
             from bloompy.runtime.observing.replay_provenance import ReplayProvenance  # imported late, because few nodes ever need it
 

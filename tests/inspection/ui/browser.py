@@ -6,6 +6,7 @@ import os
 import shutil
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
+from typing import Any
 
 import pytest
 
@@ -38,9 +39,12 @@ def chromium() -> Iterator[Browser]:
 
 
 @contextmanager
-def new_page(started: Browser, expected_error: str | None = None) -> Iterator[Page]:
-    """A page with its own cache and storage. An error in its scripts fails the test, unless its text contains `expected_error`."""
-    with closing(started.new_context(viewport={"width": 1440, "height": 900})) as context:
+def new_page(started: Browser, expected_error: str | None = None, **options: Any) -> Iterator[Page]:
+    """A page with its own cache and storage. An error in its scripts fails the test, unless its text contains `expected_error`.
+
+    `options` are those of Playwright's `new_context`.
+    """
+    with closing(started.new_context(viewport={"width": 1440, "height": 900}, **options)) as context:
         page = context.new_page()
         page.set_default_timeout(_PATIENCE_MS)
         wrong: list[str] = []

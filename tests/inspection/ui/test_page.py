@@ -5,7 +5,8 @@ from __future__ import annotations
 import re
 import threading
 from collections.abc import Iterator, Mapping
-from contextlib import closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager
+from enum import Enum
 from importlib.resources import files
 from pathlib import Path
 from typing import Any
@@ -14,6 +15,7 @@ import pytest
 from msgspec import to_builtins
 
 from bloompy import Bloom, Node, interface, periodic, rule, table
+from bloompy.base.limits import Limits
 from bloompy.commands.serving.launchers import free_addresses
 from bloompy.commands.tour.protocols.network import wired
 from bloompy.inspection.ui import save, show
@@ -24,7 +26,7 @@ from bloompy.inspection.ui.page import page as html
 from bloompy.inspection.ui.request_routing import EmptyView, PageSite
 from bloompy.runtime.web.background_server import BackgroundServer
 from bloompy.runtime.web.server import WebServer
-from bloompy.sim import Simulation
+from bloompy.sim import Decision, Schedule, Simulation
 from bloompy.testing import run_once
 from bloompy.testing.fault_search.pages.showing import site_of
 from tests.inspection.failures.test_named_rows import election
@@ -121,7 +123,9 @@ def test_a_page_whose_server_has_gone_says_so_and_comes_back(page: Page) -> None
     with BackgroundServer(WebServer(site(live=True), address)) as server:
         page.goto(server.url)
         expect(page.locator("h1")).to_be_visible()
-    page.wait_for_function("() => { lastAnswerAt -= 1000; showConnectionState(); return $('state').textContent.includes('no answer for'); }")  # seconds pass
+    page.wait_for_function(
+        "() => { lastAnswerAt -= 1000; showConnectionState(); return $('state').textContent.includes('no answer for'); }"
+    )  # seconds pass
     with BackgroundServer(WebServer(site(live=True), address)):
         expect(page.locator("#state")).to_have_text("live, <b>here</b>")
 
@@ -131,7 +135,6 @@ def test_a_browser_gets_in_by_the_address_and_stays_in(page: Page) -> None:
     with BackgroundServer(WebServer(entrance, secret="sesame", public=PUBLIC, key=entrance.keys.lasting)) as server:
         page.goto(server.url)
         expect(page.locator("h1")).to_have_text("This page opens only with its key.")
-        page.goto("about:blank")
         page.goto(with_key(server.url, entrance.keys.passing()))
         expect(page.locator("h1")).to_have_text("Nobody <b>runs</b>.")
         assert "key" not in page.url
@@ -195,6 +198,33 @@ def test_a_saved_run_explains_its_rows_and_ends_otherwise(page: Page, tmp_path: 
     expect(page.get_by_text("Click a row")).to_have_count(1)
 
 
+@pytest.mark.parametrize(("frame", "lost_to"), [(3, ["bank", "depot"]), (4, ["depot"])])
+def test_messages_that_a_crash_kept_from_leaving_are_drawn_as_lost(page: Page, tmp_path: Path, frame: int, lost_to: list[str]) -> None:
+    outcome = run_once(ordering, schedule=Schedule((Decision("crash", ("shop", "send", frame), [None, "kill"]),)))
+    page.goto(save(outcome, tmp_path / "run.html", test=ordering, forks=0).as_uri())
+    tooltips = page.locator("g:has(> .msg.lost) > title")
+    expect(tooltips).to_have_text([re.compile(rf"^shop → {node}: lost, shop went down before sending\s+go\(") for node in lost_to])
+    page.locator(".msg.lost").last.dispatch_event("click")
+    expect(page.locator(".who")).to_contain_text("shop → depot, lost at 0.002 s")
+
+
+def test_a_run_with_long_texts_fits_a_small_window(page: Page, tmp_path: Path) -> None:
+    def test(sim: Simulation) -> None:
+        node, *_ = [sim.add(Broadcast, name) for name in "abcd"]
+        node.put.insert("long " * 60)
+        sim.settle()
+        assert not sim["b"].got, "x" * 200
+
+    page.set_viewport_size({"width": 1280, "height": 720})
+    try:
+        page.goto(save(run_once(test), tmp_path / "run.html", test=test, forks=0).as_uri())
+        expect(page.locator("h1")).to_contain_text("xxx")
+        assert page.evaluate("[document.documentElement, $('said'), $('stage')].map(one => one.scrollWidth - one.clientWidth)") == [0, 0, 0]
+        expect(page.locator("#stage")).to_contain_text("+got(")  # the notes beside the ticks
+    finally:
+        page.set_viewport_size({"width": 1440, "height": 900})
+
+
 class Adding(Bloom):
     add = interface.input("number: int")
     constructor = table("number: int")  # objects of JavaScript have something of this name
@@ -256,7 +286,9 @@ def test_a_link_is_cut_and_the_rows_that_went_tell_why(page: Page) -> None:
         while not gone.count() and re.search(r"\b1/", page.locator("#when").text_content() or "") is None:
             page.keyboard.press("ArrowUp")
         gone.first.click()
-        expect(page.locator(".reason").first).to_contain_text("while b had link(node='b', to='c', cost=2), then it was deleted from outside")
+        expect(page.locator(".reason").first).to_contain_text(
+            "while b had link(node='b', to='c', cost=2), then it was deleted from outside"
+        )
 
 
 @pytest.mark.slow  # why a row expired takes seconds
@@ -384,7 +416,9 @@ def test_an_answer_that_arrives_during_a_click_does_not_swallow_it(page: Page) -
 
 @pytest.mark.parametrize("hindrance", ["a press", "selected text"])
 def test_news_that_had_to_wait_for_the_user_is_drawn_afterwards(page: Page, hindrance: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("bloompy.inspection.ui.run.background_worker.PATIENCE_S", 60.0)  # The progress of a slow answer would replace the headline.
+    monkeypatch.setattr(
+        "bloompy.inspection.ui.run.background_worker.PATIENCE_S", 60.0
+    )  # The progress of a slow answer would replace the headline.
     sim = wired()
     with show(sim) as shown:
         page.goto(shown.url)
@@ -612,7 +646,7 @@ def test_a_large_program_counts_new_rows_after_a_click(page: Page, monkeypatch: 
 
         @rule
         def beating(self):
-            self.last <+- ((self.step,) for _ in self.beat)
+            self.last < +-((self.step,) for _ in self.beat)
 
     monkeypatch.setattr("bloompy.engine.incremental.evaluator.WARM", 0)
     monkeypatch.setattr("bloompy.runtime.observing.introspection.FEW_RULES", 0)
@@ -624,6 +658,66 @@ def test_a_large_program_counts_new_rows_after_a_click(page: Page, monkeypatch: 
         page.get_by_role("button", name="Count new rows").click()
         expect(page.locator(".meter")).to_contain_text("Large.beating")
         expect(page.get_by_role("button", name="Count new rows")).to_have_count(0)
+
+
+class Colour(Enum):
+    RED = 1
+
+
+class Stock(Bloom):
+    put = interface.input("key, amount: int")
+    stock = table("key -> amount: int")
+
+    @rule
+    def store(self) -> None:
+        self.stock < +-((p.key, p.amount) for p in self.put)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_real", [False, True], ids=["simulated", "real"])
+def test_the_why_of_a_row_with_any_key_follows_the_row(page: Page, is_real: bool) -> None:
+    keys = [("a", (1, 2)), b"\xff", frozenset({1}), *([] if is_real else [Colour.RED])]  # A recording needs the column's type for an enum.
+    with ExitStack() as stack:
+        if is_real:
+            # The recorder must not pause, however busy this machine is.
+            node = stack.enter_context(Node(Stock(), "127.0.0.1:0", limits=Limits(recorded_share=1.0)))
+            site = stack.enter_context(closing(cluster_site([node.address])))
+            url, program = stack.enter_context(BackgroundServer(WebServer(site))).url, node.program
+        else:
+            sim = Simulation()
+            url, program = stack.enter_context(show(sim)).url, sim.add(Stock, "a")
+
+        def put(key: Any, amount: int) -> None:
+            program.put.insert((key, amount))
+            if not is_real:
+                sim.run(for_s=1)
+
+        for amount, key in enumerate(keys, 700):
+            put(key, amount)
+        page.goto(f"{url}#nodes")
+        page.locator(".head").click()
+        explained = page.locator("ul.why .fact").first
+        for amount in range(700, 700 + len(keys)):
+            page.get_by_role("cell", name=str(amount), exact=True).click()
+            expect(explained).to_contain_text(f"amount={amount}")
+        expect(page.locator("#panel")).to_contain_text("No rule has derived a row since then")
+        put(keys[-1], 800)
+        expect(explained).to_contain_text("amount=800")
+        expect(page.locator(".meter")).to_contain_text("Stock.store")
+        page.goto("about:blank")
+
+
+def test_the_ages_of_rows_grow_while_nothing_happens(page: Page) -> None:
+    sim = Simulation()
+    sim.add(Stock, "a").put.insert(("tea", 1))
+    sim.run(for_s=0.075)
+    with show(sim) as shown:
+        page.goto(f"{shown.url}#nodes")
+        page.locator(".head").click()
+        expect(page.locator("tr.new td").last).to_have_text("75 ms ago")
+        sim.run(for_s=142)
+        expect(page.locator("tr.new td").last).to_have_text("2 min ago")
+        page.goto("about:blank")
 
 
 def test_a_cluster_is_seen_from_one_of_its_nodes(page: Page) -> None:
@@ -673,7 +767,7 @@ def test_a_cluster_is_seen_from_one_of_its_nodes(page: Page) -> None:
             expect(page.locator(".who")).to_contain_text(re.compile(r"porter-\d+down since"))
             page.keyboard.press("Home")
             expect(page.locator("#when")).not_to_contain_text("now")
-            expect(page.locator(".head.down")).to_have_count(0)
+            expect(page.locator(".who")).not_to_contain_text("down since")
         site.close()
 
 
@@ -689,7 +783,9 @@ def test_a_cluster_that_does_not_answer_is_named_and_waited_for(page: Page) -> N
             expect(page.locator("#state:not(.lost)")).to_contain_text("live")
             # of one node the same is said on top and beside it
             page.keyboard.press("ArrowRight")
-            figures = page.evaluate("['.aside div:last-child b', '.facts div:nth-child(2) b'].map(one => document.querySelector(one).textContent)")
+            figures = page.evaluate(
+                "['.aside div:last-child b', '.facts div:nth-child(2) b'].map(one => document.querySelector(one).textContent)"
+            )
             assert figures[0] == figures[1]
         expect(page.locator("h1")).to_have_text(re.compile(r"^✕ porter-\d+ is down for \d+ s$"))
     site.close()

@@ -108,7 +108,9 @@ def test_of_too_many_attempts_second_ones_are_told_with_their_first(read: Callab
     (["/a/notes", "/a/notes"], "/a/notes"), (["/a/log1", "/a/log2"], "/a/"), (["fs://n:1/ab/x", "fs://n:1/ac/x"], "fs://n:1/"),
     (["fs://n:1/a", "fs://n:2/a"], ""), (["fs://n:1/a", "/a"], ""), (["", ""], None),
 ])  # fmt: skip
-def test_the_input_of_a_job_is_named_by_what_its_files_have_in_common(read: Callable[[str], Any], paths: list[str], path: str | None) -> None:
+def test_the_input_of_a_job_is_named_by_what_its_files_have_in_common(
+    read: Callable[[str], Any], paths: list[str], path: str | None
+) -> None:
     settings = msgspec.json.encode(JobSettings((Split(paths[0], 0, 5, more=(Split(paths[1], 5, 7),)),), "/out", 1))
     answer = jobs(lambda name: {1: (1, b"", settings, b"")} if name == "job_code" else read(name), {})
     assert answer["input"] == (None if path is None else {"path": path, "files": len(set(paths)), "bytes": 12})
@@ -123,10 +125,38 @@ HEADLINES: list[tuple[dict[str, Any], str]] = [
 ]
 
 
+TRACEBACK = 'Traceback (most recent call last):\n  File "job.py", line 1, in map\n    parse(line)\n'
+CAUSES = {
+    f"task 0 failed 4 times; one error was:\n{TRACEBACK}ValueError: bad\nsecond line\nrecord: 'x'": "ValueError: bad",
+    f"{TRACEBACK}KeyError: 1\n\nDuring handling of the above exception, another exception occurred:\n\n{TRACEBACK}OSError: 2": "OSError: 2",
+    f"{TRACEBACK}KeyError: 1\n\nThe above exception was the direct cause of the following exception:\n\nOSError: 3": "OSError: 3",
+    '  + Exception Group Traceback (most recent call last):\n  |   File "job.py"\n  | ExceptionGroup: both\n  +-+--- 1': "ExceptionGroup: both",
+    f"task 0 failed 1 time; one error was:\nthe worker crashed\n{TRACEBACK}it printed:\nhello": "the worker crashed",
+}
+
+
+def test_long_errors_keep_their_end_and_say_what_they_omit(read: Callable[[str], Any], monkeypatch: pytest.MonkeyPatch) -> None:
+    error = f"{TRACEBACK * 20}ValueError: bad"
+    key, row = next((key, row) for key, row in read("ended").items() if row[3] == "KILLED")
+    ended = {key: (*row[:5], error)}
+
+    def shown_error() -> str:
+        (shown,) = (one["error"] for one in jobs(lambda name: ended if name == "ended" else read(name), {})["attempts"] if one["error"])
+        return str(shown)
+
+    monkeypatch.setattr(seen, "saved_s", lambda *arguments: None)  # It needs the other rows of `ended`.
+    assert shown_error() == error
+    monkeypatch.setattr(seen, "ERROR_CHARACTERS", 100)
+    assert re.fullmatch(r"Traceback.*characters omitted.*ValueError: bad", shown_error(), re.DOTALL)
+
+
 def test_the_page_shows_them_in_a_browser(finished: Simulation, read: Callable[[str], Any], tmp_path: Path) -> None:
     answer = jobs(read, {})
     answer["job"]["name"], answer["input"] = "<b>a job", {"path": "fs://nn:1/logs/", "files": 2, "bytes": 3 << 20}
-    answer["steps"] = [{**answer["job"], "fills": ["<b>hits"]}, {**answer["job"], "id": 2, "status": "RUNNING", "end": None, "fills": ["top"]}]
+    answer["steps"] = [
+        {**answer["job"], "fills": ["<b>hits"]},
+        {**answer["job"], "id": 2, "status": "RUNNING", "end": None, "fills": ["top"]},
+    ]
     reduce = next(one for one in answer["attempts"] if one["kind"] == "reduce")
     reduce["early"] = [(4, reduce["start"] + 1), (6, reduce["start"] + 2)]
     second = [one for one in answer["attempts"] if one["second"]]
@@ -141,8 +171,16 @@ def test_the_page_shows_them_in_a_browser(finished: Simulation, read: Callable[[
             shown.set_content(page({"about": about, "jobs/now": [{"node": "jt", "answer": other}]}))
             expect(shown.locator("h1")).to_have_text(f"<b>a job on logs/{headline}job 1")
             shown.goto("about:blank")
+        for error, cause in CAUSES.items():  # The JobTracker has forgotten the attempts of this job.
+            other = {**answer, "job": {**answer["job"], "status": "FAILED", "error": error}, "attempts": []}
+            shown.set_content(page({"about": about, "jobs/now": [{"node": "jt", "answer": other}]}))
+            expect(shown.locator(".said p strong")).to_have_text(cause)
+            expect(shown.locator(".panel pre")).to_have_text(error)
+            shown.goto("about:blank")
         shown.goto(saved.as_uri())
-        expect(shown.locator(".said p")).to_contain_text("8 maps and 4 reduces on 4 TaskTrackers. Input: 3 MB in 2 files below fs://nn:1/logs/.")
+        expect(shown.locator(".said p")).to_contain_text(
+            "8 maps and 4 reduces on 4 TaskTrackers. Input: 3 MB in 2 files below fs://nn:1/logs/."
+        )
         expect(shown.locator(".said p")).to_contain_text(re.compile(r"t3 takes 6(\.\d)? times as long as the others\."))
         expect(shown.locator(".said p")).to_contain_text(re.compile(r"it would have taken about \d+\smin\s\d+\ss \(an estimate\)\. t3"))
         expect(shown.locator("svg .bar.again[data-key]")).to_have_count(len(second))

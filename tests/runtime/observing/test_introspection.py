@@ -9,6 +9,7 @@ import threading
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from itertools import count
+from pathlib import Path
 from typing import Any
 
 import anyio
@@ -98,12 +99,12 @@ async def test_a_node_tells_what_it_does_and_holds_and_ticks_no_more_for_it() ->
             assert "error" in await ask(node.address, question, **given)
 
 
-@pytest.mark.parametrize("key", [2**63 + 1, float("inf"), "half a \udc80", None, (1, True)])
+@pytest.mark.parametrize("key", [2**63 + 1, float("inf"), "half a \udc80", None, (1, True), b"\xff", (b"a", 1), ((1, (2,)), ()), frozenset("ab"), Path("a")])
 def test_the_key_that_a_page_is_told_finds_the_row(key: Any) -> None:
     schema = parse_schema("a, b -> c" if isinstance(key, tuple) else "a -> c", {}.__getitem__)
     row = (*key, 0) if isinstance(key, tuple) else (key, 0)
     (told,) = json.loads(as_json(find(schema, [row], "0")))["rows"]
-    assert key_of_json(schema, told["key"]) == key
+    assert key_of_json(schema, told["key"], lambda: {0: (*row[:-2], "other", 0), 1: row}) == row[:-1]
 
 
 @pytest.mark.parametrize("named", [{"__leader__": "nobody"}, {"__known__": {"Till": "nobody"}}, {"__silent__": {"Till": "nobody"}}])
@@ -135,6 +136,18 @@ def test_a_question_that_takes_long_gets_its_last_answer_for_a_while() -> None:
 
     assert [thrift.answer("view", {}, make) for _ in range(4)] == [b"1", b"2", b"2", b"2"]
     assert thrift.answer("view", {"another": "question"}, make) == b"3"  # who asks for something new waits for nobody
+
+
+def test_a_cost_that_does_not_repeat_freezes_no_answer(monkeypatch: pytest.MonkeyPatch) -> None:
+    throttle, costs_s, clock = AnswerThrottle(), iter([0.0, 3.0, 0.0, 3.0, 3.0]), [0.0]
+    monkeypatch.setattr("bloompy.runtime.observing.introspection.thread_time", lambda: sum(clock))
+    monkeypatch.setattr("bloompy.runtime.observing.introspection.monotonic", lambda: 0.0)
+
+    def compute(given: Mapping[str, str]) -> int:
+        clock.append(next(costs_s))
+        return len(clock) - 1
+
+    assert [int(throttle.answer("tables", {}, compute)) for _ in range(6)] == [1, 2, 3, 4, 5, 5]
 
 
 def test_a_pace_keeps_what_was_done_in_each_half_second() -> None:

@@ -35,6 +35,8 @@ type Stretch = list[float | None]
 
 KEPT = 1_800
 """How many moments a history keeps. In a real cluster a moment is half a second, so this is a quarter of an hour."""
+REMEMBERED_S = 180.0
+"""How many seconds of its own activity a node remembers."""
 _TRAFFIC_MOMENTS = 4
 """In a real cluster, the traffic between servers is averaged over this many moments."""
 _MAX_FORMER_ADDRESSES = 8
@@ -90,6 +92,8 @@ class ServerHistory:
         is_unresponsive: whether it counts as down only because it does not answer. There is no evidence that its process has ended.
         silences: the periods in which it did not answer though its process was alive. Such a period starts in `downs`, and moves here when
             the server answers again.
+        logged_downs, logged_stalls: the periods in which it was down or stood still according to the event log. The page shows them
+            together with `downs` and `silences`, which have only what the polls have observed.
         until: the number of the last moment that it has reported, or 0 if it has never answered.
         moments: its activity by moment number, with the most recently changed sample last.
     """
@@ -115,6 +119,8 @@ class ServerHistory:
     leads: list[Stretch] = field(factory=list)
     is_unresponsive: bool = False
     silences: list[Stretch] = field(factory=list)
+    logged_downs: list[Stretch] = field(factory=list)
+    logged_stalls: list[Stretch] = field(factory=list)
     until: int = 0
     moments: dict[int, ActivitySample] = field(factory=dict, repr=False)
 
@@ -127,6 +133,18 @@ class ServerHistory:
     def leading(self) -> bool:
         """Whether the server claims to be the leader."""
         return _is_open(self.leads)
+
+    @property
+    def known_downs(self) -> list[Stretch]:
+        """All periods in which its process is known to have been down. Only the polls decide whether it still is."""
+        # A server that does not answer may still be running, so its open period in `downs` is a silence.
+        observed = self.downs[:-1] if self.is_unresponsive and not self.up else self.downs
+        return _united([*observed, *(stretch for stretch in self.logged_downs if stretch[1] is not None or not self.up)])
+
+    @property
+    def known_silences(self) -> list[Stretch]:
+        """All periods in which it did not answer, although nobody saw its process end."""
+        return _united([*self.silences, *self.logged_stalls, *(self.downs[-1:] if self.is_unresponsive and not self.up else [])])
 
     def goes_down(self, time: float) -> None:
         """Record that the server went down at `time`, which also ends its leadership. Do nothing if it is down already."""
@@ -161,6 +179,18 @@ def _covers(stretches: list[Stretch], time: float) -> bool:
     return any((since or 0.0) <= time and (until is None or time < until) for since, until in stretches)
 
 
+def _united(stretches: list[Stretch]) -> list[Stretch]:
+    """Return some periods in order, with one period in place of those that overlap or touch."""
+    united: list[Stretch] = []
+    for since, until in sorted(stretches, key=lambda stretch: stretch[0] or 0.0):
+        last_until = united[-1][1] if united else -math.inf
+        if last_until is not None and last_until < (since or 0.0):
+            united.append([since, until])
+        else:
+            united[-1][1] = None if until is None or last_until is None else max(until, last_until)
+    return united
+
+
 def _is_open(stretches: list[Stretch]) -> bool:
     """Return whether the last period is still open."""
     return bool(stretches) and stretches[-1][1] is None
@@ -184,7 +214,7 @@ class ClusterHistory:
         revision: a counter that grows with every change to a moment. It starts at the current time in microseconds.
             So after this process restarts, a page's old revision is lower than `_born`, and we can tell that it is stale.
         _born: the first revision.
-        _earliest: the lowest moment number that any server has reported.
+        _earliest: the lowest moment number of which anything is known.
         _by_address: the servers by their current and former addresses.
     """
 
@@ -270,6 +300,10 @@ class ClusterHistory:
         """
         # If this history did not issue the page's revision, the page needs all moments.
         whole = not self._born <= after <= self.revision
+        # A restarted server has no samples from before its start, but the chart must reach back to the outage that it has ended.
+        for since, until in (stretch for server in self.members.values() for stretch in server.logged_downs):
+            if since is not None and until is not None and now - until < REMEMBERED_S:
+                self._earliest = min(self._earliest, int(since / self.moment_s))
         overview = ClusterOverview(
             first=max(self.first, min(self._earliest, self.last)),  # type: ignore[arg-type]  # the minimum is never infinite
             last=self.last,
@@ -327,7 +361,7 @@ class ClusterHistory:
 
 def _down_s(server: ServerHistory, now: float) -> float | None:
     """Return for how many seconds a server has been down at `now`, or None if it is up then."""
-    return next((now - (stretch[0] or 0.0) for stretch in server.downs if _covers([stretch], now)), None)
+    return next((now - (stretch[0] or 0.0) for stretch in (*server.known_downs, *server.downs) if _covers([stretch], now)), None)
 
 
 def _periods(stretches: list[Stretch]) -> list[Period]:
@@ -337,8 +371,6 @@ def _periods(stretches: list[Stretch]) -> list[Period]:
 def _server_status(server: ServerHistory, after: int) -> ServerStatus:
     """Describe a server for the page, with the moments that changed after the revision `after`."""
     changed = dict(takewhile(lambda item: item[1].revision > after, reversed(server.moments.items())))
-    # A server that does not answer may still be running. So the page shows its open period in `downs` as a silence, not as downtime.
-    certain_downs = len(server.downs) - (server.is_unresponsive and not server.up)
     return ServerStatus(
         id=server.id,
         name=server.name,
@@ -354,8 +386,8 @@ def _server_status(server: ServerHistory, after: int) -> ServerStatus:
         version=server.version,
         healthy=server.healthy,
         why=server.why,
-        downs=_periods(server.downs[:certain_downs]),
-        silences=_periods(server.silences + server.downs[certain_downs:]),
+        downs=_periods(server.known_downs),
+        silences=_periods(server.known_silences),
         leads=_periods(server.leads),
         moments=_activity_columns(changed),
     )

@@ -19,7 +19,7 @@ from attrs import define, field
 
 from bloompy.base.display_names import default_name
 from bloompy.base.os_compat import portable_os
-from bloompy.inspection.ui.cluster.activity_history import ClusterHistory, ServerHistory
+from bloompy.inspection.ui.cluster.activity_history import REMEMBERED_S, ClusterHistory, ServerHistory
 from bloompy.inspection.ui.cluster.membership import MembershipCache
 from bloompy.inspection.ui.cluster.server_names import assign_unique_names, own_name
 from bloompy.inspection.ui.cluster.status_reply_decoding import PeerStatus, WhoReply
@@ -51,8 +51,6 @@ _LAG_MOMENTS = 2
 """The page lags this many moments behind the present, because the servers have not reported the newest ones yet."""
 _PAUSED_S = 2.0
 """If no round ran for this long, the poller was paused, and does not know what happened meanwhile."""
-_REMEMBERED_S = 180.0
-"""How many seconds of its own activity a node remembers."""
 _PRESUMED_SERVER_S = 3.0
 """If servers keep sending to a silent address for this long, we assume that it belongs to a server that is down, not to a departed client.
 """
@@ -233,8 +231,8 @@ class PollFailureDetector:
 
         Polling pauses while no page is open, or while this process is stalled. Every address gets a new poll with a full timeout.
         """
-        if self._last_round_at and now - self._last_round_at > _REMEMBERED_S:
-            self.history.unseen.append([self._last_round_at, now - _REMEMBERED_S])
+        if self._last_round_at and now - self._last_round_at > REMEMBERED_S:
+            self.history.unseen.append([self._last_round_at, now - REMEMBERED_S])
         self._polling_since = now
         for contact in self.contacts.values():
             contact.asked = None

@@ -16,6 +16,7 @@ from typing import Any, Self
 from attrs import evolve
 
 from bloompy.errors import AuthenticationError, CallTimeout, IncompatibleVersion, UsageError
+from bloompy.inspection.ui.cluster.activity_history import Stretch
 from bloompy.inspection.ui.cluster.event_log.collector import EventLogCollector, PollAnswer
 from bloompy.inspection.ui.cluster.explainer_warmup import LEADERS, ExplainerWarmup
 from bloompy.inspection.ui.cluster.failure_detector import PATIENCE, REFUSED, PollFailureDetector
@@ -103,7 +104,19 @@ class ClusterPoller:
         now = time.time()
         for address in [server.address for server in self.history.members.values() if server.leading][:LEADERS]:
             self._warmup.want(address, time.monotonic())
+        self._add_logged_outages(now)
         return self.history.overview_json(after, now, self._silent(), self._detector.missing(now))
+
+    def _add_logged_outages(self, now: float) -> None:
+        """Give the history the outages of the event log, which also knows those from times when nobody polled."""
+        outages = self._event_log.outages(now)
+
+        def periods(server_id: str, kind: str) -> list[Stretch]:
+            return [[outage.at, outage.until] for outage in outages.get(server_id, ()) if outage.kind == kind]
+
+        for server in self.history.members.values():
+            server.logged_downs = periods(server.id, "down")
+            server.logged_stalls = periods(server.id, "still")
 
     async def stories(self) -> list[dict[str, Any]]:
         """Return the event log as JSON, newest story first."""
@@ -209,6 +222,10 @@ class ClusterPoller:
         """Return whether the program of any known server declares this view."""
         self._keep_polling()
         return any(name in server.views for server in self.history.members.values())
+
+    async def providers(self, name: str) -> list[str]:
+        """Return the addresses of the servers that answer for a view."""
+        return self.history.viewed(name)
 
     async def view(self, name: str, params: Mapping[str, str]) -> list[dict[str, Any]]:
         """Ask each server that provides a view, and return one entry per server.
@@ -347,6 +364,10 @@ class LiveClusterSource(BlockingClient[ClusterPoller]):
         if question != "now":
             raise UsageError("a running cluster only shows the present")
         return self._run(self._client.view, name, params)
+
+    def providers(self, name: str) -> list[str]:
+        """Return the addresses of the servers that answer for a view."""
+        return self._run(self._client.providers, name)
 
     def has_view(self, name: str) -> bool:
         """Return whether the program of any known server declares this view."""

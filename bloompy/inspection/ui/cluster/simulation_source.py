@@ -47,7 +47,7 @@ class SimulationSource:
         self._sim = sim
         # The source has its own provenance, because other threads may call `sim.why` meanwhile.
         self._provenance = SimulationProvenance(sim)
-        self._length = -1  # the number of events from which `_history` was built
+        self._progress = (-1, 0.0)  # the number of events and the time for which `_history` was built
         self._reading = threading.Lock()
         self._answers: dict[tuple[str, str, tuple[tuple[str, str], ...]], Any] = {}
         self._history = ClusterHistory(0.5, live=False)
@@ -87,7 +87,7 @@ class SimulationSource:
             name = params.get("collection", "")
             schema = schema_in(self._program(node).program_ir, name)
             run, step = self._moment(node, time)
-            key = key_of_json(schema, params.get("key", "[]"))
+            key = key_of_json(schema, params.get("key", "[]"), lambda: self._state_at(node, time)[0](name))
             prover = self._provenance.prover(node, run.incarnation)
             # Several ticks may have the same time, and some rows exist for one tick only.
             # So among the ticks at this time, we look for the last one that has the row.
@@ -179,12 +179,12 @@ class SimulationSource:
     # -- the trace
 
     def _current_history(self) -> ClusterHistory:
-        """Return the history of the run. It is rebuilt whenever the trace has grown, because the length of a moment may change."""
+        """Return the history of the run. It is rebuilt whenever the run has advanced, because the length of a moment may change."""
         events = self._sim.trace.events
         with self._reading:  # a page asks several questions at once
-            if len(events) != self._length:
-                self._length = len(events)
-                self._history = _history(self._sim, events[: self._length])
+            if (progress := (len(events), self._sim.now)) != self._progress:
+                self._progress = progress
+                self._history = _history(self._sim, events[: progress[0]])
                 self._answers.clear()
             return self._history
 

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 
-from attrs import define
+from attrs import define, field
 
+from bloompy.inspection.ui.cluster.file_download import download
 from bloompy.inspection.ui.cluster.incident_export import IncidentExport
 from bloompy.inspection.ui.cluster.poller import ClusterPoller, LiveClusterSource
 from bloompy.inspection.ui.cluster.views import ClusterSource, NodesView, ProgramView
@@ -14,6 +15,7 @@ from bloompy.inspection.ui.request.page_query_handlers import RequestView
 from bloompy.inspection.ui.request_routing import About, EmptyView, PageSite, PageView
 from bloompy.program import Bloom
 from bloompy.runtime.transports.credentials import Secret
+from bloompy.runtime.web.messages import HttpRequest, HttpResponse
 
 _EMPTY = {"files": "No node here has a file system.", "jobs": "No node here runs jobs."}
 _COMMANDS = {"files": "bloompy fs namenode --help", "jobs": "bloompy mr jobtracker --help"}
@@ -58,14 +60,25 @@ class ClusterViews(Mapping[str, PageView | EmptyView]):
 
 @define
 class ClusterSite(PageSite):
-    """The site of a real cluster. Call `close()` when you are done."""
+    """The site of a real cluster. Call `close()` when you are done. `cluster_site` explains `secret` and `downloads`."""
 
     cluster: LiveClusterSource
+    secret: Secret = field(default=None, repr=False)
+    downloads: bool = False
+
+    async def __call__(self, request: HttpRequest) -> HttpResponse:
+        """Answer a request. Only a download differs from those of other sites, because its response is a stream."""
+        if not (self.downloads and request.path == "/api/download"):
+            return await super().__call__(request)
+        from anyio import to_thread  # Imported here, because the playground uses this module without a server.
+
+        return await download(request, await to_thread.run_sync(self.cluster.providers, "files"), self.secret)
 
     def about(self) -> About:
         """Return the answer to the page's first question. If no node responds, the answer says so, and has `waits` set."""
         answers = self.cluster.answers()
         about = super().about()
+        about.downloads = self.downloads
         if not answers:
             about.state = "no node answers, trying again"
             about.waits = True
@@ -78,7 +91,7 @@ class ClusterSite(PageSite):
 
 
 def cluster_site(
-    addresses: Sequence[str], secret: Secret = None, *, opens: bool = False, programs: Sequence[type[Bloom]] = ()
+    addresses: Sequence[str], secret: Secret = None, *, opens: bool = False, downloads: bool = False, programs: Sequence[type[Bloom]] = ()
 ) -> ClusterSite:
     """Return the site of a real cluster, for use as the `answer` of a `WebServer`. It polls the cluster only while a page is open.
 
@@ -87,6 +100,7 @@ def cluster_site(
         secret: the cluster's secret.
         opens: whether the page can open and save incidents, and trace requests. That work takes seconds, so do not enable it in a server
             of the cluster.
+        downloads: whether the page can download files. Enable it only if all users of the page may read all files.
         programs: the user's classes that the nodes run. They are needed to explain recordings.
 
     Raises:
@@ -97,4 +111,4 @@ def cluster_site(
     if opens:
         views["incident"] = IncidentExport(live.incident, partial(views.__setitem__, "run"))
         views["request"] = RequestView(live.incident_at)
-    return ClusterSite(addresses[0], f"live, {', '.join(addresses)}", True, views, live)
+    return ClusterSite(addresses[0], f"live, {', '.join(addresses)}", True, views, live, secret, downloads)

@@ -7,7 +7,7 @@
  *   title                  the text of its tab. A view without a title has no tab, and only links lead to it.
  *   parentTab              optional: the view whose tab is marked while this view is shown without a tab.
  *   load(isFirst)          asks the server for what the view shows. It may return false if nothing is new. The frame calls it with true
- *                          when the user enters the view, and with false each time that it polls a live source.
+ *                          when the user enters the view or the URL changes, and with false each time that it polls a live source.
  *   headline()             returns the elements for the top of the page.
  *   picture()              returns the elements for the left side.
  *   panel()                returns the elements for the right side, which describe what is selected.
@@ -31,6 +31,9 @@ let about = { views: {}, state: "", live: false };
 /** The view that is shown, and its name. While the named view has nothing to show, `view` is a placeholder. */
 let view = null;
 let viewName = "";
+
+/** The part of the URL behind "#" with which each view was last shown, by its name. Its tab leads back there. */
+const lastHashes = new Map();
 
 /** The views that have data. Until then, a view cannot draw or take keys. One that draws during its `load` adds itself first. */
 const loadedViews = new WeakSet();
@@ -168,11 +171,16 @@ function drawTabs() {
   setChildren($("digits"), names.length > 1 && [h("td", {}, digits), h("td", {}, titles)]);
 }
 
+/** Show a view with the selection that it had. */
+function goToTab(name) {
+  location.hash = lastHashes.get(name) ?? name;
+}
+
 /** Create the tab of a view. */
 function tabLink(name, isCurrent) {
   const onclick = (event) => {
     event.preventDefault();
-    location.hash = name;
+    goToTab(name);
   };
   return h("a", { href: `#${name}`, onclick, "aria-current": isCurrent ? "page" : null }, VIEWS[name].title);
 }
@@ -187,14 +195,16 @@ function wantedViewName() {
 
 /** Switch to the view that the URL names, and load it. */
 async function enterView() {
+  const previousView = view;
   viewName = wantedViewName();
+  if (location.hash.split("/")[0] === `#${viewName}`) lastHashes.set(viewName, location.hash);
   // The new view cannot be drawn before it has loaded.
   isRedrawPending = false;
   drawTabs();
-  setChildren($("which"));
   const availability = about.views[viewName];
   if (availability === true) view = VIEWS[viewName];
   else view = placeholderView(availability?.text ?? "There is nothing to show here.", availability?.command);
+  if (view !== previousView) setChildren($("which"));
   if (!hasLoadFailed) $("stage").scrollTop = 0;
   hasLoadFailed = false;
   await loadView(true);
@@ -289,7 +299,7 @@ function showHelp() {
 
 /** Do what a key means, and return whether it means anything. The view may take over the keys that move the selection. */
 function handleKey(key) {
-  if (/^[1-9]$/.test(key) && tabNames()[key - 1]) location.hash = tabNames()[key - 1];
+  if (/^[1-9]$/.test(key) && tabNames()[key - 1]) goToTab(tabNames()[key - 1]);
   else if (key === "?") showHelp();
   else if (key === "t") toggleTheme();
   else return loadedViews.has(view) && handleSelectionKey(key);
@@ -336,7 +346,8 @@ function addListeners() {
   // A menu that the press has opened keeps the release from the page. The next move of the pointer shows that no button is down.
   addEventListener("pointermove", (event) => pressedElement && !event.buttons && endPress());
   document.addEventListener("selectionchange", redrawIfPending);
-  addEventListener("hashchange", enterView);
+  // A browser does not load a page again if the user adds a key to its address.
+  addEventListener("hashchange", () => (keyInUrl() ? location.reload() : enterView()));
   addEventListener("resize", redraw);
 }
 

@@ -5,7 +5,7 @@ A sentence that no pattern here matches is false. The log knows each time betwee
 | | |
 |---|---|
 | a process went down | 0.1 s earlier, 1 s later: others must get the processor to notice it |
-| it last answered | 2.5 s earlier |
+| its last sign of life | 2.5 s earlier |
 | a process stood still, an election, chunks with too few copies | 0.5 s |
 | a request | it may be 0.15 s longer than the longest that a client waited then |
 | a number of chunks | 3, as the load replaces files between two probes |
@@ -88,7 +88,7 @@ class Claims:
 
     def _led(self, leader: str | None) -> bool | None:
         """It is no lie to leave out that it led; `missing` looks for that."""
-        leaders = self.truth.leaders(self.at, ANSWERED_S if "last answered" in self.story["text"] else NEAR_S)
+        leaders = self.truth.leaders(self.at, ANSWERED_S if "last sign of life" in self.story["text"] else NEAR_S)
         if leader:
             self.told.add(("led", self.server, round(self.at)))
         if not leader or self.server in leaders:
@@ -112,14 +112,14 @@ class Claims:
     def went_down(self, who: str, leader: str | None) -> bool | None:
         self._is(who)
         dead = self._death(self.at)
-        if "This is when it last answered" in self.story["text"]:
+        if "This is its last sign of life" in self.story["text"]:
             unasked = merged([*self.truth.silences(self.server), *self.truth.page_stalls])
             silences = [gap for gap in unasked if gap.has(self.at, ANSWERED_S)]
             dead = self._death(self.at, ANSWERED_S + max((gap.until - gap.since for gap in silences), default=0.0))
         self.told.add(("down", dead))
         return dead is not None and self._led(leader)
 
-    @says("This is when it last answered; nobody saw it end|Nobody saw whether its process ended|WHO answered it")
+    @says("This is its last sign of life; nobody saw it end|Nobody saw whether its process ended|WHO answered it")
     def adds_nothing(self, _: str | None) -> bool:
         return True
 
@@ -258,7 +258,9 @@ class Claims:
         last = self.at + seconds(time)
         off_s = NOTICED_S + rounding_s(time)
         # The page leaves out the stories of the elections within a second of a storm.
-        elections = [(winner, when) for winner, when in self.truth.elections if when.meets(self.at - NOTICED_S - NEAR_S, last + off_s + NEAR_S)]
+        elections = [
+            (winner, when) for winner, when in self.truth.elections if when.meets(self.at - NOTICED_S - NEAR_S, last + off_s + NEAR_S)
+        ]
         self.told.update(elections)
         changes = [between(status) for status in self.truth.all("status")]
         has_true_ends = any(change.has(self.at, NOTICED_S) for change in changes) and any(change.has(last, off_s) for change in changes)
@@ -282,7 +284,9 @@ class Claims:
     @says("WHO lost its connection from the leader again and again: leaders end, or the network fails")
     def lost_leaders(self, who: str) -> bool | None:
         """One end can be near two elections, and then counts for both."""
-        ends = [life for name in self.truth.namenodes - {who} for life in self.truth.lives(name) if life.ended and life.ended.since < self.now]
+        ends = [
+            life for name in self.truth.namenodes - {who} for life in self.truth.lives(name) if life.ended and life.ended.since < self.now
+        ]
         return len(ends) > 1 or (None if ends else False)
 
     @says("No server knows a cause, so look at the network")
@@ -371,7 +375,7 @@ class Claims:
             if span.meets(line["since"], following["at"]):
                 yield line, not line["safe"] and line["at"] <= span.until and span.since <= following["since"]
 
-    @says("That (?:was over TIME after it (?:went down|stopped|last answered)|lasted TIME)")
+    @says("That (?:was over TIME after (?:it went down|it stopped|its last sign of life)|lasted TIME)")
     def was_over(self, after: str | None, lasted: str | None) -> bool | None:
         end = self.at + seconds(after or lasted or "")
         ended = any(one.ended.has(end, NEAR_S) for one in self._shortages())
@@ -406,7 +410,9 @@ def missing(truth: Truth, stories: list[Story], told: set[Any]) -> Iterator[tupl
     yield from _missing_starts_and_ends(truth, told, due)
     yield from _missing_silences(truth, told, due)
     for before, (server, when) in zip(["", *(one[0] for one in truth.elections)], truth.elections, strict=False):
-        is_heard = truth.reachable_s(server, when.until, truth.end) >= 2 and not any(stop.meets(when.since, when.until + 2) for _, stop in truth.stops)
+        is_heard = truth.reachable_s(server, when.until, truth.end) >= 2 and not any(
+            stop.meets(when.since, when.until + 2) for _, stop in truth.stops
+        )
         if (server, when) not in told and server != before and is_heard and when.until < due:
             yield when.until, f"{server} became the leader"
     for short in truth.shortages:
@@ -441,7 +447,9 @@ def _is_leader_unnamed(truth: Truth, server: str, ended: Between, told: set[Any]
     last = next((status for status in reversed(truth.all("status", server)) if status["at"] < ended.until), None)
     if last is None or last["role"] != "leader" or last["at"] >= truth.before_page_ran(2, ended.since):
         return False
-    is_challenged = any(status["ballot"] and status["ballot"] > last["ballot"] and status["at"] < ended.since for status in truth.all("status"))
+    is_challenged = any(
+        status["ballot"] and status["ballot"] > last["ballot"] and status["at"] < ended.since for status in truth.all("status")
+    )
     led = truth.leaders(ended.since - 0.6, 0.0) == {server} and not is_challenged and not truth.was_blind(ended)
     is_awake = not any(gap.has(ended.since - 0.3, 0.0) and gap.since < ended.since - 0.6 for gap in truth.silences(server))
     return led and is_awake and not any(fact[:2] == ("led", server) and ended.has(fact[2], ANSWERED_S + 1, 2.0) for fact in told)

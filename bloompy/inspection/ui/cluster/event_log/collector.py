@@ -13,7 +13,8 @@ from attrs import frozen
 
 from bloompy.base.os_compat import thread_time
 from bloompy.inspection.ui.cluster.event_log.observed_server_state import ObservedServer, ServerLifetime
-from bloompy.inspection.ui.cluster.event_log.story_building import stories_of
+from bloompy.inspection.ui.cluster.event_log.outages import Outage
+from bloompy.inspection.ui.cluster.event_log.story_building import EventLogEntry, stories_of
 from bloompy.runtime.observing.event_log import KEPT_S, MOST, Note
 
 SHOWN = 200
@@ -73,6 +74,7 @@ class EventLogCollector:
         self._built_at = 0.0  # when the cached stories were built
         self._rest_s = 0.0  # the minimum time until they are built again
         self._cached_stories: list[dict[str, Any]] = []
+        self._cached_outages: dict[str, list[Outage]] = {}
         self._has_news = False
 
     def version(self, address: str) -> int:
@@ -172,23 +174,36 @@ class EventLogCollector:
 
         The result is cached. If there are very many stories, it may be some seconds old.
         """
+        self._refresh(now)
+        return self._cached_stories
+
+    def outages(self, now: float) -> Mapping[str, list[Outage]]:
+        """Return the outages that the stories of `stories_json` are about, by the id of the server."""
+        self._refresh(now)
+        return self._cached_outages
+
+    def _refresh(self, now: float) -> None:
+        """Build the stories again, unless the cached ones will do."""
         if not 0 <= now - self._built_at < max(self._rest_s, 0.0 if self._has_news else _FRESH_S):
             start = thread_time()
-            self._cached_stories = self._build_stories(now)
+            stories = self._build_stories(now)
+            self._cached_stories = [story.as_json() for story in stories]
+            self._cached_outages = {}
+            for outage in (outage for story in stories for outage in story.outages):
+                self._cached_outages.setdefault(outage.server.id, []).append(outage)
             self._built_at = now
             self._has_news = False
             spent_s = thread_time() - start
             self._rest_s = spent_s / _SHARE if spent_s > _QUICK_S else 0.0
-        return self._cached_stories
 
-    def _build_stories(self, now: float) -> list[dict[str, Any]]:
-        """Build the list that `stories_json` returns."""
+    def _build_stories(self, now: float) -> list[EventLogEntry]:
+        """Return the stories to show, newest first."""
         self._forget(now - KEPT_S)
         stories = stories_of(list(self._servers.values()), self._refused, now)
         recent = [story for story in stories if story.until is None or now - story.until < KEPT_S]
         # Stories that are still going on sort first, so that the `SHOWN` limit drops finished stories.
         recent.sort(key=lambda story: (story.until is not None, -story.at))
-        return [story.as_json() for story in sorted(recent[:SHOWN], key=lambda story: -story.at)]
+        return sorted(recent[:SHOWN], key=lambda story: -story.at)
 
     def _forget(self, before: float) -> None:
         """Drop the processes that last answered before this time. Then drop the servers that have no process left."""

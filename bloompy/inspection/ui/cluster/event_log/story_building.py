@@ -49,6 +49,7 @@ class EventLogEntry:
         nodes: the ids of the servers involved. The story is mainly about the first.
         is_bad_news: whether it is bad news.
         alert_periods: the alert periods that belong to the story.
+        outages: the outages that the story is about.
     """
 
     id: str
@@ -60,6 +61,7 @@ class EventLogEntry:
     nodes: list[str] = field(factory=list)
     is_bad_news: bool = True
     alert_periods: list[AlertPeriod] = field(factory=list)
+    outages: list[Outage] = field(factory=list)
 
     def add(self, server: ObservedServer, *sentences: str) -> None:
         """Append sentences to the story, and list `server` as involved."""
@@ -194,7 +196,7 @@ class _EventCorrelator:
                 yield EventLogEntry(key, "short", period.at, period.until, first, [*rest, *end], [server.id], alert_periods=[period])
                 continue
             began = {"down": "it went down", "still": "it stopped"}.get(outage.kind) if outage.timed else None
-            over = f"That was over {duration_text((period.until or 0.0) - outage.at)} after {began or 'it last answered'}"
+            over = f"That was over {duration_text((period.until or 0.0) - outage.at)} after {began or 'its last sign of life'}"
             story = self._outage_stories[outage]
             story.add(server, *sentences, *_closing_sentences(period, over))
             story.alert_periods.append(period)
@@ -255,6 +257,7 @@ def _outage_story(outage: Outage, led: bool, following: LeaderTerm | None) -> Ev
     happened, sentences = _describe_outage(outage)
     title = f"{server.name}{', the leader,' if led else ''} {happened}"
     story = EventLogEntry(f"{outage.kind} {server.id} {outage.key}", "down", outage.at, outage.until, title, sentences, [server.id])
+    story.outages = [outage]
     if following is not None:
         about = "" if outage.kind in ("down", "hung up") and outage.timed else "about "
         story.add(following.server, f"{following.server.name} became the leader {about}{duration_text(following.at - outage.at)} later")
@@ -268,7 +271,7 @@ def _describe_outage(outage: Outage) -> tuple[str, list[str]]:
     length_s = (outage.until or 0.0) - outage.at
     match outage.kind:
         case "down" if not outage.timed:
-            return "went down", ["This is when it last answered; nobody saw it end"]
+            return "went down", ["This is its last sign of life; nobody saw it end"]
         case "down":
             return "went down", [f"It had not answered for {duration_text(outage.silent_s)}"] if outage.silent_s >= _VACANT_S else []
         case "still":
@@ -290,7 +293,7 @@ def _shared_stall_story(group: list[Outage], key: str) -> EventLogEntry:
     until = min(outage.until or math.inf for outage in group)
     title = f"{len(group)} servers stood still for {duration_text(until - at)}"
     servers = [outage.server for outage in group]
-    return EventLogEntry(key, "down", at, until, title, _name_sentences(servers), [server.id for server in servers])
+    return EventLogEntry(key, "down", at, until, title, _name_sentences(servers), [server.id for server in servers], outages=group)
 
 
 def _name_sentences(servers: list[ObservedServer]) -> list[str]:

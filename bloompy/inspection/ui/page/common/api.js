@@ -31,6 +31,9 @@ function rethrowBug(error) {
   if (error instanceof Error) throw error;
 }
 
+/** Return the access key in the page's address, or undefined. */
+const keyInUrl = () => /^#key=([\w-]+)$/.exec(location.hash)?.[1];
+
 /**
  * Return the HTTP headers that authorize this page, or no headers if it has no key.
  *
@@ -39,7 +42,7 @@ function rethrowBug(error) {
  */
 async function authorizationHeaders() {
   const bearer = (key) => ({ Authorization: `Bearer ${key}` });
-  const linkKey = /^#key=([\w-]+)$/.exec(location.hash)?.[1];
+  const linkKey = keyInUrl();
   try {
     if (linkKey) {
       history.replaceState(null, "", location.pathname + location.search);
@@ -64,9 +67,33 @@ async function sendToServer(path, order) {
       options = { method: "POST", headers: { ...headers, "Content-Type": "application/json" }, body: JSON.stringify(order) };
     }
     const response = await fetch(`/api/${path}`, options);
-    return { ok: response.ok, body: await response.json() };
+    return { ok: response.ok, body: await bodyOf(response) };
   } catch {
     return null;
+  }
+}
+
+/** Return the JSON of a response. A server that denies access says why in plain text, which becomes the `error`. */
+async function bodyOf(response) {
+  const isDenial = [401, 403].includes(response.status) && response.headers.get("Content-Type")?.startsWith("text/plain");
+  return isDenial ? { error: await response.text() } : response.json();
+}
+
+/** Let the browser save a Blob as a file. Its type tells the browser never to display it, since it would have the page's origin. */
+function saveBlob(name, blob) {
+  const link = h("a", { download: name, href: URL.createObjectURL(blob.slice(0, blob.size, "application/octet-stream")) });
+  link.click();
+  setTimeout(() => URL.revokeObjectURL(link.href), 60000);
+}
+
+/** Return the content of a file of the cluster as a Blob. Throw a refusal, also if only a part of the file arrives. */
+async function fetchFile(params) {
+  try {
+    const response = await fetch(`/api/download?${new URLSearchParams(params)}`, { method: "POST", headers: await AUTHORIZATION });
+    if (response.ok) return await response.blob();
+    throw { text: (await bodyOf(response)).error };
+  } catch (error) {
+    throw isRefusal(error) ? error : { text: "The download broke off, so nothing was saved." };
   }
 }
 

@@ -97,9 +97,10 @@ function splitColumns(items, isImportant, columnCount, { fillUp = false } = {}) 
  * note: a text beside the caption.
  * comment: the tooltip of the caption.
  * total: the number of all rows, if `rows` has only some of them.
+ * limit: how many rows to show at most.
  */
-function rowTable(caption, columnNames, rows, { selected, onSelect, note, comment, total = rows.length } = {}) {
-  const tableRows = rows.slice(0, MAX_TABLE_ROWS).map((row) => tableRow(caption, row, selected, onSelect));
+function rowTable(caption, columnNames, rows, { selected, onSelect, note, comment, total = rows.length, limit = MAX_TABLE_ROWS } = {}) {
+  const tableRows = rows.slice(0, limit).map((row) => tableRow(caption, row, selected, onSelect));
   const omitted = total - tableRows.length;
   if (omitted > 0) {
     const omittedCell = h("td", { colspan: columnNames.length, class: "none" }, `and ${counted(omitted, "more row")}`);

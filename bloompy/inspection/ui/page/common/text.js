@@ -50,7 +50,7 @@ function formatTime(time) {
 function formatAgo(seconds) {
   if (seconds < 0.0005) return "now";
   if (seconds < 1) return `${Math.round(seconds * 1000)} ms ago`;
-  return `${seconds.toFixed(1)} s ago`;
+  return `${seconds < 10 ? `${seconds.toFixed(1)} s` : formatDuration(seconds)} ago`;
 }
 
 /** Format a duration in seconds, minutes, hours or days. */

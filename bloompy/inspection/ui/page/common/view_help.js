@@ -38,6 +38,7 @@ const VIEW_HELP = {
       "The page also uses that name if the server went down before the page asked it. It adds addresses to equal names.",
     ],
     "Count new rows": [
+      "A server counts only from the first time that a page, bloompy top or /metrics asks, so earlier rows are missing.",
       "A program with more than 100 rules counts only after this click, which holds the server up for a moment.",
       "On a busy machine, a leader may lose its leadership by that.",
     ],
@@ -68,6 +69,7 @@ const VIEW_HELP = {
   },
   files: {
     Rows: ["Under-replicated files come first. Select one to see its chunks, and why. With more than 2,000 files, you see directories."],
+    Download: ["The browser fetches the whole file before it saves it, so use bloompy fs get for a very large one."],
     Sizes: ["They do not count replicas. With more than 10,000 files, those of directories take some seconds to follow changes."],
     "A dashed frame": ["The DataNode is being decommissioned. The page says when you can stop it."],
     "A silent DataNode": ["The page names it at once. The NameNode counts its replicas for another 15 seconds, since it may only be slow."],

@@ -18,6 +18,7 @@
  *   dataNodes       the DataNodes, by rack and label. See `mergeDataNodes`.
  *   directory       the path of the directory that is listed.
  *   rows            a window of its listing: files (see `readFile`), and directories as `{path, underReplicated}`.
+ *   subdirectories  the names of its subdirectories, unless `rows` has these.
  *   offset          how many rows come before that window.
  *   isPartial       the NameNode counted only some of the under-replicated chunks for the rows of directories.
  *   requestedFile   the file that the question named, even if it is not among the rows.
@@ -65,6 +66,7 @@ function readSnapshot(entries) {
     dataNodes: mergeDataNodes(answers, answered),
     directory: answers.at(-1)?.in || "/",
     rows: mergeRows(used),
+    subdirectories: answers.flatMap((answer) => answer.directories || []),
     offset: answers.at(-1)?.from || 0,
     isPartial: answers.some((answer) => answer.partly),
     requestedFile: entryWithFile && readFile(entryWithFile.answer.file, entryWithFile),

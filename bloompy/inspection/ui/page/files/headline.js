@@ -4,7 +4,9 @@
 function filesHeadline() {
   const snapshot = shownSnapshot();
   if (!snapshot.nameNode) return bareHeadline(alarming("No NameNode answers"));
+  const isOtherDirectory = ![undefined, snapshot.directory].includes(snapshot.askedDirectory);
   const sentences = [
+    isOtherDirectory && `There is no directory ${printable(snapshot.askedDirectory)}, so this is the root. `,
     downNodesText(snapshot),
     unreachableNodesText(snapshot),
     decommissioningText(snapshot),
@@ -39,7 +41,7 @@ function describeNodes(nodes, predicateOf, pluralPredicate, suffixOf = () => "")
 function headingText(snapshot) {
   // While the DataNodes still report their chunks, many chunks only seem to lack replicas.
   if (snapshot.isStarting) return "DataNodes are reporting their chunks";
-  const { chunks, missing, underReplicated } = snapshot.counts;
+  const { files, chunks, missing, underReplicated } = snapshot.counts;
   const chunksAre = (count, state) => [alarming(`${formatNumber(count)} of ${formatNumber(chunks)} chunks`), ` ${isOrAre(count)} ${state}`];
   if (missing) return chunksAre(missing, "missing");
   if (underReplicated) return chunksAre(underReplicated, "under-replicated");
@@ -47,7 +49,8 @@ function headingText(snapshot) {
   const unreachable = unreachableNodesOf(snapshot);
   if (unreachable.length > 1) return alarming(`${unreachable.length} DataNodes do not answer`);
   if (unreachable.length) return alarming(`${dataNodeName(unreachable[0])} ${unreachable[0].outageText}`);
-  return chunks ? "All chunks have enough replicas" : "There are no files yet";
+  if (chunks) return "All chunks have enough replicas";
+  return files ? `There ${isOrAre(files)} ${counted(files, "file")}, with no data yet` : "There are no files yet";
 }
 
 /** Say which DataNodes are down and for how long, or that all are up. */

@@ -3,6 +3,9 @@
  * followed by the directories, the disks, the open files and the clients.
  */
 
+/** The panel lists this many subdirectories until the user asks for all. */
+const FEW_DIRECTORIES = 8;
+
 /** Create the contents of the panel. */
 function filesPanel() {
   const snapshot = shownSnapshot();
@@ -10,7 +13,7 @@ function filesPanel() {
   if (dataNode) return dataNodeSections(snapshot, dataNode);
   const file = shownFile();
   return [
-    file && [fileHeader(snapshot, file), chunksSection(snapshot, file), explanationSection()],
+    file && [fileHeader(snapshot, file), downloadSection(file), chunksSection(snapshot, file), explanationSection()],
     directoriesSection(snapshot),
     disksSection(snapshot),
     writersSection(snapshot),
@@ -50,6 +53,16 @@ function fileHeader({ writers }, file) {
   if (writer) details.push(`written by ${userName(writer.user)}`);
   const path = printable(file.path);
   return h("div", { class: "who" }, h("h2", { title: path }, clip(path, 200)), h("span", {}, details.join(", ")));
+}
+
+/** Create the button that downloads a file. Return null if this page cannot download, or shows the past. */
+function downloadSection(file) {
+  if (!about.downloads || pastMoment) return null;
+  const status = lastDownload?.path === file.path && h("span", { class: "none", role: "status" }, " ", lastDownload.text);
+  return section(
+    button("download", "Download", () => downloadFile(file), { disabled: lastDownload?.isDone === false }),
+    status,
+  );
 }
 
 /** List the chunks of a file, the under-replicated ones first. The user can select one of those, to see why. */
@@ -100,17 +113,25 @@ function explanationSection() {
   return titledSection("Why", null, derivationList(named, provenance.root, { maxDepth: 2 }));
 }
 
-/** List the largest subdirectories of the listed directory. Return null unless the sizes of all of them are known. */
+/** List the subdirectories of the listed directory, the largest first. A large file system has its empty ones only in the listing. */
 function directoriesSection(snapshot) {
-  const { sizeParts, directory } = snapshot;
-  if (!sizeParts?.every((part) => part.isComplete)) return null;
-  const names = [...new Set(sizeParts.flatMap((part) => [...part.sizeByName.keys()]))];
+  const { sizeParts, directory, subdirectories } = snapshot;
+  const namesWithData = sizeParts?.every((part) => part.isComplete) ? sizeParts.flatMap((part) => [...part.sizeByName.keys()]) : [];
+  const names = [...new Set([...subdirectories, ...namesWithData])].sort(compareNames);
   if (!names.length) return null;
   const prefix = directory.endsWith("/") ? directory : `${directory}/`;
-  const directories = names.map((name) => ({ path: prefix + name, size: directorySize(snapshot, name) })).sort((a, b) => b.size - a.size);
-  const rows = directories.slice(0, 8).map(({ path, size }) => ({ cells: [printable(path), formatBytes(size)], id: path }));
+  const directories = names.map((name) => ({ path: prefix + name, size: directorySize(snapshot, name) }));
+  directories.sort((a, b) => (b.size ?? 0) - (a.size ?? 0));
+  const rows = directories.map(({ path, size }) => ({ cells: [printable(path), size === undefined ? "" : formatBytes(size)], id: path }));
+  const limit = showsAllDirectories ? Infinity : FEW_DIRECTORIES;
+  const toggle = () => {
+    showsAllDirectories = !showsAllDirectories;
+    redraw();
+  };
   return section(
-    rowTable("directories", ["path", "size"], rows, { onSelect: openDirectory, total: names.length, note: "the largest first" }),
+    rowTable("directories", ["path", "size"], rows, { onSelect: openDirectory, limit, note: "the largest first" }),
+    rows.length > FEW_DIRECTORIES &&
+      buttonRow(button("directories", showsAllDirectories ? "fewer directories" : "all directories", toggle)),
   );
 }
 

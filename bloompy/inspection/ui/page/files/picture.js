@@ -140,10 +140,7 @@ function drawListing(snapshot, grid) {
     return svg("line", { x1: x, x2: x, y1: 0, y2: height - 1, stroke: "var(--line)" });
   });
 
-  const goToParent = () => {
-    const parentPath = directory.slice(0, directory.lastIndexOf("/"));
-    changeSelection({ directory: parentPath || undefined, offset: undefined, file: undefined });
-  };
+  const goToParent = () => openDirectory(directory.slice(0, directory.lastIndexOf("/")) || "/");
   const parentRow = hasParentRow && drawRowButton(grid, 0, { key: "up", text: `↑ ${directory}`, note: "", onSelect: goToParent });
 
   const listedRows = rows.map((row, i) => {

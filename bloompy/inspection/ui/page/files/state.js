@@ -2,7 +2,7 @@
 
 /** What the user has selected. The first four are undefined where the NameNode's default applies. */
 const selection = {
-  /** The path of the directory to list. */
+  /** The path of the directory to list, as the URL has it. */
   directory: undefined,
   /** How many rows of the listing come before the window. */
   offset: undefined,
@@ -31,6 +31,12 @@ let isSimulated;
 
 /** The whole derivation of the selected chunk, as `{key, provenance}`. `provenance` is null while the answer is pending. */
 let chunkExplanation = { key: null, provenance: null };
+
+/** Whether the panel lists all subdirectories, and not only the largest. */
+let showsAllDirectories = false;
+
+/** The last download, as `{path, text, isDone}`, or null. `text` says how it goes. */
+let lastDownload = null;
 
 /** Return the snapshot that is shown. A running cluster cannot answer for the past, so an earlier moment shows the snapshot from then. */
 const shownSnapshot = () => (pastMoment && !isSimulated ? pastMoment.snapshot : loadedSnapshot);

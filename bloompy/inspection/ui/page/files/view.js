@@ -22,10 +22,11 @@ let loadTimer;
 
 /* Loading */
 
-/** Ask the NameNodes about the selection, and return a snapshot. `params` may have a simulation's time `at`, and a `part` of sizes. */
+/** Return a snapshot of the selection, with the `askedDirectory`. `params` may have a simulation's time `at`, and a `part` of sizes. */
 async function askSnapshot(params) {
   const { directory, offset, file, chunk } = selection;
-  return readSnapshot(await ask("files/now", { in: directory, from: offset, file, chunk, ...params }));
+  const entries = await ask("files/now", { in: directory, from: offset, file, chunk, ...params });
+  return { ...readSnapshot(entries), askedDirectory: directory };
 }
 
 /** Return a snapshot for a time of a simulation, or for the present. Its `sizeParts` are those of the last whole round, or null. */
@@ -89,7 +90,10 @@ async function learnFormerHolders(moment) {
 }
 
 /** Load the snapshot for the selection, and begin to load its explanation. Return false if the snapshot came too late. */
-async function loadFiles() {
+async function loadFiles(isFirst) {
+  if (isFirst && urlParam("in") !== selection.directory) {
+    Object.assign(selection, { directory: urlParam("in"), offset: undefined, file: undefined, chunk: undefined, dataNode: "" });
+  }
   const followsSimulation = isSimulated && !pastMoment && loadedSnapshot;
   if (isSimulated === undefined || (followsSimulation && (await hasSimulationContinued()))) await loadSimulatedMoments();
   if (isSimulated) {
@@ -138,7 +142,22 @@ function selectFile(path) {
 
 /** List the directory with this path. */
 function openDirectory(path) {
-  changeSelection({ directory: path, offset: undefined, file: undefined, chunk: undefined, dataNode: "" });
+  goToUrl("files", { in: path });
+}
+
+/** Let the browser save a file. Show the progress and the result below the button. */
+async function downloadFile({ path, nameNode }) {
+  lastDownload = { path, text: "Downloading …", isDone: false };
+  redraw();
+  try {
+    const content = await fetchFile({ node: nameNode, path });
+    saveBlob(baseName(path), content);
+    lastDownload = { path, text: `Downloaded ${formatBytes(content.size)}.`, isDone: true };
+  } catch (error) {
+    rethrowBug(error);
+    lastDownload = { path, text: printable(withoutErrorCode(error.text)), isDone: true };
+  }
+  if (view === VIEWS.files) redraw();
 }
 
 /** Select a row of the listing if it is a file, and open it if it is a directory. */

@@ -32,7 +32,7 @@ function readReport(entries) {
     job: answer.job,
     input: answer.input,
     flowSteps: answer.steps || [],
-    attempts: (answer.attempts || []).map(readAttempt),
+    attempts: (answer.attempts || []).map((attempt) => readAttempt(attempt, answer.job)),
     attemptCount: answer.of || 0,
     liveTrackers: answer.trackers || {},
     slowTrackers: (answer.slower || []).map(([tracker, slowdown]) => ({ tracker, slowdown })),
@@ -53,7 +53,9 @@ function readReport(entries) {
  *                   estimated `remainingSeconds`, which are null if it had made no progress.
  *   partialResults  a `{maps, time}` for each result that a reduce attempt gave before all maps were done.
  */
-function readAttempt({ n: attemptNumber, second, slow, early, ...fields }) {
+function readAttempt({ n: attemptNumber, second, slow, early, ...fields }, shownJob) {
+  // The JobTracker kills the remaining attempts of a job just after the job's end, where the timeline stops.
+  if (fields.job === shownJob.id && fields.end && shownJob.end) fields.end = Math.min(fields.end, shownJob.end);
   let slowness = null;
   if (slow) {
     const [slowAttemptNumber, progress, remainingSeconds] = slow;

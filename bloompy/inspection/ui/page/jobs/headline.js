@@ -27,10 +27,11 @@ function jobsHeadline() {
   const speculative = startedAttempts().filter((attempt) => isOfShownJob(attempt) && attempt.isSpeculative);
   const winners = speculative.filter((attempt) => hasEndedAs(attempt, "SUCCEEDED"));
 
-  const sentences = [workSentences()];
+  const isOtherJob = report.askedJob !== undefined && Number(report.askedJob) !== job.id;
+  const sentences = [isOtherJob && `There is no job ${report.askedJob}, so this is the latest. `, workSentences()];
   if (hasJobEnded() && job.status !== "SUCCEEDED") {
-    const lastErrorLine = job.error.trim().split("\n").pop();
-    if (lastErrorLine) sentences.push(" ", clip(lastErrorLine, 160));
+    const record = /^record: .*/m.exec(job.error)?.[0];
+    sentences.unshift(strong(clip(printable(causeOf(job.error)), 300)), record && [h("br"), printable(record)], h("br"));
   } else {
     const savings = savingsSentence(winners);
     const slowTrackers = slowTrackersSentence(speculative);
@@ -44,6 +45,17 @@ function jobsHeadline() {
   ];
   const heading = h("h1", {}, headingText(), h("small", {}, `job ${job.id}`));
   return [h("div", {}, heading, h("p", {}, sentences), flowStepButtons()), h("div", { class: "aside" }, figures)];
+}
+
+/** Return the line of a job's error that says what went wrong. In a traceback, that is the last exception, which notes may follow. */
+function causeOf(error) {
+  const attemptError = error.replace(/^.*; one error was:\n/, "");
+  const lastException = attemptError
+    .split(/^(?:The above exception was the direct cause|During handling of the above exception).*$/m)
+    .pop();
+  // Python draws a margin beside the traceback of an exception group.
+  const lines = lastException.split("\n").map((line) => line.replace(/^ {2}[+|] /, ""));
+  return lines.find((line) => /^\S/.test(line) && !line.endsWith("Traceback (most recent call last):")) ?? "";
 }
 
 /** Return the job as its user knows it: its name, and the last name in the path of its input, such as "wordcount on logs/". */

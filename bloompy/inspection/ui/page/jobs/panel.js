@@ -6,8 +6,16 @@ function jobsPanel() {
   if (selection.tracker) return trackerSections(selection.tracker);
   const attempt = shownAttempt();
   if (attempt) return attemptSections(attempt);
+  if (hasJobEnded())
+    return [jobErrorSection(), dimSection("The JobTracker lists no attempts. It forgets them some minutes after the end.")];
   const hasTrackers = Object.keys(report.liveTrackers).length > 0;
   return dimSection(hasTrackers ? "No task has started yet." : "There is no TaskTracker. Start one with bloompy mr tasktracker.");
+}
+
+/** Show the whole error of a job that has failed by the shown time. Return null if the shown `attempt` has the same error. */
+function jobErrorSection(attempt) {
+  const hasFailed = hasJobEnded() && report.job.status === "FAILED";
+  return hasFailed && !hasFailedJob(attempt) ? titledSection("Why the job failed", null, codeBlock(report.job.error)) : null;
 }
 
 /** The headings above the `attemptCells`. */
@@ -16,7 +24,8 @@ const ATTEMPT_COLUMNS = ["start", "end", "state", ""];
 /** Return the last cells of an attempt's row: its start, its end, its state at the shown time, and whether it is speculative. */
 function attemptCells(attempt) {
   // The report has the progress of the present only.
-  let state = selection.timeShare === null ? `${Math.round(100 * attempt.progress)} % done` : "running";
+  const showsPresent = selection.timeShare === null && !report.job.end;
+  let state = showsPresent ? `${Math.round(100 * attempt.progress)} % done` : "running";
   let end = "";
   if (hasEnded(attempt)) {
     state = attempt.state.toLowerCase();
@@ -55,6 +64,7 @@ function attemptSections(attempt) {
     attempt.slowness && section(slownessSentence(attempt)),
     partialResults.length > 0 && section(h("p", {}, `Partial results: ${partialResults.join(", ")}.`)),
     explanationSection(attempt),
+    jobErrorSection(attempt),
   ];
 }
 

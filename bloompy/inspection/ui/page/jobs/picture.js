@@ -241,7 +241,7 @@ function drawLegend() {
     { class: "key" },
     barEntry("", `job ${job.id}`),
     !attempts.every(isOfShownJob) && barEntry("other", "other jobs"),
-    barEntry("beaten", "failed or not needed"),
+    barEntry("beaten", "failed or killed"),
     barEntry("again", "speculative attempt"),
     hasPartialResults && legendEntry(16, 16, svg("path", { class: "answer", d: "M1 8h14" }), "partial result"),
     omittedCount > 0 && h("span", {}, `and ${counted(omittedCount, "attempt")} more`),

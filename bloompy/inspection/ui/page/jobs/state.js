@@ -1,11 +1,11 @@
 /* The state of the view Jobs, and the functions that read it. `answers.js` describes a report. Begin with `view.js`. */
 
-/** The JobTracker's last report, or null before the first. Most functions of this view need a report that has a `job`. */
+/** The JobTracker's last report with the `askedJob`, or null before the first. Most functions of this view need a report with a `job`. */
 let report = null;
 
 /** What the user has selected. */
 const selection = {
-  /** The id of a job, or undefined for the latest job. */
+  /** The id of a job as the URL has it, or undefined for the latest job. */
   job: undefined,
   /** The time to show, as a share of the job's duration from 0 to 1, or null for the end. */
   timeShare: null,
@@ -67,13 +67,17 @@ function slowAttemptOf(attempt) {
   return slowness && report.attempts.find((other) => isSameTask(other, attempt) && other.attemptNumber === slowness.attemptNumber);
 }
 
-/** Return the attempt that the panel shows: the selected one, else the latest speculative one, else a failed one, else the first. */
+/** Return whether an attempt has the error that ended the job. `attempt` may be undefined. */
+const hasFailedJob = (attempt) => Boolean(attempt?.error) && hasEndedAs(attempt, "FAILED") && report.job.error.endsWith(attempt.error);
+
+/** Return the attempt that the panel shows: the selected one, or else the one that says most about the job. */
 function shownAttempt() {
   const started = startedAttempts();
   const ownAttempts = started.filter(isOfShownJob);
   const [latestSpeculative] = ownAttempts.filter((attempt) => attempt.isSpeculative).sort((a, b) => b.start - a.start);
   return (
     started.find((attempt) => attempt.key === selection.attemptKey) ||
+    ownAttempts.findLast(hasFailedJob) ||
     latestSpeculative ||
     ownAttempts.find((attempt) => hasEndedAs(attempt, "FAILED")) ||
     ownAttempts[0] ||

@@ -14,8 +14,14 @@ let jobMenuSignature = "";
 /* Loading */
 
 /** Load the report for the selected job. If the shown attempt is speculative, begin to load its explanation. */
-async function loadJobs() {
-  report = readReport(await ask("jobs/now", { job: selection.job }));
+async function loadJobs(isFirst) {
+  if (isFirst && urlParam("job") !== selection.job)
+    Object.assign(selection, { job: urlParam("job"), timeShare: null, attemptKey: "", tracker: "" });
+  const askedJob = selection.job;
+  const entries = await ask("jobs/now", { job: askedJob });
+  // The user may have selected another job meanwhile.
+  if (askedJob !== selection.job) return false;
+  report = { ...readReport(entries), askedJob };
   drawJobMenu();
   if (!report.job || SAVED_ANSWERS) return;
   const attempt = shownAttempt();
@@ -54,8 +60,7 @@ function drawJobMenu() {
 
 /** Show the job with this id, at its end. */
 function selectJob(id) {
-  Object.assign(selection, { job: id, timeShare: null, attemptKey: "", tracker: "" });
-  reload();
+  goToUrl("jobs", { job: id });
 }
 
 /** Select the attempt with this key, and draw it. */

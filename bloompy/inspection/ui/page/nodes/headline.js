@@ -60,12 +60,14 @@ function assessHealth() {
   const hasNoSamplesYet = (server) => server.firstMoment > shownMoment() && !outageOf(server);
   // The page knows some problems only of the present.
   const presentOnly = (problems) => (showsPresent() ? problems : []);
+  const mayHaveLeader = (group) => !showsPresent() && group.servers.some(hasNoSamplesYet);
+  const downServers = servers.filter((server) => outageOf(server));
   return {
     servers,
     leaders: servers.filter((server) => leaderTermOf(server)),
-    leaderlessGroups,
+    leaderlessGroups: leaderlessGroups.filter((group) => !mayHaveLeader(group)),
     /** The servers that are down or do not answer. */
-    downServers: servers.filter((server) => outageOf(server)),
+    downServers,
     /** The slowest recent request, or undefined. */
     slowestRequest: slowestRecentRequest(servers),
     /** The first problem that a program reports by its `__stories__`, or undefined. */
@@ -80,8 +82,8 @@ function assessHealth() {
     missingServers: presentOnly(cluster.missing),
     /** Whether nobody polled the servers at this time. */
     isUnseen: Boolean(periodAt(cluster.unseen, time)),
-    /** Whether a group seems to have no leader, but the leader may be a server whose samples begin later. */
-    isLeaderUnknown: !showsPresent() && leaderlessGroups.some((group) => group.servers.some(hasNoSamplesYet)),
+    /** Whether the only problem may be a group without a leader, although the leader may be a server whose samples begin later. */
+    isLeaderUnknown: !downServers.length && leaderlessGroups.some(mayHaveLeader),
   };
 }
 

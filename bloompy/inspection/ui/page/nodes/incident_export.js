@@ -60,9 +60,7 @@ async function openIncident(period) {
 async function saveIncident(period) {
   const { name, data, missing } = await askQuietly("incident/file", period);
   const content = Uint8Array.from(atob(data), (character) => character.charCodeAt(0));
-  const link = h("a", { download: name, href: URL.createObjectURL(new Blob([content])) });
-  link.click();
-  setTimeout(() => URL.revokeObjectURL(link.href), 60000);
+  saveBlob(name, new Blob([content]));
   if (!missing.length) return `Saved as ${name}.`;
   const command = `bloompy incident save ${name} DIRECTORY ${name}`;
   return `Saved as ${name}. It has no recording of ${printable(missing.join(", "))}. To add one: ${command}`;

@@ -22,8 +22,11 @@ const panelState = {
   searchResult: null,
   /** The text in the field "Why not?". */
   whyNotText: "",
-  /** The key of the selected row, as JSON, or null. */
+  /** The server's text for the key of the selected row, or null. */
   rowKey: null,
+  /** The `rowVersion` of the selected row when the page last asked why it is there, and whether the answer is pending. */
+  explainedVersion: null,
+  isExplaining: false,
   /** The answer to why or why not. It is `{status, hint}` while the answer is pending or if there is none, and null if nobody asked. */
   explanation: null,
   /** The source of the rule that is unfolded, or null. */
@@ -187,9 +190,8 @@ function tableRows(table) {
   } else if (table.total > rows.length) {
     note = `${rows.some((row) => row.how) ? "the latest " : ""}${rows.length} of ${counted(table.total, "row")}`;
   }
-  const onSelect = (key) => explainRow(table.name, key);
   const { name, columns, comment } = table;
-  return rowTable(name, [...columns, "changed"], rows, { selected: panelState.rowKey, onSelect, note, comment, total });
+  return rowTable(name, [...columns, "changed"], rows, { selected: panelState.rowKey, onSelect: explainRow, note, comment, total });
 }
 
 /** Create the button for more or fewer rows, and the field "Find". A small table needs neither. */
@@ -250,7 +252,8 @@ function explanationSection(explanation) {
     body = derivationList(explanation, explanation.root, { maxDepth: 3, nameOf });
   }
   const remarks = notes.map((note) => remark(note));
-  return titledSection(text ? "Why not" : "Why", null, body, remarks);
+  const isOutdated = !status && panelState.rowKey !== null && (panelState.isExplaining || panelState.explainedVersion !== rowVersion());
+  return titledSection(text ? "Why not" : "Why", isOutdated ? "the row has changed since, asking again …" : null, body, remarks);
 }
 
 /** Create the section with the busiest rules. They are ranked by time if the server times them, and otherwise by their new rows. */
@@ -263,7 +266,12 @@ function rulesSection(server, { rules: timedRules, counts: countedRules }) {
     h("code", {}, "--set profile=1"),
     ".",
   );
-  return titledSection("Rules", "by new rows", countedRules ? ruleMeters(countedRules) : countingOffer(server), profileHint);
+  return titledSection(
+    "Rules",
+    "by new rows, since somebody first asked for these counts",
+    countedRules ? ruleMeters(countedRules) : countingOffer(server),
+    profileHint,
+  );
 }
 
 /** Offer to count the new rows of each rule. A large program does that only on request, because the start holds its server up. */
@@ -284,7 +292,7 @@ const formatRuleTime = (seconds) => (seconds < 0.0995 ? `${+(seconds * 1000).toP
 
 /** Create a bar for each of the first `TimedRule` or `CountedRule` entries. A click on a bar unfolds the source of its rule. */
 function ruleMeters(rules) {
-  if (!rules.length) return dimParagraph("No rule has found a row yet.");
+  if (!rules.length) return dimParagraph("No rule has derived a row since then.");
   const costOf = (rule) => rule.seconds ?? rule.rows;
   return rules.slice(0, 7).map((rule) => {
     const isTimed = rule.seconds !== undefined;
@@ -339,6 +347,7 @@ async function loadServerContents() {
   if (panelState.searchResult && Date.now() - panelState.searchResult.receivedAt > REFRESH_MS) searchTable(panelState.table);
   serverContents = { ...answer, serverId, pastMoment };
   panelState.table = answer.holds?.table?.name || "";
+  if (panelState.rowKey !== null && !panelState.isExplaining && panelState.explainedVersion !== rowVersion()) loadRowExplanation();
 }
 
 /** Search a table for the text in the field "Find", once the user has stopped typing for a moment. */
@@ -367,7 +376,7 @@ async function searchTable(table) {
 const failedExplanation = (error) => ({ status: error?.text ?? "The node does not answer.", hint: error?.hint });
 
 /** Select the row with this key, and ask why it is there. If the row is selected already, deselect it. */
-async function explainRow(collection, key) {
+function explainRow(key) {
   if (panelState.rowKey === key) {
     panelState.rowKey = null;
     panelState.explanation = null;
@@ -377,9 +386,27 @@ async function explainRow(collection, key) {
   panelState.rowKey = key;
   panelState.explanation = { status: "Looking for the reason …" };
   redraw();
+  loadRowExplanation();
+}
+
+/** Return a text that differs whenever the selected row needs another explanation, because it has changed, or the moment has. */
+function rowVersion() {
+  const rows = [...(serverContents?.holds?.table?.rows ?? []), ...(panelState.searchResult?.rows ?? [])];
+  const row = rows.find(({ key }) => key === panelState.rowKey);
+  return JSON.stringify([panelState.table, panelState.rowKey, selection.moment, row?.cells, row?.how === "-"]);
+}
+
+/** Ask why the selected row is there, and show the answer. */
+async function loadRowExplanation() {
+  const { table: collection, rowKey: key } = panelState;
+  const version = rowVersion();
+  Object.assign(panelState, { explainedVersion: version, isExplaining: true });
   const explanation = await askSelectedServer("why", { collection, key }).catch(failedExplanation);
+  // The user may have selected another row meanwhile.
+  if (panelState.explainedVersion !== version) return;
+  panelState.isExplaining = false;
   if (panelState.rowKey === key) panelState.explanation = withServerNames(explanation);
-  redraw();
+  if (view === VIEWS.nodes) redraw();
 }
 
 /** Ask why a row is missing. The user's `text` is "collection(values)", or only the values of a row of `shownTable`. */

@@ -21,7 +21,9 @@ const fadedIfLater = (index) => index > selectedIndex && "later";
 function drawDiagram() {
   if (!run.moments.length) return [];
   const stage = $("stage");
-  const notesWidth = stage.clientWidth > 760 ? NOTES_WIDTH : 0;
+  // In a picture of medium width, the notes appear only if they push no node into the shared column.
+  const widthForNotes = GUTTER + NOTES_WIDTH + MIN_COLUMN_WIDTH * run.nodes.length;
+  const notesWidth = stage.clientWidth > Math.min(760, Math.max(700, widthForNotes)) ? NOTES_WIDTH : 0;
   const causes = causesOfSelectedFact();
   const layout = layOutColumns(stage.clientWidth - GUTTER - notesWidth, causes);
   const width = Math.max(stage.clientWidth, GUTTER + notesWidth + layout.columnWidth * layout.columns.length);
