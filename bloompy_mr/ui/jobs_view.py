@@ -99,7 +99,7 @@ def _job_details(read: Read, job: Mapping[str, Any]) -> dict[str, Any]:
     partial_results = _partial_results(read, jobid)
     attempts = [_attempt(read, row) | {"early": partial_results.get(row[:3], [])} for row in _attempts_to_show(read, job)]
     attempts.sort(key=lambda attempt: (attempt["start"], attempt["job"], attempt["task"]))
-    with_errors = [attempt for attempt in attempts if attempt["error"]]
+    with_errors: list[dict[str, Any]] = [attempt for attempt in attempts if attempt["error"]]
     for attempt in with_errors:
         attempt["error"] = shortened(attempt["error"], ERROR_CHARACTERS // len(with_errors))
     details["attempts"] = attempts

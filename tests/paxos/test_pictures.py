@@ -10,8 +10,10 @@ from bloompy import Bloom, interface, module, rule, table
 from bloompy.errors import CallTimeout
 from bloompy.inspection.pictures.change_notes import brief_text
 from bloompy.inspection.pictures.spacetime import SpaceTime
+from bloompy.inspection.ui.notebook_requests import answer
 from bloompy.runtime.transports.value_codec import ENCODER
 from bloompy.sim import Simulation
+from bloompy.testing.fault_search.pages.showing import site_of
 from bloompy_paxos import ReplicatedKeyValueStore, SimulatedGroup, replicated
 from bloompy_paxos.boom import BoomPaxos
 from bloompy_paxos.common.batches import value_of
@@ -58,7 +60,7 @@ class Notes(Bloom):
     @rule
     def keep(self):
         self.note <= self.write
-        self.note < -(n for e in self.erase for n in self.note(no=e.no))
+        self.note <- (n for e in self.erase for n in self.note(no=e.no))
 
 
 @pytest.mark.slow
@@ -77,6 +79,11 @@ def test_the_log_of_a_replicated_class_shows_its_entries_and_who_leads_or_is_dow
         for entry in (f"‹{old.address} begins to lead›", ": +note(no=1, text=hello)›", ": -note(no=1)›", "‹input of notes."):
             assert entry in picture
     assert re.search(rf"{group.leader.address}: leading since [\d.]+ s; {old.address}: down since", whole.svg())
+    site = site_of(sim)
+    while "busy" in (story := answer(site, {"place": "run/story"})["body"]):
+        pass
+    assert "\\x" not in str([story["moments"], story["arrows"]])
+    assert [story["leaders"][index]["nodes"] for index in (0, 1, -1)] == [[old.address], [], [group.leader.address]]
 
 
 def test_a_shortened_value_keeps_its_commands() -> None:

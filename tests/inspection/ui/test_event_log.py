@@ -68,9 +68,7 @@ class Scene:
                 if one.state == "runs":
                     own = self.now + one.ahead_s
                     notes = one.diary.notes_since(self.teller.version(address), own)
-                    self.teller.record_answer(
-                        PollAnswer(one.name, one.name, address, one.kind, one.name, one.began, own, one.fellows, notes), self.now
-                    )
+                    self.teller.record_answer(PollAnswer(one.name, one.name, address, one.kind, one.name, one.began, own, one.fellows, notes), self.now)
 
     def stories(self) -> list[dict[str, Any]]:
         return [one for one in reversed(self.teller.stories_json(self.now)) if one["at"] > 100]
@@ -189,9 +187,7 @@ def test_a_stopped_leader_is_never_down_and_never_back(scene: Scene) -> None:
     scene.n1.end(scene.reign, 1_009.1)
     scene.n1.note("slow", 1_005.1, 1_009.1, slowest={"text": "stat /a", "s": 4.0})  # n3 may have answered it
     scene.look(4)
-    assert scene.told() == [
-        "n1, the leader, stood still for 4.0 s. It used almost no processor time. n3 became the leader about 0.4 s later."
-    ]
+    assert scene.told() == ["n1, the leader, stood still for 4.0 s. It used almost no processor time. n3 became the leader about 0.4 s later."]
 
 
 @with_random_clocks
@@ -294,12 +290,7 @@ def test_leaders_change_without_any_outage_and_groups_are_told_apart(scene: Scen
     scene.kill(scene.n1)
     scene.n2.end(second, 1_005.5)
     scene.look(5)
-    assert scene.told() == [
-        "n2 became the leader. n1 led before.",
-        "n9 became the leader.",
-        "open: n1 went down.",
-        "open: n2 ceased to lead.",
-    ]
+    assert scene.told() == ["n2 became the leader. n1 led before.", "n9 became the leader.", "open: n1 went down.", "open: n2 ceased to lead."]
 
 
 @with_random_clocks

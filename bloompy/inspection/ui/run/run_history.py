@@ -18,6 +18,7 @@ from bloompy.engine.provenance.replay import BatchRecorder
 from bloompy.engine.provenance.why_graph_builder import prover_of
 from bloompy.engine.provenance.why_not import UndeliveredMessages
 from bloompy.engine.rows.tick_types import PlainRow, Tick
+from bloompy.inspection.pictures.group_entries import LOG_MODULE
 from bloompy.inspection.pictures.tables import of_interest
 from bloompy.language.ir.nodes import Program
 from bloompy.program import Bloom, machine_of
@@ -80,6 +81,8 @@ def of_simulation(sim: SimulationCore, cluster: SimulationProvenance) -> RunHist
         programs = dict(sim.trace.programs)
         partitions = list(sim.trace.partitions)
     leaders = {name: collection for name, node in sim.nodes.items() if (collection := getattr(type(node.program), "__leader__", ""))}
+    log_leader = f"{LOG_MODULE}leader"
+    leaders |= {name: log_leader for name, program in programs.items() if log_leader in program.by_name}
     return of_events(events, programs, cluster, leaders, partitions)
 
 

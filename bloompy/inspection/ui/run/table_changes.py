@@ -14,6 +14,7 @@ from attrs import define, frozen
 from bloompy.engine.provenance.answers import Fact
 from bloompy.engine.provenance.page_json import FactNumbering, cells
 from bloompy.engine.rows.tick_types import PlainRow, Tick
+from bloompy.inspection.pictures.group_entries import GroupEntries
 from bloompy.inspection.pictures.spacetime_model import DiagramMoment
 from bloompy.inspection.pictures.tables import of_interest
 from bloompy.inspection.ui.run.page_json_structs import RowChange
@@ -89,6 +90,11 @@ class TableChangeTracker:
         ticks = [event for event in past.events if event.kind == "tick"]
         self._ticks: Mapping[tuple[str, int, int], Event] = {(event.node, event.incarnation, event.step): event for event in ticks}
         self._big_tables = self._find_big_tables(ticks)
+        # The entry of a log that names the tables may be in a moment that the page omits, so read all entries first.
+        self._group_entries = GroupEntries()
+        for event in past.events:
+            for channel, rows in event.rows.items() if event.kind == "send" else ():
+                self._group_entries.readable(channel, rows)
         # A server that restarted at another address appears as several nodes. These nodes share one set of tables.
         servers = {past.servers.get(node, node): _NodeTables({}, {}, {}) for node in self._tables}
         self._nodes = {node: servers[past.servers.get(node, node)] for node in self._tables}
@@ -214,4 +220,4 @@ class TableChangeTracker:
         fact = Fact(change.node, change.incarnation, change.tick, change.collection, change.row, change.time)
         has_prover = self.recorded and self._past.explains(change.node, change.incarnation)
         number = self._numbered.number(fact) if has_prover and (change.how == "+" or change.tick) else None
-        return RowChange(change.collection, change.how, cells(change.row), number)
+        return RowChange(change.collection, change.how, cells(self._group_entries.readable(change.collection, [change.row])[0]), number)

@@ -258,9 +258,7 @@ class Claims:
         last = self.at + seconds(time)
         off_s = NOTICED_S + rounding_s(time)
         # The page leaves out the stories of the elections within a second of a storm.
-        elections = [
-            (winner, when) for winner, when in self.truth.elections if when.meets(self.at - NOTICED_S - NEAR_S, last + off_s + NEAR_S)
-        ]
+        elections = [(winner, when) for winner, when in self.truth.elections if when.meets(self.at - NOTICED_S - NEAR_S, last + off_s + NEAR_S)]
         self.told.update(elections)
         changes = [between(status) for status in self.truth.all("status")]
         has_true_ends = any(change.has(self.at, NOTICED_S) for change in changes) and any(change.has(last, off_s) for change in changes)
@@ -284,9 +282,7 @@ class Claims:
     @says("WHO lost its connection from the leader again and again: leaders end, or the network fails")
     def lost_leaders(self, who: str) -> bool | None:
         """One end can be near two elections, and then counts for both."""
-        ends = [
-            life for name in self.truth.namenodes - {who} for life in self.truth.lives(name) if life.ended and life.ended.since < self.now
-        ]
+        ends = [life for name in self.truth.namenodes - {who} for life in self.truth.lives(name) if life.ended and life.ended.since < self.now]
         return len(ends) > 1 or (None if ends else False)
 
     @says("No server knows a cause, so look at the network")
@@ -410,9 +406,7 @@ def missing(truth: Truth, stories: list[Story], told: set[Any]) -> Iterator[tupl
     yield from _missing_starts_and_ends(truth, told, due)
     yield from _missing_silences(truth, told, due)
     for before, (server, when) in zip(["", *(one[0] for one in truth.elections)], truth.elections, strict=False):
-        is_heard = truth.reachable_s(server, when.until, truth.end) >= 2 and not any(
-            stop.meets(when.since, when.until + 2) for _, stop in truth.stops
-        )
+        is_heard = truth.reachable_s(server, when.until, truth.end) >= 2 and not any(stop.meets(when.since, when.until + 2) for _, stop in truth.stops)
         if (server, when) not in told and server != before and is_heard and when.until < due:
             yield when.until, f"{server} became the leader"
     for short in truth.shortages:
@@ -447,9 +441,7 @@ def _is_leader_unnamed(truth: Truth, server: str, ended: Between, told: set[Any]
     last = next((status for status in reversed(truth.all("status", server)) if status["at"] < ended.until), None)
     if last is None or last["role"] != "leader" or last["at"] >= truth.before_page_ran(2, ended.since):
         return False
-    is_challenged = any(
-        status["ballot"] and status["ballot"] > last["ballot"] and status["at"] < ended.since for status in truth.all("status")
-    )
+    is_challenged = any(status["ballot"] and status["ballot"] > last["ballot"] and status["at"] < ended.since for status in truth.all("status"))
     led = truth.leaders(ended.since - 0.6, 0.0) == {server} and not is_challenged and not truth.was_blind(ended)
     is_awake = not any(gap.has(ended.since - 0.3, 0.0) and gap.since < ended.since - 0.6 for gap in truth.silences(server))
     return led and is_awake and not any(fact[:2] == ("led", server) and ended.has(fact[2], ANSWERED_S + 1, 2.0) for fact in told)
