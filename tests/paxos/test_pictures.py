@@ -83,7 +83,7 @@ def test_the_log_of_a_replicated_class_shows_its_entries_and_who_leads_or_is_dow
     while "busy" in (story := answer(site, {"place": "run/story"})["body"]):
         pass
     assert "\\x" not in str([story["moments"], story["arrows"]])
-    assert [story["leaders"][index]["nodes"] for index in (0, 1, -1)] == [[old.address], [], [group.leader.address]]
+    assert [leaders["nodes"] for leaders in story["leaders"]] == [[old.address], [], [group.leader.address]]
 
 
 def test_a_shortened_value_keeps_its_commands() -> None:

@@ -19,8 +19,10 @@ from bloompy.errors import WireError
 from bloompy.inspection.pictures.log_entries import commands_in
 from bloompy.runtime.transports.value_codec import unpack
 
-LOG_MODULE = "replica_log."
+_LOG_MODULE = "replica_log."
 """The prefix of all collections of a replica's log."""
+LOG_LEADING = f"{_LOG_MODULE}leading"
+"""This collection has a row while its replica leads."""
 _COLUMNS = 80
 
 
@@ -46,7 +48,7 @@ class GroupEntries:
 
     def readable(self, collection: str, rows: Sequence[Any]) -> Sequence[Any]:
         """Return the rows with descriptions if the collection belongs to a log. Otherwise return them as they are."""
-        return [tuple(map(self._value, row)) for row in rows] if collection.startswith(LOG_MODULE) else rows
+        return [tuple(map(self._value, row)) for row in rows] if collection.startswith(_LOG_MODULE) else rows
 
     def _value(self, value: Any) -> Any:
         if commands := commands_in(value):

@@ -12,6 +12,7 @@ from itertools import pairwise
 from bloompy.engine.provenance.page_json import FactNumbering, cells
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.inspection.pictures.event_selection import OmittedMoments, choose
+from bloompy.inspection.pictures.group_entries import LOG_LEADING
 from bloompy.inspection.pictures.spacetime_model import DiagramModel, DiagramMoment, MessageArrow, build_model
 from bloompy.inspection.pictures.spacetime_row_assignment import UNDER_WAY_SHOWN, long_s
 from bloompy.inspection.pictures.tables import of_interest
@@ -200,7 +201,7 @@ def leadership_changes(past: RunHistory) -> list[Leadership]:
             for row in event.tick.deleted.get(name, ()):
                 rows.pop(row, None)
             rows.update((row, None) for row in event.tick.inserted.get(name, ()))
-        leaders = [node for node, rows in leader_rows.items() if any(node in row for row in rows)]
+        leaders = [node for node, rows in leader_rows.items() if any(node in row or past.leaders[node] == LOG_LEADING for row in rows)]
         if leaders != (changes[-1].nodes if changes else []):
             changes.append(Leadership(event.time, leaders))
     return changes

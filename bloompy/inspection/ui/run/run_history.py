@@ -18,7 +18,7 @@ from bloompy.engine.provenance.replay import BatchRecorder
 from bloompy.engine.provenance.why_graph_builder import prover_of
 from bloompy.engine.provenance.why_not import UndeliveredMessages
 from bloompy.engine.rows.tick_types import PlainRow, Tick
-from bloompy.inspection.pictures.group_entries import LOG_MODULE
+from bloompy.inspection.pictures.group_entries import LOG_LEADING
 from bloompy.inspection.pictures.tables import of_interest
 from bloompy.language.ir.nodes import Program
 from bloompy.program import Bloom, machine_of
@@ -40,6 +40,7 @@ class RunHistory:
         programs: the program of each node.
         prover: returns the prover for a node and an incarnation. None if no provenance was kept.
         leaders: for each node, the name of the collection that holds the leader. The node's class declares it in `__leader__`.
+            For a replica of a group, it is `LOG_LEADING`.
         missed: finds the message that would have brought an absent row.
         would_give: returns the collections and rows that an undelivered frame would have added.
         partitions: the network partitions of the run.
@@ -81,8 +82,7 @@ def of_simulation(sim: SimulationCore, cluster: SimulationProvenance) -> RunHist
         programs = dict(sim.trace.programs)
         partitions = list(sim.trace.partitions)
     leaders = {name: collection for name, node in sim.nodes.items() if (collection := getattr(type(node.program), "__leader__", ""))}
-    log_leader = f"{LOG_MODULE}leader"
-    leaders |= {name: log_leader for name, program in programs.items() if log_leader in program.by_name}
+    leaders |= {name: LOG_LEADING for name, program in programs.items() if LOG_LEADING in program.by_name}
     return of_events(events, programs, cluster, leaders, partitions)
 
 
