@@ -234,7 +234,7 @@ def test_a_death_that_nobody_saw_in_time_gets_no_length(scene: Scene) -> None:
     scene.start("d1")
     scene.look(1)
     assert scene.told() == [
-        "d1 went down. This is when it last answered; nobody saw it end.",
+        "d1 went down. This is its last sign of life; nobody saw it end.",
         "n1, the leader, stood still for 54.9 s.",
         "d1 is back.",
     ]
@@ -274,7 +274,7 @@ def test_a_server_that_was_seen_after_its_connections_ended_was_not_down_all_the
     scene.look(1)
     assert scene.told() == [
         "d1 closed its connections. Nobody saw whether its process ended.",
-        "d1 went down. This is when it last answered; nobody saw it end.",
+        "d1 went down. This is its last sign of life; nobody saw it end.",
         "d1 is back.",
     ]
 

@@ -12,12 +12,14 @@ from itertools import pairwise
 from bloompy.engine.provenance.page_json import FactNumbering, cells
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.inspection.pictures.event_selection import OmittedMoments, choose
+from bloompy.inspection.pictures.group_entries import LOG_LEADING
 from bloompy.inspection.pictures.spacetime_model import DiagramModel, DiagramMoment, MessageArrow, build_model
 from bloompy.inspection.pictures.spacetime_row_assignment import UNDER_WAY_SHOWN, long_s
 from bloompy.inspection.pictures.tables import of_interest
 from bloompy.inspection.ui.run.page_json_structs import Arrow, CollectionRow, Declaration, Leadership, Moment, RunHeadline, RunStory
 from bloompy.inspection.ui.run.run_history import RunHistory
 from bloompy.inspection.ui.run.table_changes import TableChangeTracker
+from bloompy.inspection.ui.run.unsent_messages import with_unsent_messages
 from bloompy.language.compiler.quoting.collection_comments import comment_of
 from bloompy.language.ir.nodes import Program
 
@@ -48,9 +50,9 @@ def build_story(
         without: the channels whose messages are left out.
         selected: the numbers of the events that the report of a failed test has selected.
     """
-    return story_from_diagram(
-        build_model(past.events, past.programs, without, failure or None, past.partitions), past, numbered, focus, selected
-    )
+    events = with_unsent_messages(past.events, past.programs)
+    model = build_model(events, past.programs, without, failure or None, past.partitions)
+    return story_from_diagram(model, past, numbered, focus, selected)
 
 
 def story_from_diagram(
@@ -199,7 +201,7 @@ def leadership_changes(past: RunHistory) -> list[Leadership]:
             for row in event.tick.deleted.get(name, ()):
                 rows.pop(row, None)
             rows.update((row, None) for row in event.tick.inserted.get(name, ()))
-        leaders = [node for node, rows in leader_rows.items() if any(node in row for row in rows)]
+        leaders = [node for node, rows in leader_rows.items() if any(node in row or past.leaders[node] == LOG_LEADING for row in rows)]
         if leaders != (changes[-1].nodes if changes else []):
             changes.append(Leadership(event.time, leaders))
     return changes

@@ -5,7 +5,7 @@ A sentence that no pattern here matches is false. The log knows each time betwee
 | | |
 |---|---|
 | a process went down | 0.1 s earlier, 1 s later: others must get the processor to notice it |
-| it last answered | 2.5 s earlier |
+| its last sign of life | 2.5 s earlier |
 | a process stood still, an election, chunks with too few copies | 0.5 s |
 | a request | it may be 0.15 s longer than the longest that a client waited then |
 | a number of chunks | 3, as the load replaces files between two probes |
@@ -88,7 +88,7 @@ class Claims:
 
     def _led(self, leader: str | None) -> bool | None:
         """It is no lie to leave out that it led; `missing` looks for that."""
-        leaders = self.truth.leaders(self.at, ANSWERED_S if "last answered" in self.story["text"] else NEAR_S)
+        leaders = self.truth.leaders(self.at, ANSWERED_S if "last sign of life" in self.story["text"] else NEAR_S)
         if leader:
             self.told.add(("led", self.server, round(self.at)))
         if not leader or self.server in leaders:
@@ -112,14 +112,14 @@ class Claims:
     def went_down(self, who: str, leader: str | None) -> bool | None:
         self._is(who)
         dead = self._death(self.at)
-        if "This is when it last answered" in self.story["text"]:
+        if "This is its last sign of life" in self.story["text"]:
             unasked = merged([*self.truth.silences(self.server), *self.truth.page_stalls])
             silences = [gap for gap in unasked if gap.has(self.at, ANSWERED_S)]
             dead = self._death(self.at, ANSWERED_S + max((gap.until - gap.since for gap in silences), default=0.0))
         self.told.add(("down", dead))
         return dead is not None and self._led(leader)
 
-    @says("This is when it last answered; nobody saw it end|Nobody saw whether its process ended|WHO answered it")
+    @says("This is its last sign of life; nobody saw it end|Nobody saw whether its process ended|WHO answered it")
     def adds_nothing(self, _: str | None) -> bool:
         return True
 
@@ -371,7 +371,7 @@ class Claims:
             if span.meets(line["since"], following["at"]):
                 yield line, not line["safe"] and line["at"] <= span.until and span.since <= following["since"]
 
-    @says("That (?:was over TIME after it (?:went down|stopped|last answered)|lasted TIME)")
+    @says("That (?:was over TIME after (?:it went down|it stopped|its last sign of life)|lasted TIME)")
     def was_over(self, after: str | None, lasted: str | None) -> bool | None:
         end = self.at + seconds(after or lasted or "")
         ended = any(one.ended.has(end, NEAR_S) for one in self._shortages())
