@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Protocol, Self
 
 from bloompy.base.failed_checks import is_failure, note_callback_error
 from bloompy.base.limits import Limits
+from bloompy.base.source_span import Span
 from bloompy.base.traceback_logger import traceback_logger
 from bloompy.errors import NodeStopped, UsageError, WireError
 from bloompy.language.ir.program import Collection, Program
@@ -286,7 +287,10 @@ def _protocol(messages: tuple[tuple[str, str], ...]) -> tuple[Program, FrameCode
 
     The result is cached, because building it takes longer than connecting to a node.
     """
-    program = Program("the client", tuple(Collection(name, "channel", parse_schema(text, _parse_type)) for name, text in messages), ())
+    # The span marks the channels as ours. Our servers recognize a copy of a request, so a retry need not wait for a verdict on their rules.
+    span = Span(0, 0, 0, 0, __file__)
+    channels = tuple(Collection(name, "channel", parse_schema(text, _parse_type), span=span) for name, text in messages)
+    program = Program("the client", channels, ())
     return program, FrameCodec(program, int(Limits().frame_rows))
 
 
