@@ -104,7 +104,7 @@ DISPLAYS = {
     "Timeline, all marked": (200, lambda size: (history := workloads.of_register(size)).timeline(history)),
     "Result": (200, lambda size: check_set(workloads.of_forgetful_set(size))),
     "Result, one wide violation": (200, lambda size: check_unique_ids(workloads.with_results(workloads.of_ids(size), "generate", 1))),
-    "Result, a large value": (1000, lambda size: check_unique_ids(workloads.in_turn([(0, "generate", None, tuple(range(size)))] * 2))),
+    "Result, a large value": (5000, lambda size: check_unique_ids(workloads.in_turn([(0, "generate", None, tuple(range(size)))] * 2))),
     "Bloom": (100, lambda size: chain(size)[0]),
     "Collection": (100, lambda size: chain(size)[0].link),
     "Tick": (100, lambda size: chain(size)[1]),
@@ -120,7 +120,7 @@ DISPLAYS = {
     "Tables": (100, lambda size: at(loaded_node(size), "a", time=1.2)),
     "TablesDifference": (100, lambda size: difference(at(sim := loaded_node(size), "a", time=0.2), at(sim, "a", time=1.2))),
     "text, many lines": (2000, lambda size: Text("line\n" * size)),
-    "text, a long line": (10_000, lambda size: Text("x" * size)),
+    "text, a long line": (30_000, lambda size: Text("x" * size)),
     "card": (2000, lambda size: Card("line\n" * size)),
 }
 

@@ -8,15 +8,17 @@ PICTURE_CHARACTERS = 500_000
 """A notebook shows no picture of a run whose SVG is longer than this."""
 
 LINE_CHARACTERS = 2000
-"""A longer line of text is cut."""
+"""A longer text in a picture is cut."""
 
 _TEXT_CHARACTERS = 100_000
+_END_CHARACTERS = 10_000
+"""A line keeps this much of its beginning and of its end, so that a long replay token stays whole."""
 _LEAST_LINE_CHARACTERS = 100
 """Even a short line counts as this long, because of its markup."""
 
 
 def abridged(lines: Sequence[str]) -> list[str]:
-    """Cut long lines, and leave out the middle of a long text. The end stays, because it often says how to replay a run."""
+    """Leave out the middle of each long line, and of a long text. The end stays, because it often says how to replay a run."""
     head = _fitting(lines)
     tail = _fitting(reversed(lines[len(head) :]))[::-1]
     omitted = len(lines) - len(head) - len(tail)
@@ -30,6 +32,6 @@ def _fitting(lines: Iterable[str]) -> list[str]:
     for line in lines:
         if room <= 0:
             break
-        kept.append(line if len(line) <= LINE_CHARACTERS else line[: LINE_CHARACTERS - 1] + "…")
+        kept.append(line if len(line) <= 2 * _END_CHARACTERS else f"{line[:_END_CHARACTERS]}…{line[-_END_CHARACTERS:]}")
         room -= max(len(kept[-1]), _LEAST_LINE_CHARACTERS)
     return kept
