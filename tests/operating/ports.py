@@ -334,6 +334,7 @@ NO_PORTS = {
     "bloompy/base/os_compat/windows/sockets.py: socket": "is the class of Windows' sockets",
     "bloompy/commands/serving/launchers.py: create_server": "checks whether a port is free",
     "bloompy/commands/serving/launchers.py: listener_at": "checks whether a port is free",
+    "bloompy/commands/serving/member_web_ports.py: listener_at": "checks whether a port is free",
     "bloompy/commands/serving/options.py: socket": "notifies systemd",
     "bloompy/runtime/machine/name_lookup.py: socket": "tries addresses",
     "bloompy/runtime/machine/real.py: socket": "connects",

@@ -163,12 +163,14 @@ def test_empty_and_oversized_inputs(simulated: LocalCluster, monkeypatch: pytest
 
 
 @pytest.mark.slow
-def test_a_jobtracker_without_the_class_fails_the_job(simulated: LocalCluster) -> None:
+def test_a_jobtracker_without_the_class_fails_the_job(simulated: LocalCluster, monkeypatch: pytest.MonkeyPatch) -> None:
     client = simulated.client
     after = {"after": [client.submit(SLOW_COPY, "in", "first")]}
     reader = client.submit(COPY, "first", "out", values=after)
     simulated.kill("jobtracker")
     del simulated.parameters["program"]
+    # This stands for --adopt, which a simulated disk lacks.
+    monkeypatch.setattr("bloompy.runtime.stores.migration.table_renames.check_has_classes", lambda *arguments: None)
     simulated.restart("jobtracker")
     with pytest.raises(JobFailed, match="without your class"):
         client.wait(reader)
