@@ -18,7 +18,7 @@ _DRAWING = {
 }  # fmt: skip
 PLAIN_FORMS = _DRAWING | {
     "…": "~", "→": ">", "←": "<", "✓": "+", "✗": "X", "×": "x", "·": ".", "−": "-", "±": "~", "¬": "!", "⊔": "U",
-    "Σ": "S", "Δ": "d", "µ": "u", "§": "S", "“": '"', "”": '"', "∃": "E", "∈": "e", "�": "?",
+    "Σ": "S", "Δ": "d", "µ": "u", "§": "S", "“": '"', "”": '"', "∃": "E", "∈": "e", "‹": "<", "›": ">", "�": "?",
 }  # fmt: skip
 """One ASCII character for each symbol of our reports, so that columns stay aligned."""
 _LONG_FORMS = {"…": "...", "→": "->", "←": "<-", "Δ": "delta ", "§": "section "}
