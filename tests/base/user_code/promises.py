@@ -9,7 +9,7 @@ import os
 import sys
 import warnings
 from collections.abc import Callable, Sequence
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager, nullcontext, suppress
 from datetime import UTC, datetime
 from pathlib import Path
 from types import ModuleType
@@ -158,6 +158,10 @@ def a_step_runs_again_after_an_edit(ways: Sequence[Way], folder: Path) -> None:
         (step,) = (step for step in report.steps if "result" in step.fills)
         return [row.value for row in flow.result], step.reused
 
+    if has_tag(ways, "stateful"):
+        with suppress(MisleadingRule) if has_tag(ways, "blind") else pytest.raises(MisleadingRule, match="lazy"):
+            run(10)
+        return
     assert [run(10), run(20), run(10)] == [([11], False), ([21], False), ([11], not has_tag(ways, "blind"))]
 
 
