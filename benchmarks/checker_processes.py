@@ -51,7 +51,6 @@ class Problem:
         size: the argument of the model, such as the number of resource managers or ballots.
         states: how many states a complete search must count, if that is known.
         spin: how Spin searches the model.
-        reduce: whether bloompy searches with `reduce=True`.
         reduced: the same problem with a reduction that only bloompy has, or None.
     """
 
@@ -60,7 +59,6 @@ class Problem:
     size: int | None = None
     states: int | None = None
     spin: SpinSettings = SpinSettings()
-    reduce: bool = False
     reduced: Problem | None = None
 
     @property
@@ -126,7 +124,7 @@ def compile_bloompy() -> None:
 
 def run_bloompy(problem: Problem, *, numpy: bool) -> Search:
     """Search with `Model.explore`. The search may import numpy only if `numpy` is true."""
-    request = {"model": problem.model, "size": problem.size, "numpy": numpy, "options": {"reduce": True} if problem.reduce else {}}
+    request = {"model": problem.model, "size": problem.size, "numpy": numpy}
     process = run_process([sys.executable, "-m", "benchmarks.explore_once", json.dumps(request)], ROOT)
     report = json.loads(process.output.splitlines()[-1])
     return Search(

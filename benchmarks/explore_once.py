@@ -1,8 +1,8 @@
 """Explores one model and prints the result as JSON. `benchmarks/model_checkers.py` measures this script as a whole process.
 
-    python -m benchmarks.explore_once '{"model": "paxos", "size": 2, "numpy": false, "options": {}}'
+    python -m benchmarks.explore_once '{"model": "paxos", "size": 2, "numpy": false}'
 
-The options are the arguments of `Model.explore`. The script imports only what a user's script for the same model would import.
+The script imports only what a user's script for the same model would import.
 """
 
 import json
@@ -38,7 +38,7 @@ def main() -> None:
         sys.modules["numpy"] = None  # Now `import numpy` fails, as it does where numpy is not installed.
     model = build_model(request["model"], request["size"])
     began_s = time.process_time()
-    result = model.explore(**request["options"])
+    result = model.explore()
     search_s = time.process_time() - began_s
     report = {
         "states": result.states,

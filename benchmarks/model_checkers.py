@@ -45,7 +45,6 @@ EQUAL_CACHES = Problem("cache coherence with interchangeable caches", "interchan
 REGISTER = Problem("linearizable register", "replicated_register")
 GO_BACK_N = Problem("timed Go-Back-N", "go_back_n")
 BROADCAST = Problem("reliable broadcast", "reliable_broadcast")
-REDUCED_BROADCAST = Problem("reliable broadcast with reduce=True", "reliable_broadcast", reduce=True)
 
 
 def sized(problem: Problem, size: int, states: int, reduced: Problem | None = None) -> Problem:
@@ -61,7 +60,7 @@ SMALL_FEATURES = [
     sized(CACHES, 3, 1_956, reduced=sized(EQUAL_CACHES, 3, 378)),
     sized(REGISTER, 3, 440),
     sized(GO_BACK_N, 1, 317),
-    sized(BROADCAST, 3, 231, reduced=sized(REDUCED_BROADCAST, 3, 231)),
+    sized(BROADCAST, 3, 231),
 ]
 FEATURES = [
     sized(MUTEX, 6, 869_742),
@@ -71,7 +70,7 @@ FEATURES = [
     sized(CACHES, 6, 2_539_350, reduced=sized(EQUAL_CACHES, 6, 9_184)),
     sized(REGISTER, 7, 1_176_453),
     sized(GO_BACK_N, 6, 275_643),
-    sized(BROADCAST, 6, 1_075_359, reduced=sized(REDUCED_BROADCAST, 6, 1_075_359)),
+    sized(BROADCAST, 6, 1_075_359),
 ]
 
 type Checker = Callable[[Problem], Search]

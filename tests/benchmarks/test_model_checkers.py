@@ -67,7 +67,7 @@ def test_the_measuring_process_stays_small() -> None:
 @pytest.mark.filterwarnings("error")
 @pytest.mark.parametrize("problem", [*SMALL_FEATURES.values(), *REDUCED], ids=lambda problem: problem.title)
 def test_a_small_model_passes_with_its_count_of_states(problem: Problem) -> None:
-    exploration = build_model(problem.model, problem.size).explore(reduce=problem.reduce)
+    exploration = build_model(problem.model, problem.size).explore()
     exploration.raise_if_failed()
     assert exploration.states == problem.states
 

@@ -115,9 +115,9 @@ def test_roles_that_agree_pass_without_a_warning(first, second):
 
 
 @pytest.mark.parametrize("what", [1, 2])
-def test_reductions_keep_the_verdict(what):
+def test_symmetry_keeps_the_verdict(what):
     model = model_of((Chair, 1), (Holder, what), (Holder, what))
-    assert model.explore(reduce=True).ok == (what == 1)
+    assert model.explore().ok == (what == 1)
     model.interchangeable("b", "c")
     assert model.explore().ok == (what == 1)
 

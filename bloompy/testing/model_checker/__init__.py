@@ -20,7 +20,7 @@ Each of these folders uses only the earlier ones:
 1. `description/` collects what a test says about the cluster.
 2. `semantics/` says what that means: the states, and the steps between them.
 3. `checks/` evaluates the properties.
-4. `reductions/` makes a search smaller.
+4. `reductions/` makes a search smaller by symmetry.
 5. `search/` visits the states.
 6. `reports/` explains and repeats a failing run.
 """

@@ -214,12 +214,12 @@ class Halver(Bloom):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("names", in_both_orders([("whole", "exact")]), ids=repr)
-def test_partial_order_reduction_tries_both_orders_of_equal_rows(names):
+def test_a_search_tries_both_orders_of_equal_rows(names):
     model = Model(allow="batch")
     model.add(Halver, "a")
     for name in names:
         model.input("a", name, (4,))
-    assert {row.text for view in model.explore(reduce=True).ended() for row in view["a"].saw} == {"2", "2.0"}
+    assert {row.text for view in model.explore().ended() for row in view["a"].saw} == {"2", "2.0"}
 
 
 class Switch(Bloom):

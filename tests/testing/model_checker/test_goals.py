@@ -199,10 +199,6 @@ def test_eventually_always_needs_endless_time():
         election(Model(until_s=5), polite=True).eventually_always("stable", one_leader)
 
 
-def test_reduction_skips_no_state_of_a_loop():
-    assert not blinker(lambda view: mode(view, "a") != 1).explore(reduce=True).ok
-
-
 @exhaustive(network="bag", until_s=math.inf, delay_s=1, atomic=True)
 def test_the_decorator_checks_eventually_always(model):
     election(model, polite=False).eventually_always("a stable leader", one_leader)

@@ -196,18 +196,18 @@ def test_copies_that_cannot_be_merged_are_named_with_a_remedy(monkeypatch, make,
 
 
 @pytest.mark.slow
-def test_reductions_and_numpy_keep_the_verdict(monkeypatch):
-    def explored(is_symmetric=False, **options):
+def test_symmetry_and_numpy_keep_the_verdict(monkeypatch):
+    def explored(is_symmetric=False):
         model = calls("ab")
         model.always("known clients", lambda view: len(view["server"].served) <= 2, reads=["served"])
         if is_symmetric:
             model.interchangeable("a", "b")
-        result = model.explore(**options)
+        result = model.explore()
         assert result.ok
         return result.states
 
     plain = explored()
-    assert explored(reduce=True) == plain > explored(is_symmetric=True)
+    assert plain > explored(is_symmetric=True)
     monkeypatch.setattr(model_search, "NUMPY_FROM_STATES", 1)
     monkeypatch.setattr(model_search, "_PLAIN_SLICE_STATES", 1)
     assert explored() == plain

@@ -51,23 +51,3 @@ def told(found: Exploration) -> Any:
     return found.states, found.transitions, found.ends, found.complete, what
 
 
-@settings(QUIET, max_examples=12)
-@given(RULE_SETS, INPUTS, NETWORKS, st.booleans(), st.sets(st.sampled_from(["seen", "last", "most"]), max_size=2))
-def test_leaving_out_orders_changes_no_verdict(rules: list[str], inputs: Any, network: str, atomic: bool, reads: set[str]) -> None:
-    kind = program(rules)
-    assume(kind is not None)
-    assert kind is not None
-    explorations = []
-    for reduce in (False, True):
-        one = model(kind, inputs, network=network, atomic=atomic, allow="unused input")  # a limit may cut an input off
-        for name in sorted(reads):
-            one.sometimes(f"apart in {name}", lambda view, name=name: view["x"][name].rows() != view["y"][name].rows(), reads=[name])
-            one.within(f"few in {name}", lambda view, name=name: len(view["x"][name]) < 3, reads=[name])
-            one.sometimes(f"more in {name}", lambda view, name=name: len(view["x"][name]) + len(view["y"][name]) > 2, reads=[name])
-        explorations.append(one.explore(reduce=reduce, max_states=800))
-    whole, reduced = explorations
-    assume(whole.complete or whole.counterexample is not None)
-    assert reduced.states <= whole.states
-    assert (whole.counterexample is None, whole.missed) == (reduced.counterexample is None, reduced.missed)
-    if whole.counterexample is None:
-        assert {view.content() for view in whole.ended()} == {view.content() for view in reduced.ended()}

@@ -209,13 +209,12 @@ def test_two_limits_of_one_column_pass_in_their_order(waiter, early, late):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("reduce", [False, True])
 @pytest.mark.parametrize("times", [1, 2])
-def test_messages_can_arrive_after_their_deadlines(waiter, times, reduce):
+def test_messages_can_arrive_after_their_deadlines(waiter, times):
     model = model_of(waiter([SEND, "self.over <= (n.k for n in self.note if n.at < self.now)"]), "ab", times=times)
     model.input("b", "touch", 2)
     model.always("one is in time", lambda view: len(view["a"].over) < 2)
-    assert ("one is in time" in failure_of(model, reduce=reduce)) == (times == 2)
+    assert ("one is in time" in failure_of(model)) == (times == 2)
 
 
 @pytest.mark.slow

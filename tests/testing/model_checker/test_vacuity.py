@@ -349,7 +349,7 @@ def test_an_input_counts_as_used_if_an_interchangeable_node_took_it():
         model.input(name, "put", (1,))
     model.within("one", lambda view: not view.all("kept"))
     model.interchangeable("a", "b")
-    assert "input" not in model.explore(reduce=True).coverage
+    assert "input" not in model.explore().coverage
 
 
 def test_a_search_that_fails_or_stops_does_not_doubt_what_it_has_not_seen():

@@ -141,7 +141,7 @@ _PROPERTIES = ("always", "every_step", "every_history", "sometimes", "at_end", "
 HARMLESS = {
     "They describe the scenario, or widen it.": ["add", "outside", "starts_late", "client", "input(operation)", "input(optional)"],
     "They change what is checked in each state, but not the states.": [*_PROPERTIES, "within(reads)", "Model(observe)"],
-    "They can't change the verdict of a complete search.": ["Model(evaluator)", *(f"explore({name})" for name in ("reduce", "progress", "walks", "seed"))],
+    "They can't change the verdict of a complete search.": ["Model(evaluator)", *(f"explore({name})" for name in ("progress", "walks", "seed"))],
     "They aren't part of a description.": ["number", "clusters", "replay"],
 }
 """The methods and arguments that narrow nothing, by the reason. A method stands for all its arguments."""

@@ -93,7 +93,7 @@ class Lock(Bloom):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("optional", [None, True, False])
-@pytest.mark.parametrize("search", [random_faults(runs=30, faults=Faults(), processes=1), exhaustive, exhaustive(reduce=True)])
+@pytest.mark.parametrize("search", [random_faults(runs=30, faults=Faults(), processes=1), exhaustive])
 def test_both_searches_agree_on_whether_an_input_must_come(search, optional):
     @search
     def test(model):

@@ -5,8 +5,7 @@ Begin with `model_search.py`. It combines `breadth_first.py`, `random_walks.py`,
 - `state_packing.py` and `move_tables.py` turn a state into an integer, and a step into an addition. `lanes.py` and `edits.py` keep their
   caches small.
 - `numpy_search.py` takes over a large search. It keeps the states in `numpy_code_table.py` and `numpy_parent_list.py`.
-- `canonical_forms.py` and `reduced_moves.py` apply the two reductions to codes, and `numpy_forms.py` and `numpy_reduced_moves.py` to
-  arrays.
+- `canonical_forms.py` applies the symmetry reduction to codes, and `numpy_forms.py` to arrays.
 - `liveness.py` checks goals on the graph in `state_graph.py` or `numpy_state_graph.py`, with `fair_loops.py` and `deadlines.py`.
 - `optional_repeats.py` adds the runs in which a "set" stops repeating messages, with `repeat_conditions.py`, `always_owed.py` and
   `settling_runs.py`.

@@ -55,7 +55,7 @@ def search_merging_copies(model: ModelDescription, options: SearchOptions) -> Se
     first = search_model(model, options if model.relaxed else evolve(options, on_pause=review.is_ready_to_merge))
     searches = [first]
     if review.channels_to_merge and first.failure is None:
-        options = evolve(options.remaining(started_at), reduce=False, small_bounds=first.small_bounds)
+        options = evolve(options.remaining(started_at), small_bounds=first.small_bounds)
         merging = search_model(with_merged_copies(model, review.channels_to_merge), options)
         first.adopt_bounded_failure()
         searches += [merging] if first.failure is None else []
@@ -134,7 +134,7 @@ class _Review:
             repeating.properties = [prop for prop in model.properties if prop.kind in _SAFETY_KINDS]
             repeating.loss = 0  # In a finite run, a lost message is like one that has not arrived yet.
             # A failure here need not be one of the model, so an interrupted `explore` must not hear of this search.
-            options = evolve(self._options.remaining(self._started_at), reduce=False, on_start=lambda search: None)
+            options = evolve(self._options.remaining(self._started_at), on_start=lambda search: None)
             options = evolve(options, on_pause=should_stop, first_pause_at=_FIRST_PAUSE_WITH_REPEATS, small_bounds=small_bounds)
             search = search_model(repeating, options)
             if search.failure is not None or further <= channels:

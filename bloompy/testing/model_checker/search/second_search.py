@@ -171,7 +171,7 @@ class _Runner:
         self._model = first.space.model
         self._reached_limits = frozenset(first.reached_limits)
         self._failed_requests = first.space.failed_requests()
-        self._options = evolve(options, reduce=False)
+        self._options = options
         self._time_allows = tuple(_uses_of_time(first.space, options.thorough))
         self._deadline = math.inf if options.limit_s is None else time.monotonic() + options.limit_s
         self._is_large = len(first.breadth_first.codes) > _LARGE_MODEL_STATES and options.walks != 0 and not options.thorough

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from bloompy.testing.model_checker.description.callback_errors import CallbackError, call_back
 from bloompy.testing.model_checker.description.stimuli import ClientOperation, ExternalInput, Stimuli, TimerFiring
-from bloompy.testing.model_checker.description.view import NodeView, ReadTrackingRows, is_true_answer
+from bloompy.testing.model_checker.description.view import NodeView, is_true_answer
 from bloompy.testing.model_checker.semantics.local_state import TOGETHER, LocalState
 from bloompy.testing.model_checker.semantics.node_parts import NodeParts
 from bloompy.testing.model_checker.semantics.stimulus_rows import StimulusRows
@@ -17,13 +17,9 @@ class InputConditions:
         node: the parts of the node.
         rows: the rows behind its stimuli.
         has_wider_batches: whether this is a second search whose ticks take more stimuli than those of the model.
-
-    Attributes:
-        read_collections: the collections that the `when=` conditions have read so far.
     """
 
     def __init__(self, node: NodeParts, rows: StimulusRows, has_wider_batches: bool) -> None:
-        self.read_collections: set[str] = set()
         self._node = node
         self._rows = rows
         self._has_wider_batches = has_wider_batches
@@ -65,7 +61,7 @@ class InputConditions:
         return isinstance(stimulus, ExternalInput) and stimulus.when is not None
 
     def _meets_condition(self, stimulus: ExternalInput | TimerFiring, local: LocalState) -> bool:
-        """Return whether the `when=` of an input is true in a local state, and record which collections the condition reads."""
+        """Return whether the `when=` of an input is true in a local state."""
         if isinstance(stimulus, ClientOperation):
             assert self._node.script is not None
             return self._node.script.may_begin(stimulus, local.progress)
@@ -75,10 +71,8 @@ class InputConditions:
             return True
         if self._node.is_within_atomic_step(local):
             return False
-        rows = ReadTrackingRows(local.rows, self.read_collections.add)
-        view = NodeView(
-            self._node.address, self._node.program, local.up, rows, clock=lambda: self._node.clock_s(local), instance=self._node.prototype
-        )
+        node = self._node
+        view = NodeView(node.address, node.program, local.up, local.rows, clock=lambda: node.clock_s(local), instance=node.prototype)
         title = f"the when= of the input {stimulus.collection} at {self._node.address}"
         try:
             return is_true_answer(title, call_back(title, stimulus.when, view), stimulus.when)

@@ -121,7 +121,6 @@ class ProgramStates:
 
     Attributes:
         visible: the collections whose rows can be read between ticks.
-        has_extra_state: whether a state has more than tables and pending changes, such as `self.step`. If it does, no two ticks commute.
         replayed_count: how many ticks have run again so far, to bring new machines into old states.
     """
 
@@ -163,7 +162,6 @@ class ProgramStates:
         temporaries = [collection.name for collection in collections if collection.kind == "temporary"]
         self._derived = self._views + [name for name in temporaries if name not in transient_names]
         self._observed = [name for name in self.visible if name in observe]
-        self.has_extra_state = self._reads_step or bool(self._mixed_scratches) or bool(self._observed) or keeps_row_order
         # An evaluator compiles the program again when an input first fills a mixed scratch, and moving cannot undo that.
         # The stage `traced` keeps its counts outside the evaluator.
         self._can_move = may_move and not self._mixed_scratches and not any(collection.counts for collection in collections)
@@ -192,10 +190,6 @@ class ProgramStates:
             objects = {id(row): row for state in self._states.values() for row in state.durable.get(name, ())}
             rows_by_table[name] = list({(row, form_of(row)): row for row in objects.values()}.values())
         return rows_by_table
-
-    def mixed_collections(self) -> set[str]:
-        """Return the collections that have had equal values of different forms in one column, in any states so far."""
-        return self._forms.mixed_collections()
 
     def _in_store_order(self, table: str, rows: Sequence[PlainRow]) -> tuple[PlainRow, ...]:
         """Return the rows of a durable table in the order in which a store loads them: by their encoded keys."""

@@ -348,14 +348,6 @@ class StepEvaluator:
         has_at_most_one_row = not batch.changes and sum(map(len, batch.events.values())) <= 1
         return not has_at_most_one_row and len(split_into_units(batch)) > 1
 
-    def try_out(self, local: LocalState, stimuli: Stimuli) -> None:
-        """Run a step that the model may not have, only so that the node's `ProgramStates` see the forms of the resulting rows."""
-        machine = self._node.program_states.machine_in(local.program_state)
-        batch = self._rows.batch(local, stimuli, machine.step + 1, self._draws[0], local.time)
-        with suppress(Exception):  # A step that fails leaves no rows.
-            list(self._run_ticks(machine, local, stimuli, batch, local.time, self._is_atomic, SplitChoices(), ()))
-            self._node.program_states.take_back_stray(machine)
-
     def would_react(self, local: LocalState, timer: str, count: int) -> bool:
         """Return whether the node would send or change something if a timer fired now.
 

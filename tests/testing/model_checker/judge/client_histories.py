@@ -110,7 +110,7 @@ def _judge_verdict(scenario: Scenario, histories: list[History], random: Random,
     with gathering():
         holds = all(checker(history, models.register(0)) for history in histories)
     with patch.object(history_checker, "MONITOR_FROM_HISTORIES", 0):
-        search = search_with_numpy(_model_with(scenario, lambda history: checker(history, models.register(0))), reduce=True)
+        search = search_with_numpy(_model_with(scenario, lambda history: checker(history, models.register(0))))
     if passes(search) != holds:
         raise Disagreement(scenario, f"{checker.__name__} gives {holds} for the histories one by one", search)
     counts[f"models that {'pass' if holds else 'fail'}"] += 1

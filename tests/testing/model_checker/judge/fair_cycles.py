@@ -201,7 +201,7 @@ def judge_liveness(scenario: Scenario, counts: Counter[str]) -> None:
     for requirement in _goals(scenario, graph, random):
         method = requirement.method
         with_goal = evolve(scenario, requirements=(requirement,))
-        search = (search_with_numpy if HAS_NUMPY and random.random() < 0.5 else search_once)(with_goal.model(), reduce=random.random() < 0.3)
+        search = (search_with_numpy if HAS_NUMPY and random.random() < 0.5 else search_once)(with_goal.model())
         holds = graph.holds(requirement)
         if passes(search) != holds:
             raise Disagreement(with_goal, f"by the fixpoint, {method} {'holds' if holds else 'fails'}", search)

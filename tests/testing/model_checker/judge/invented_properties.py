@@ -42,7 +42,7 @@ def judge_inventions(scenario: Scenario, counts: Counter[str]) -> None:
     for invent in INVENTIONS:
         model = invent(scenario, states[: random.randint(len(states) // 2 + 1, len(states))])
         if model is not None:
-            search = random.choice([search_once, search_with_numpy])(model, reduce=random.random() < 0.5)
+            search = random.choice([search_once, search_with_numpy])(model)
             if passes(search):
                 raise Disagreement(scenario, f"the search passes the invention {invent.__name__}", search, *moves)
             if search.counterexample is not None:
@@ -51,7 +51,7 @@ def judge_inventions(scenario: Scenario, counts: Counter[str]) -> None:
     model = scenario.model()
     wanted = random.choice(states).nodes
     model.sometimes("state", lambda view: looks_of(scenario, view) == wanted, reads=scenario.programs.tables)
-    if search_once(model, reduce=True).missed:
+    if search_once(model).missed:
         raise Disagreement(scenario, f"the search never reaches {wanted}", *moves)
 
 

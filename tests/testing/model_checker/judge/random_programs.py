@@ -111,7 +111,7 @@ STORING = [
     ["self.hello <~ ((self.peer, self.me) for _ in self.put)", "self.names <= (h.who for h in self.hello)"],
     ["self.seen <= (self.amount for _ in self.told)"],
 ]
-"""The order of the messages does not matter to these rules, so `reduce=True` skips some orders."""
+"""The order of the messages does not matter to these rules."""
 
 REACTING = [
     ["self.last <+- (t.a for t in self.told)"],

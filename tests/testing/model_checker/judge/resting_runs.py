@@ -38,7 +38,7 @@ def judge_rests(scenario: Scenario, counts: Counter[str]) -> None:
     for states in _resting_runs(scenario, random):
         for kind, model in _models_that_move_on(scenario, states):
             search_model = search_with_numpy if HAS_NUMPY and random.random() < 0.3 else search_once
-            search = search_model(model, reduce=random.random() < 0.3)
+            search = search_model(model)
             if search.counterexample is None:
                 moves = [state.move for state in states]
                 raise Disagreement(scenario, f"{kind} proves that the cluster leaves a state in which a simulation rests", search, *moves)

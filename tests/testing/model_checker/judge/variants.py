@@ -1,4 +1,4 @@
-"""Judges the faster ways to search: `reduce=True`, `interchangeable` and numpy must give the verdict of the plain search."""
+"""Judges the faster ways to search: `interchangeable` and numpy must give the verdict of the plain search."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ SWAP = {"x": "y", "y": "x"}
 def judge_variants(scenario: Scenario, counts: Counter[str]) -> None:
     """Raise Disagreement if another way to search the scenario has another result."""
     if scenario.seed % 3:
-        # Each of these options keeps `reduce=True` from skipping orders, so most scenarios must do without them.
+        # Each of these options multiplies the states, and only a complete search can be compared, so most scenarios do without them.
         scenario = evolve(scenario, batch=1, loss=0, duplication=0, atomic=scenario.atomic or scenario.seed % 3 == 1)
     plain = search_once(scenario.model(), max_states=MAX_STATES)
     if not plain.complete and plain.counterexample is None:
@@ -36,9 +36,7 @@ def judge_variants(scenario: Scenario, counts: Counter[str]) -> None:
     counts["models"] += 1
     if HAS_NUMPY:
         _judge_numpy(scenario, plain)
-    _judge_reduction(scenario, plain, counts)
-    for reduce in (False, True):
-        _judge_symmetry(scenario, plain, reduce, counts)
+    _judge_symmetry(scenario, plain, counts)
 
 
 def summary_of(search: Exploration) -> tuple:
@@ -49,9 +47,9 @@ def summary_of(search: Exploration) -> tuple:
 
 
 def summaries_of(seeds: Iterable[int], with_classes: bool) -> list[tuple]:
-    """Return the summary of a search for the scenario of each seed. Every other search uses `reduce=True`."""
+    """Return the summary of a search for the scenario of each seed."""
     models = ((seed, random_scenario(seed, with_classes).model()) for seed in seeds)
-    return [(seed, summary_of(search_once(model, max_states=MAX_STATES, reduce=seed % 2 == 1))) for seed, model in models]
+    return [(seed, summary_of(search_once(model, max_states=MAX_STATES))) for seed, model in models]
 
 
 def search_with_numpy(model, **options) -> Exploration:
@@ -69,42 +67,30 @@ def _judge_numpy(scenario: Scenario, plain: Exploration) -> None:
         raise Disagreement(scenario, "numpy changes the result", plain, with_numpy)
 
 
-def _judge_reduction(scenario: Scenario, plain: Exploration, counts: Counter[str]) -> None:
-    # A reduced search can reach a failure later than the plain search does.
-    search = search_with_numpy if scenario.seed % 2 else search_once
-    reduced = search(scenario.model(), reduce=True, max_states=20 * MAX_STATES)
-    _compare_verdicts(scenario, "reduce=True", plain, reduced)
-    if passes(plain):
-        if _contents(reduced.ended()) != _contents(plain.ended()):
-            raise Disagreement(scenario, "reduce=True changes the final states", plain, reduced)
-        counts["models that reduce=True makes smaller"] += reduced.states < plain.states
-
-
-def _judge_symmetry(scenario: Scenario, plain: Exploration, reduce: bool, counts: Counter[str]) -> None:
+def _judge_symmetry(scenario: Scenario, plain: Exploration, counts: Counter[str]) -> None:
     """Call "x" and "y" interchangeable, whether they are or not. The search must refuse that, or lose nothing by it."""
-    name = "interchangeable with reduce=True" if reduce else "interchangeable"
     model = scenario.model()
     model.interchangeable("x", "y")
     search = search_once if scenario.seed % 2 else search_with_numpy
     try:
-        merged = search(model, reduce=reduce, max_states=20 * MAX_STATES)
+        merged = search(model, max_states=20 * MAX_STATES)
     except UsageError:
-        counts["refusals of interchangeable"] += not reduce
+        counts["refusals of interchangeable"] += 1
         return
-    _compare_verdicts(scenario, name, plain, merged)
+    _compare_verdicts(scenario, plain, merged)
     if passes(plain):
         if _orbits(merged.ended()) != _orbits(plain.ended()):
-            raise Disagreement(scenario, f"{name} changes the final states", plain, merged)
-        if not reduce and _orbits(merged.views()) != _orbits(plain.views()):
-            raise Disagreement(scenario, f"{name} changes the states", plain, merged)
-        counts["models that interchangeable makes smaller"] += not reduce and merged.states < plain.states
+            raise Disagreement(scenario, "interchangeable changes the final states", plain, merged)
+        if _orbits(merged.views()) != _orbits(plain.views()):
+            raise Disagreement(scenario, "interchangeable changes the states", plain, merged)
+        counts["models that interchangeable makes smaller"] += merged.states < plain.states
 
 
-def _compare_verdicts(scenario: Scenario, name: str, plain: Exploration, other: Exploration) -> None:
+def _compare_verdicts(scenario: Scenario, plain: Exploration, other: Exploration) -> None:
     # A model with a failure may have no end, so the other search may reach its limit first.
     is_undecided = not other.complete and other.counterexample is None and not passes(plain)
     if passes(plain) != passes(other) and not is_undecided:
-        raise Disagreement(scenario, f"{name} changes the verdict", plain, other)
+        raise Disagreement(scenario, "interchangeable changes the verdict", plain, other)
 
 
 def _contents(views: Iterable) -> set:
