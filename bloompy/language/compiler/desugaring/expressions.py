@@ -119,9 +119,12 @@ class Rewriter:
                 return changed(node, test=test, body=self.value(then, local), orelse=self.value(otherwise, local))
             case ast.Compare(left, [ast.Is() | ast.IsNot() as operator], [ast.Constant(None)]):
                 value = self.value(left, local)
-                if self.names.active_calls and isinstance(left, ast.Name) and (answer := as_test_for_none(self.names, node, value)):
+                # Of `row if wanted else None`, only the row is left once the arguments of a call have decided the condition.
+                is_chosen_row = isinstance(left, ast.IfExp | ast.NamedExpr | ast.Call) and direct_row(self.names, value) is not None
+                depends_on_call = isinstance(left, ast.Name) or is_chosen_row
+                if self.names.active_calls and depends_on_call and (answer := as_test_for_none(self.names, node, value)):
                     return answer
-                is_from_helper = (local.helper is not None and isinstance(left, ast.Name)) or isinstance(left, ast.Call)
+                is_from_helper = (local.helper is not None and depends_on_call) or isinstance(left, ast.Call)
                 if is_from_helper and isinstance(value, ast.Name) and direct_row(self.names, value) is not None:
                     # Another call may pass or return None, so this test is no mistake.
                     return placed(ast.Constant(isinstance(operator, ast.IsNot)), node)
