@@ -4,11 +4,10 @@ Begin with `model_search.py`. It combines `breadth_first.py`, `random_walks.py`,
 
 - `state_packing.py` and `move_tables.py` turn a state into an integer, and a step into an addition. `lanes.py` and `edits.py` keep their
   caches small.
-- `numpy_search.py` takes over a large search. It keeps the states in `numpy_code_table.py` and `numpy_parent_list.py`.
+- `numpy_search.py` takes over a large search. It keeps the states in `numpy_code_table.py`.
 - `canonical_forms.py` applies the symmetry reduction to codes, and `numpy_forms.py` to arrays.
-- `liveness.py` checks goals on the graph in `state_graph.py` or `numpy_state_graph.py`, with `fair_loops.py` and `deadlines.py`.
-- `optional_repeats.py` adds the runs in which a "set" stops repeating messages, with `repeat_conditions.py`, `always_owed.py` and
-  `settling_runs.py`.
-- `merged_copies.py` ends the search of a "bag" whose copies pile up (`piling_copies.py`), and `growth.py` says why another does not end.
+- `liveness.py` checks goals on the graph in `state_graph.py` or `numpy_state_graph.py`, with `fair_loops.py`.
+- `optional_repeats.py` adds the runs in which a "set" stops repeating messages, with `repeat_conditions.py` and `settling_runs.py`.
+- `merged_copies.py` ends the search of a "bag" whose copies pile up, and `growth.py` says why another does not end.
 - `second_search.py` tries what a model leaves out. `vacuity.py` and `horizon_walks.py` look for other reasons why a pass proves little.
 """

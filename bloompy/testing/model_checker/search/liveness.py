@@ -7,27 +7,30 @@
 A state in which nothing more has to happen counts as a fair loop. The successors of states outside the limits of `within` are unknown,
 so runs through these states do not count.
 
-`state_graph.py` narrows the states down, with numpy if that pays. `fair_loops.py` and `deadlines.py` then decide, and build the run.
+`state_graph.py` narrows the states down, with numpy if that pays. `fair_loops.py` then looks for a fair loop, and builds the run.
 In a "set", `optional_repeats.py` also tries the runs in which the network stops repeating a message.
 """
 
 from __future__ import annotations
 
+from bisect import bisect_left
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from functools import reduce
 from importlib.util import find_spec
+from typing import NamedTuple
 
 from attrs import frozen
 
+from bloompy.base.memo_dict import Memo
 from bloompy.testing.model_checker.checks.goals import EndlessRun, Goal
 from bloompy.testing.model_checker.search.breadth_first import BreadthFirstSearch
-from bloompy.testing.model_checker.search.deadlines import missed_deadline
 from bloompy.testing.model_checker.search.fair_loops import fairness_of, first_fair_loop
 from bloompy.testing.model_checker.search.optional_repeats import OptionalRepeats
 from bloompy.testing.model_checker.search.settling_runs import Waiting
 from bloompy.testing.model_checker.search.state_flags import Flags, both, either, flagged, without
 from bloompy.testing.model_checker.search.state_graph import StateGraph
-from bloompy.testing.model_checker.semantics.state import Failure
+from bloompy.testing.model_checker.semantics.state import Action, Failure
 
 NUMPY_FROM_STATES = 20_000
 """For a smaller graph, the import of numpy does not pay."""
@@ -100,7 +103,7 @@ def _check_effect_after_cause(
     unmet_causes = both(causes, unmet)
     waiting = graph.reached(unmet_causes, among=unmet)
     if goal.max_wait is not None:
-        if graph.may_wait_longer(unmet_causes, waiting, goal.max_wait) and (failure := missed_deadline(goal, graph, unmet_causes, unmet)):
+        if graph.may_wait_longer(unmet_causes, waiting, goal.max_wait) and (failure := _missed_deadline(goal, graph, unmet_causes, unmet)):
             return LivenessVerdict(failure)
     elif (endless := _endless_wait(goal, graph, repeats, unmet_causes, waiting)) is not None:
         return LivenessVerdict(goal.never(*endless))
@@ -134,3 +137,86 @@ def _endless_wait(goal: Goal, graph: StateGraph, repeats: OptionalRepeats | None
     if repeats is None:
         return None
     return repeats.endless_run(fairness, waiting, through=waiting, waiting=Waiting(None if goal.is_caused is None else causes, waiting))
+
+
+# -- goals with `within_s`
+
+
+class _Wait(NamedTuple):
+    """A run on which the effect of a goal has not followed its cause yet.
+
+    Attributes:
+        state: the index of the last state of the run.
+        waited: the steps of time since the cause.
+        last_step: the wait before the last step, and the action of that step. It is None in the state in which the cause is true.
+    """
+
+    state: int
+    waited: int
+    last_step: tuple[_Wait, Action] | None = None
+
+
+def _missed_deadline(goal: Goal, graph: StateGraph, causes: Flags, unmet: Flags) -> Failure | None:
+    """Return a shortest run in which the effect is still false more than `goal.max_wait` steps of time after a cause, or None.
+
+    Args:
+        goal: the goal.
+        graph: the graph of all states.
+        causes: the states in which the cause is true, but not the effect.
+        unmet: the states in which the effect is false.
+    """
+    assert goal.max_wait is not None
+    search = graph.search
+    indexes = graph.indexes
+    steps_from = Memo[int, list[tuple[Action, int]]](
+        lambda index: [(action, indexes[code]) for action, code in search.tables.successors(graph.codes[index])]
+    )
+    # This is a breadth-first search over waits, by the length of the whole run. So each cause joins the search at its own depth.
+    causes_by_depth = _by_depth(search, causes)
+    next_waits: list[_Wait] = []
+    longest_waits = [-1] * len(unmet)
+    length = 0
+    while next_waits or causes_by_depth:
+        # Older waits come first, so that a report names the step at which the cause became true.
+        waits = [*next_waits, *(_Wait(index, 0) for index in causes_by_depth.pop(length, ()))]
+        next_waits = []
+        for wait in waits:
+            # If a run that is no longer has waited at least as long in this state, that run misses the deadline first.
+            if wait.waited <= longest_waits[wait.state]:
+                continue
+            longest_waits[wait.state] = wait.waited
+            for action, target in steps_from[wait.state]:
+                waited = wait.waited + action.moves_slowest
+                # The deadline passes with the step of time itself. An effect that is true only after that step is too late.
+                if waited > goal.max_wait:
+                    return _too_late(goal, search, _Wait(target, waited, (wait, action)))
+                if unmet[target] and waited > longest_waits[target]:
+                    next_waits.append(_Wait(target, waited, (wait, action)))
+        length += 1
+    return None
+
+
+def _by_depth(search: BreadthFirstSearch, states: Flags) -> dict[int, list[int]]:
+    """Group some states by the number of steps from an initial state to them."""
+    groups: defaultdict[int, list[int]] = defaultdict(list)
+    depth = 0
+    deeper_from = search.initial_count
+    for index in flagged(states):
+        while index >= deeper_from:
+            # The parents of a breadth-first search never decrease. So the next depth ends before the first state with a parent in it.
+            deeper_from = bisect_left(search.parents, deeper_from, lo=deeper_from)
+            depth += 1
+        groups[depth].append(index)
+    return groups
+
+
+def _too_late(goal: Goal, search: BreadthFirstSearch, wait: _Wait) -> Failure:
+    """Return the failure for a wait that has missed its deadline."""
+    states = search.states()
+    backwards = []
+    while wait.last_step is not None:
+        earlier, action = wait.last_step
+        backwards.append((action, states[wait.state]))
+        wait = earlier
+    to_cause = search.run_to(wait.state)
+    return goal.too_late(to_cause.then(*reversed(backwards)), steps_to_cause=len(to_cause.steps))

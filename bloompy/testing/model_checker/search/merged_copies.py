@@ -1,6 +1,6 @@
 """Gives a verdict for a "bag" in which the copies of a resent message pile up, so that its search would never end.
 
-Such a search pauses now and then. Once `piling_copies.py` has proved it endless, we take three steps:
+Such a search pauses now and then. Once we have proved it endless, we take three steps:
 
 1. We check the goals in the states so far. A fair loop among them is a true failure, with any number of copies.
 2. We search the model without its goals, and let the piling messages arrive any number of times, as a "set" does. That search has every
@@ -14,15 +14,18 @@ Step 2 cannot be left out, because a bug may need two late copies of one message
 from __future__ import annotations
 
 import time
+from collections import Counter
+from collections.abc import Iterator
 
 from attrs import evolve, frozen
 
 from bloompy.base.human_readable_text import listed
 from bloompy.errors import UsageError
 from bloompy.testing.model_checker.description.model import ModelDescription
+from bloompy.testing.model_checker.description.network_models import BagNetwork
+from bloompy.testing.model_checker.search.breadth_first import NO_PARENT, BreadthFirstSearch
 from bloompy.testing.model_checker.search.growth import BOUND_COPIES, Growth
 from bloompy.testing.model_checker.search.model_search import ModelSearch, SearchOptions, search_model
-from bloompy.testing.model_checker.search.piling_copies import piling_channels
 from bloompy.testing.model_checker.search.small_bounds import SmallBounds
 from bloompy.testing.model_checker.semantics.assumptions import with_merged_copies
 from bloompy.testing.model_checker.semantics.state import Run
@@ -32,6 +35,11 @@ _FIRST_PAUSE_WITH_REPEATS = 128
 """The search of step 2 looks for further piling channels early, since it begins again for each."""
 
 _SAFETY_KINDS = ("within", "always", "every_step", "every_history")
+
+_SAMPLE_STATES = 64
+
+_MAX_STEPS = 60
+"""Only the last steps of a run count, because a search of a single heartbeat is as deep as it is large."""
 
 
 @frozen
@@ -80,7 +88,7 @@ class _Review:
 
     def is_ready_to_merge(self, search: ModelSearch) -> bool:
         """Return whether a search should stop, so that one with merged copies can replace it."""
-        channels = piling_channels(search.breadth_first)
+        channels = _piling_channels(search.breadth_first)
         if not channels:
             return False
         search.check_graph()
@@ -125,7 +133,7 @@ class _Review:
         further: set[str] = set()
 
         def should_stop(search: ModelSearch) -> bool:
-            further.update(piling_channels(search.breadth_first))
+            further.update(_piling_channels(search.breadth_first))
             return bool(further or search.checker.channels_of_safety())
 
         while True:
@@ -141,3 +149,41 @@ class _Review:
                 return search
             channels |= further
             further.clear()
+
+
+# -- the proof that copies pile up
+
+
+def _piling_channels(search: BreadthFirstSearch) -> frozenset[str]:
+    """Return the channels whose copies pile up, as far as the runs to a sample of the expanded states prove it.
+
+    If a run leads from one state to another that differs only in having more messages in flight, then it can repeat these steps forever
+    (Karp and Miller, 1969). The model has infinitely many states, so no search of it could be complete.
+    """
+    packing = search.packing
+    space = packing.space
+    if not isinstance(space.network, BagNetwork) or space.model.in_flight is not None:
+        return frozenset()
+    # A `within` that reads a channel may be there to bound it.
+    bounded = search.checker.channels_of_limits()
+    piling: set[str] = set()
+    for earlier, later in _pairs_that_differ_in_messages(search):
+        fewer, more = (Counter(dict(space.network.slots(packing.nets[code & packing.net_mask]))) for code in (earlier, later))
+        if fewer < more and bounded.isdisjoint(channels := {space.messages[no].channel for no in more - fewer}):
+            piling |= channels
+    return frozenset(piling - space.model.merged)
+
+
+def _pairs_that_differ_in_messages(search: BreadthFirstSearch) -> Iterator[tuple[int, int]]:
+    """Yield the codes of an earlier and a later state of one run that are equal apart from their messages."""
+    # The expanded states are the same with and without numpy, so the verdict is too.
+    for index in range(search.expanded - 1, -1, -(search.expanded // _SAMPLE_STATES + 1)):
+        later_codes: dict[int, list[int]] = {}
+        for _ in range(_MAX_STEPS):
+            code = search.codes[index]
+            alike = later_codes.setdefault(code & ~search.packing.net_mask, [])
+            # The copies of a message pile up within a few steps, if they do at all.
+            yield from ((code, later) for later in alike[-3:])
+            alike.append(code)
+            if (index := search.parents[index]) == NO_PARENT:
+                break
