@@ -52,6 +52,7 @@ _MOVED = {
     "bloompy_mr.early": "bloompy_mr.online.early",
     "bloompy_mr.flows.columnar_map": "bloompy_mr.flows.work",
     "bloompy_mr.flows.early": "bloompy_mr.flows.snapshots",
+    "bloompy_mr.flows.job_fingerprints": "bloompy_mr.flows.job_runner",
     "bloompy_mr.flows.shuffle_collectors_and_reducers": "bloompy_mr.flows.shuffle",
     "bloompy_mr.jobs.running": "bloompy_mr.jobs.task_context",
     "bloompy_mr.online.snapshots": "bloompy_mr.flows.snapshots",

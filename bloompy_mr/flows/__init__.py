@@ -7,7 +7,7 @@ Where to begin:
 - `shared_scans` and `work`: how a job is put together, and what its tasks do.
 - `read_sets` and `shuffle`: which columns the tasks read, and how their rows reach a collection.
 - `shuffle_joins` and `tick_loop`: joins of large inputs, and repetition.
-- `column_planning`: decides which rules run by columns.
+- `column_planning`: decides whether a rule can run by columns.
 - `columns`: compiles a rule for whole columns, and applies it.
 - `columnar_steps`: the steps that go wholly by columns, in threads or on a cluster.
 - `records`: keeps equal records apart in flows with `records=True`.

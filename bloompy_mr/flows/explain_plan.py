@@ -30,7 +30,7 @@ from bloompy_fs.commands.byte_sizes import human
 from bloompy_mr.data.map_output_files import read_index
 from bloompy_mr.errors import TooLarge
 from bloompy_mr.flows.collection_data import CollectionData, WorkDirectory
-from bloompy_mr.flows.column_planning import PlanOrReason, computed_in_python, first_rows
+from bloompy_mr.flows.column_planning import PlanOrReason, computed_in_python
 from bloompy_mr.flows.columnar_steps.steps import ColumnarStep
 from bloompy_mr.flows.evaluation import FlowEvaluation
 from bloompy_mr.flows.formats.reader import Bad, Reader, RowBatch
@@ -41,7 +41,7 @@ from bloompy_mr.flows.run_context import FlowRunContext
 from bloompy_mr.flows.shared_scans import JobBuilder
 from bloompy_mr.flows.shuffle import Emission, RepartitionEmission
 from bloompy_mr.flows.skipped_record_counts import SKIPPED
-from bloompy_mr.flows.work import MapInput, RuleWork
+from bloompy_mr.flows.work import MapInput, RuleWork, first_rows
 from bloompy_mr.io.file_systems import TaskFileSystem
 from bloompy_mr.io.splits import PlacedSplit, Split
 from bloompy_mr.jobs.task_progress import TaskProgress

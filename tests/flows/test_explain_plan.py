@@ -45,7 +45,7 @@ TopUrls: needs no job
     flow.run(small=100)
     assert " by columns, 5 rows" in str(flow.explain())
     assert "Python computes len(parts(v.url))" in str(Deep().explain(small=100))
-    monkeypatch.setattr("bloompy_mr.flows.column_planning.find_spec", lambda _: None)
+    monkeypatch.setattr("bloompy_mr.flows.work.find_spec", lambda _: None)
     assert "by rows: pyarrow is not installed (pip install 'bloompy[parquet]')" in str(TopUrls().explain(small=100))
 
 

@@ -21,7 +21,7 @@ from bloompy.engine.split_evaluation import unique
 from bloompy.schema import PlainRow
 from bloompy_mr.data.private_files import create_private
 from bloompy_mr.flows.collection_data import CollectionData, stored_columns
-from bloompy_mr.flows.column_planning import computed_in_python, first_rows
+from bloompy_mr.flows.column_planning import computed_in_python
 from bloompy_mr.flows.columns.batches.table_cache import TableCache
 from bloompy_mr.flows.formats.column_blocks import ColumnBlockReader
 from bloompy_mr.flows.formats.intermediate_rows import END, ROWS_PER_BLOCK, IntermediateReader, read_blocks
@@ -31,7 +31,7 @@ from bloompy_mr.flows.records.order_preserving_shuffle import ColumnCopyEmission
 from bloompy_mr.flows.rule_normalization import READ
 from bloompy_mr.flows.shuffle import Emission, GroupEmission
 from bloompy_mr.flows.skipped_record_counts import SKIPPED
-from bloompy_mr.flows.work import MAX_PARTITIONS, LargeJoinInput, MapInput, RuleWork
+from bloompy_mr.flows.work import MAX_PARTITIONS, LargeJoinInput, MapInput, RuleWork, first_rows
 from bloompy_mr.io.splits import PlacedSplit, Split
 from bloompy_mr.jobs.work_interface import TaskContext
 
