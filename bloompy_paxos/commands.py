@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from bloompy.base.human_readable_text import counted, printable
-from bloompy.base.plain_text import encoding_of, escaped, has_unicode
 from bloompy.commands.command_base import CommandGroup, DefaultListGroup
 from bloompy.commands.credential_options import server_secret_option
 from bloompy.commands.existing_path import ExistingPath
@@ -80,20 +79,8 @@ def get(client: Client, key: str, stale: bool) -> None:
         raise click.ClickException(f"{key!r} has no value")
     if sys.stdout.isatty():
         click.echo(_for_terminal(value))
-    else:
-        click.echo(_for_pipe(value))
-
-
-def _for_pipe(value: Any) -> str | bytes:
-    """Return a value without any escapes, because the next program would take them for data."""
-    if isinstance(value, bytes):
-        return value
-    text = value if isinstance(value, str) else repr(value)
-    encoding = encoding_of(sys.stdout)
-    if has_unicode(encoding) or escaped(text, encoding) == text:
-        return text
-    click.echo(f"warning: the value has characters that {encoding} lacks, so the output is in UTF-8", err=True)
-    return text.encode(errors="backslashreplace")
+    else:  # The next program would take escapes for data.
+        click.echo(value if isinstance(value, str | bytes) else repr(value))
 
 
 def _for_terminal(value: Any) -> str:

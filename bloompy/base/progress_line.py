@@ -15,7 +15,6 @@ from typing import Any, Self
 
 from bloompy.base.interrupts import InterruptHold, stopping_point
 from bloompy.base.notebook_cells import ipython_shell
-from bloompy.base.plain_text import encoding_of, plain_text
 from bloompy.base.runner_signals import TimeoutWatch, is_timeout, keeping_failure
 
 PROGRESS_S = 1.0
@@ -123,7 +122,7 @@ class ProgressLine:
         with suppress(OSError, ValueError):  # A search must not fail because its terminal has been closed.
             if sys.stderr is not None and sys.stderr.isatty():
                 # A text that fills the whole width would wrap, and "\r" returns only to the start of the last line.
-                text = plain_text(text, encoding_of(sys.stderr))[: _terminal_columns() - 1]
+                text = text[: _terminal_columns() - 1]
                 sys.stderr.write(f"\r{text.ljust(len(self._terminal_text))}\r")
                 sys.stderr.flush()
                 self._terminal_text = text

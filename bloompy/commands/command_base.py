@@ -20,9 +20,8 @@ import click
 from click.core import ParameterSource
 
 from bloompy.base.human_readable_text import closest
-from bloompy.base.plain_text import encoding_of, plain_text
 from bloompy.commands.config_file import PROGRAM, Configuration, options_of, path_of, variable_of, walk_commands
-from bloompy.commands.output import as_click_error, discard_stdout, escape_unencodable_output
+from bloompy.commands.output import as_click_error, discard_stdout, use_utf8_output
 from bloompy.commands.serving.stop_signals import Terminated
 from bloompy.errors import BloomError
 
@@ -73,10 +72,6 @@ class ConfigurableCommand(click.Command):
                 raise
             raise click.BadParameter(f"{error.message} (from {place})", context, error.param) from None
 
-    def get_help(self, context: click.Context) -> str:
-        """Return the help, in its plain form if standard output has no Unicode."""
-        return plain_text(super().get_help(context), encoding_of(sys.stdout))
-
     def format_epilog(self, context: click.Context, formatter: click.HelpFormatter) -> None:
         """End the help with the names of the options' environment variables."""
         super().format_epilog(context, formatter)
@@ -102,6 +97,11 @@ class CommandGroup(ConfigurableCommand, click.Group):
         finally:
             gc.set_threshold(*thresholds)
 
+    def main(self, *arguments: Any, **settings: Any) -> Any:
+        """Parse the command line and run the command, with all output in UTF-8, including the help."""
+        use_utf8_output()
+        return super().main(*arguments, **settings)
+
     def resolve_command(self, context: click.Context, args: list[str]) -> tuple[str | None, click.Command | None, list[str]]:
         """Return the command that `args` names. If there is no such command, fail with a suggestion."""
         if not context.resilient_parsing and not args[0].startswith("-") and self.get_command(context, args[0]) is None:
@@ -120,17 +120,13 @@ class CommandGroup(ConfigurableCommand, click.Group):
 
     def invoke(self, context: click.Context) -> Any:
         """Run the subcommand, and turn its errors and interrupts into a message and an exit status."""
-        escape_unencodable_output()
         try:
             return super().invoke(context)
         except BrokenPipeError:
             discard_stdout()
             context.exit(0)
-        except (BloomError, OSError, click.ClickException) as error:
-            shown = error if isinstance(error, click.ClickException) else as_click_error(error)
-            # If the stream is in ASCII, click bypasses it and writes UTF-8.
-            shown.message = plain_text(shown.message, encoding_of(sys.stderr))  # type: ignore[misc]  # a new error would lose its class
-            raise shown from None
+        except (BloomError, OSError) as error:
+            raise as_click_error(error) from None
         except KeyboardInterrupt as error:
             status, message = (143, "terminated") if isinstance(error, Terminated) else (130, "interrupted")
             click.echo(message, err=True)

@@ -6,7 +6,7 @@ import click
 
 from bloompy.commands.command_base import ConfigurableCommand
 from bloompy.commands.options import ProgramTargetParam
-from bloompy.commands.output import as_click_error, prints_to_stderr, write_document, write_out
+from bloompy.commands.output import as_click_error, prints_to_stderr, write_out
 from bloompy.errors import BloomError
 
 
@@ -34,6 +34,6 @@ def outline(target: str, name: str | None, as_svg: bool) -> None:
     except BloomError as error:
         raise as_click_error(error) from None
     if as_svg:
-        write_document(result.picture)
+        write_out(result.picture)
     else:
         write_out(result.text)

@@ -12,23 +12,12 @@ from typing import Any
 import click
 
 from bloompy.base.human_readable_text import counted, json_value, printable
-from bloompy.base.plain_text import encoding_of, escaped, has_unicode, plain_text
 from bloompy.errors import BloomError, RuleError
 from bloompy.errors.base import further_mistake_text
 
 
-def write_out(text: str) -> None:
-    """Write a report to standard output, in its plain form if the output has no Unicode."""
-    write_data(plain_text(text, encoding_of(sys.stdout)))
-
-
-def write_document(text: str) -> None:
-    """Write a document for another program, such as HTML, SVG or DOT. It is in UTF-8, whatever encoding standard output has."""
-    write_data(text if has_unicode(encoding_of(sys.stdout)) else text.encode(errors="backslashreplace"))
-
-
-def write_data(line: str | bytes) -> None:
-    """Write a line of the user's data to standard output. A closed pipe, as after `| head`, is not an error."""
+def write_out(line: str | bytes) -> None:
+    """Write a line to standard output. A closed pipe, as after `| head`, is not an error."""
     try:
         click.echo(line)
     except BrokenPipeError:
@@ -41,24 +30,23 @@ def write_page(title: str, body: str) -> None:
 
     from bloompy.base.markup.height_limit import unlimited
 
-    write_document(f"<!doctype html><meta charset='utf-8'><title>{escape(title)}</title>{unlimited(body)}")
+    write_out(f"<!doctype html><meta charset='utf-8'><title>{escape(title)}</title>{unlimited(body)}")
 
 
 def write_table(rows: Sequence[Sequence[str]]) -> None:
     """Write rows as aligned columns, two spaces apart."""
-    rows = [[escaped(printable(cell), encoding_of(sys.stdout)) for cell in row] for row in rows]
+    rows = [[printable(cell) for cell in row] for row in rows]
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     for row in rows:
-        write_data("  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip())
+        write_out("  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip())
 
 
-def escape_unencodable_output() -> None:
-    """Make standard output escape the characters that its encoding lacks, instead of raising an error.
-
-    Commands print names and values of the user, in which no symbol may become a look-alike. So only `write_out` uses plain forms.
-    """
-    if isinstance(sys.stdout, io.TextIOWrapper) and (sys.stdout.errors == "strict" or not has_unicode(sys.stdout.encoding)):
-        sys.stdout.reconfigure(errors="backslashreplace")
+def use_utf8_output() -> None:
+    """Make standard output and standard error write UTF-8, which has the symbols of our reports and all characters of the user's data."""
+    for stream in (sys.stdout, sys.stderr):
+        if isinstance(stream, io.TextIOWrapper):
+            # Even UTF-8 lacks the surrogates that stand for the undecodable bytes of a file name.
+            stream.reconfigure(encoding="utf-8", errors="backslashreplace" if stream.errors == "strict" else stream.errors)
 
 
 def number_of(count: int, noun: str) -> str:
@@ -78,7 +66,7 @@ def write_json(value: Any) -> None:
     """Write a value as JSON. Values that JSON cannot represent are written as text."""
     import json  # Deferred, so that commands without --json start faster.
 
-    write_data(json.dumps(value, indent=2, default=json_value))
+    write_out(json.dumps(value, indent=2, default=json_value))
 
 
 def data_of(record: Any, **renamed: str) -> dict[str, Any]:

@@ -6,7 +6,7 @@ import click
 
 from bloompy.commands.command_base import ConfigurableCommand
 from bloompy.commands.options import ProgramTargetParam
-from bloompy.commands.output import as_click_error, prints_to_stderr, write_document, write_out
+from bloompy.commands.output import as_click_error, prints_to_stderr, write_out
 from bloompy.errors import BloomError
 
 
@@ -41,5 +41,4 @@ def plot(target: str, shown_as: str, around: str | None, steps: int, part: str |
     except BloomError as error:
         raise click.UsageError(as_click_error(error).message) from None
     writers = {"svg": flow.svg, "dot": flow.dot, "mermaid": flow.mermaid, "html": flow.html, "text": flow.__str__}
-    write = write_out if shown_as == "text" else write_document
-    write(writers[shown_as]())
+    write_out(writers[shown_as]())

@@ -9,7 +9,7 @@ import click
 
 from bloompy.commands.command_base import ConfigurableCommand
 from bloompy.commands.options import ProgramTargetParam
-from bloompy.commands.output import as_click_error, json_option, prints_to_stderr, write_document, write_json, write_out, write_page
+from bloompy.commands.output import as_click_error, json_option, prints_to_stderr, write_json, write_out, write_page
 from bloompy.errors import BloomError, UsageError
 
 if TYPE_CHECKING:  # Slow imports are deferred, so that --help is fast.
@@ -81,7 +81,7 @@ def why(
     elif shown_as == "svg":
         from bloompy.inspection.pictures.derivation import derivation_svg  # Deferred, because it is rarely needed.
 
-        write_document(derivation_svg(answer))
+        write_out(derivation_svg(answer))
     else:
         write_out(str(answer))
 

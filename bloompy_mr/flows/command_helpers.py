@@ -15,7 +15,6 @@ import click
 
 from bloompy.base.human_readable_text import closest, counted, printable
 from bloompy.base.markup.value_format import cut, display_width, one_line, value_text
-from bloompy.base.plain_text import escaped_for_stdout
 from bloompy.commands.program_loader import load_class
 from bloompy.errors import BloomError
 from bloompy.language.declarations import Collection, Param
@@ -148,7 +147,7 @@ def summary(flow: Flow) -> str:
 
 def _text(value: object) -> str:
     text = one_line(str(value)) if isinstance(value, _AS_IN_FILES) else value_text(value)
-    return cut(escaped_for_stdout(text), _CELL_COLUMNS)
+    return cut(text, _CELL_COLUMNS)
 
 
 def rows_as_dicts(flow: Flow, name: str) -> list[dict[str, Any]]:

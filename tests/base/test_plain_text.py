@@ -1,4 +1,4 @@
-"""Reports have a plain form where the output has no Unicode, and the user's data gets no look-alikes."""
+"""Commands write UTF-8. A report in a script or in pytest is escaped where the output has no Unicode, and never crashes."""
 
 from __future__ import annotations
 
@@ -8,8 +8,7 @@ import json
 import os
 import subprocess
 import sys
-from collections.abc import Iterator
-from contextlib import redirect_stdout
+from contextlib import redirect_stderr, redirect_stdout
 from pathlib import Path
 
 import click
@@ -17,25 +16,15 @@ import pytest
 from click.testing import CliRunner
 
 from bloompy.base.markup.row_layout import aligned_lines
-from bloompy.base.plain_text import PLAIN_FORMS, fitted_to_stdout, plain_text
+from bloompy.base.plain_text import fitted_to_stdout
 from bloompy.commands.commands import main
-from bloompy.commands.config_file import walk_commands
-from bloompy.commands.output import escape_unencodable_output, write_json, write_page, write_table
-from bloompy.inspection.pictures.spacetime import SpaceTime, spacetime_text
-from bloompy_paxos.commands import _for_pipe
+from bloompy.commands.output import use_utf8_output, write_json, write_page, write_table
+from bloompy.inspection.pictures.spacetime import spacetime_text
 from tests.inspection.pictures.test_spacetime import broadcast
 
 ROOT = Path(__file__).parents[2]
 ENCODINGS = ["ascii", "latin-1", "cp1252", "cp437"]
 DATA = "a→b ✓ … Σοφία 日本"
-RECOGNIZERS = [
-    "formats/error_hints.py",
-    "formats/formula_escaping.py",
-    "formats/number_date_normalization.py",
-    "formats/summary_lines.py",
-    "os_compat/paths.py",
-]
-"""These modules look for signs and foreign words in the user's data. They do not print them."""
 
 FAILING_TEST = """
 from bloompy import Bloom, channel, rule, table
@@ -79,55 +68,11 @@ def run_python(folder: Path, encoding: str, *arguments: str) -> subprocess.Compl
     return subprocess.run(command, cwd=folder, env=environment, capture_output=True, encoding=encoding.partition(":")[0], check=False)
 
 
-def texts_in(path: Path) -> Iterator[ast.Constant]:
-    """The string literals of a module that may have symbols, without docstrings."""
-    source = path.read_text("utf-8")
-    if source.replace("…", "").isascii() and not any(escape in source for escape in ("\\u", "\\U", "\\N", "\\x")):
-        return
-    nodes = list(ast.walk(ast.parse(source)))
-    docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
-    yield from (node for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str) and node not in docstrings)
-
-
-@pytest.mark.slow
-def test_every_symbol_in_our_source_has_a_plain_form() -> None:
-    missing = [
-        f"{path}:{text.lineno}: {char}"
-        for path in ROOT.glob("bloompy*/**/*.py")
-        if not any(map(path.match, RECOGNIZERS))
-        for text in texts_in(path)
-        for char in text.value
-        if not char.isascii() and char.isprintable() and char not in PLAIN_FORMS
-    ]
-    assert missing == [], "add these symbols to PLAIN_FORMS"
-    assert all(len(form) == 1 and form.isascii() for form in PLAIN_FORMS.values())
-
-
-@pytest.mark.slow
-def test_every_help_is_plain() -> None:
-    for path, _ in walk_commands(main):
-        in_unicode = CliRunner().invoke(main, [*path, "--help"]).stdout
-        plain = CliRunner(charset="ascii").invoke(main, [*path, "--help"]).stdout_bytes.decode("ascii")
-        assert plain.startswith("Usage"), path
-        assert plain.count("\\") == in_unicode.count("\\"), path
-
-
-@pytest.mark.parametrize(
-    ("report", "plain"),
-    [
-        ("a → b, …", "a -> b, ..."),
-        ("a → b…  column", "a > b~  column"),
-        ("a → b… | column", "a > b~ | column"),
-        ("✓ got('✓')", "+ got('\\u2713')"),
-        ("it's ✓, isn't it", "it's +, isn't it"),
-        ("├─ put('a… ─▶2  +got('/a')", "+- put('a~ ->2  +got('/a')"),
-        ("✗ /a→b Σο", "X /a\\u2192b \\u03a3\\u03bf"),
-        ('write me="…"', 'write me="..."'),
-    ],
-)
-def test_only_our_symbols_get_look_alikes(report: str, plain: str) -> None:
-    assert plain_text(report, "ascii") == plain
-    assert plain_text(report, "UTF8") == report
+def test_the_help_is_in_utf8() -> None:
+    arguments = ["count", "--help"]
+    in_unicode = CliRunner().invoke(main, arguments).stdout
+    assert not in_unicode.isascii()
+    assert CliRunner(charset="cp437").invoke(main, arguments).stdout_bytes.decode().splitlines() == in_unicode.splitlines()
 
 
 @pytest.mark.parametrize("errors", ["strict", "surrogateescape"])
@@ -135,20 +80,21 @@ def test_only_our_symbols_get_look_alikes(report: str, plain: str) -> None:
 def test_diagrams_and_tables_stay_aligned(encoding: str, errors: str) -> None:
     events = broadcast().message(9, "a", "ü", 3.0, 3.1, {"x": [("日", "✓" * 50)]}).events
     with redirect_stdout(pipe(encoding, errors)) as stream:
-        table = aligned_lines([["key", "value"], ["日本", "1"], ["x" * 200, "2"], ["'✓'", "3"]])
-        diagram = SpaceTime.text.__wrapped__(SpaceTime(events), 130)
+        table = aligned_lines([["key", "value"], ["日本", "1"], ["'✓'", "2"]])
         print(spacetime_text(events, 130), fitted_to_stdout("\n".join)(table), sep="\n")
-    shown = written_to(stream).decode(encoding)
-    assert list(map(len, shown.splitlines())) == list(map(len, [*diagram.splitlines(), *table]))
-    assert "\\u25" not in shown
+    *diagram, head, _, first, second = written_to(stream).decode(encoding).splitlines()
+    assert diagram == spacetime_text(events, 130, ascii=True).splitlines()
+    assert "\\u25" not in "".join(diagram)
+    assert head.index("value") == first.rindex("1") == second.rindex("2")
 
 
-def test_a_report_changes_only_if_the_output_lacks_one_of_its_symbols() -> None:
+def test_a_report_escapes_only_what_the_output_lacks() -> None:
     report = fitted_to_stdout(str)
     with redirect_stdout(pipe("cp1252")):
-        for text in ("日本", "got('✓')", "got('日本', …)"):
-            assert report(text) == text
-        assert report("└ got('✓')") == "` got('\\u2713')"
+        assert report("└ got('ü日', …)") == "\\u2514 got('ü\\u65e5', …)"
+    for stream in (pipe("utf-8"), io.StringIO(), None):
+        with redirect_stdout(stream):
+            assert report(DATA) == DATA
 
 
 @pytest.mark.slow
@@ -175,39 +121,42 @@ def test_importing_bloompy_leaves_the_streams_alone(tmp_path: Path) -> None:
     assert "UnicodeEncodeError" in done.stderr
 
 
-def test_commands_lose_nothing_of_the_users_data() -> None:
-    with redirect_stdout(pipe("latin-1", "surrogateescape")) as stream:
-        escape_unencodable_output()
+@pytest.mark.parametrize("encoding", ENCODINGS)
+def test_commands_lose_nothing_of_the_users_data(encoding: str) -> None:
+    with redirect_stdout(pipe(encoding)) as stream, redirect_stderr(pipe(encoding)) as errors:
+        use_utf8_output()
         click.echo(DATA)
         write_table([[DATA]])
         write_json(DATA)
         write_page("", DATA)
-        click.echo(_for_pipe(DATA))
-    name, cell, document, page, value = written_to(stream).splitlines()
-    assert name.decode("unicode-escape") == cell.decode("unicode-escape") == DATA
-    assert json.loads(document) == value.decode() == DATA
-    assert page.decode().endswith(DATA)
+        click.echo(f"{DATA} \udcff", err=True)
+    name, cell, document, page = written_to(stream).decode().splitlines()
+    assert name == cell == json.loads(document) == DATA
+    assert page.endswith(DATA)
+    assert written_to(errors).decode() == f"{DATA} \\udcff\n"
 
 
 @pytest.mark.slow
 def test_a_script_prints_reports_and_errors(tmp_path: Path) -> None:
     done = run_python(tmp_path, "cp1252:surrogateescape", "test_ping.py")
-    assert "` " in done.stdout
+    assert "\\u2514" in done.stdout
     assert "'\\u2713'" in done.stdout
     assert "AssertionError" in done.stderr
-    assert "\\u25" not in done.stdout + done.stderr
+    assert "UnicodeEncodeError" not in done.stderr
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("options", [[], ["-n1"]])
-def test_pytest_shows_a_diagram(tmp_path: Path, options: list[str]) -> None:
+@pytest.mark.parametrize(("options", "arrow"), [([], "->2"), (["-n1"], "\\u25b62")])
+def test_pytest_shows_a_report_with_its_lines(tmp_path: Path, options: list[str], arrow: str) -> None:
+    """A worker of xdist doesn't know the terminal's encoding, so it draws in Unicode."""
     shown = run_python(tmp_path, "cp1252:surrogateescape", "-m", "pytest", *options).stdout
-    assert "->2" in shown
-    assert "\\u25" not in shown
+    assert arrow in shown
+    assert "\\n" not in shown
+    assert "1 failed" in shown
 
 
 @pytest.mark.slow
-def test_the_tour_is_plain(tmp_path: Path) -> None:
-    shown = run_python(tmp_path, "ascii", "-m", "bloompy", "tour").stdout
-    assert "--- go(item=lamp) ---" in shown
+def test_the_tour_keeps_its_symbols(tmp_path: Path) -> None:
+    shown = run_python(tmp_path, "latin-1", "-m", "bloompy", "tour").stdout.encode("latin-1").decode()
+    assert "─── go(item=lamp) ───" in shown
     assert "\\u" not in shown

@@ -80,7 +80,7 @@ def test_a_model_has_the_counterexample_of_the_manual() -> None:
 def test_the_printed_command_repeats_a_failure() -> None:
     save("test_my order.py", FAILING_TEST)
     report = run("python -m pytest -q", status=1)
-    assert "\\u25" not in report
+    assert "\nTo replay this run:\n" in report  # pytest has not escaped the newlines along with the symbols.
     command = re.findall(r"pytest .* --bloompy-replay=\S+", report)[0]
     assert "both_or_neither" in run(f"python -m {command}", status=1)
 
@@ -88,7 +88,7 @@ def test_the_printed_command_repeats_a_failure() -> None:
 def test_the_page_of_a_run_is_served() -> None:
     save("test_order.py", FAILING_TEST)
     command = [sys.executable, "-m", "bloompy", "ui", "test_order.py:test_order", "--no-browser"]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as server:
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, encoding="utf-8") as server:
         try:
             url = next(match[0] for line in server.stdout if (match := re.search(r"http://\S+", line)))
             assert b"<html" in build_opener(ProxyHandler({}), HTTPCookieProcessor()).open(url).read()

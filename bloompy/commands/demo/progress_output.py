@@ -6,8 +6,6 @@ import sys
 
 import click
 
-from bloompy.base.plain_text import encoding_of, plain_text
-
 _TITLE_CHARACTERS = 9
 
 
@@ -21,7 +19,7 @@ class Screen:
     def done(self, title: str, text: str) -> None:
         """Print a permanent line, in place of the progress line."""
         self._clear()
-        click.echo(f"{title:<{_TITLE_CHARACTERS}} {plain_text(text, encoding_of(sys.stdout))}")
+        click.echo(f"{title:<{_TITLE_CHARACTERS}} {text}")
         sys.stdout.flush()  # A pipe would buffer the line until the demo ends.
 
     def moving(self, title: str, text: str) -> None:

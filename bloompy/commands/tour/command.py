@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from importlib.resources import files
 from importlib.util import find_spec
 from pathlib import Path
@@ -10,7 +9,6 @@ from pathlib import Path
 import click
 
 from bloompy.base.os_compat.paths import shell_quoted
-from bloompy.base.plain_text import encoding_of, plain_text
 from bloompy.commands.command_base import ConfigurableCommand
 from bloompy.commands.output import write_out, write_table
 from bloompy.commands.tour.tour_topics import BUGS, FIRST, LISTED, NETWORK, PAGES, bugs, page_of
@@ -71,7 +69,7 @@ def tour(stop: str, browser: bool | None, picture: Path | None, notebooks: Path 
             write_out("\nThey need pytest, which is not installed here: pip install pytest")
         return
     if stop != FIRST:
-        click.echo_via_pager(plain_text(page_of(stop), encoding_of(sys.stdout)))
+        click.echo_via_pager(page_of(stop))
         return
     path = own_copy(_FILE)
     write_out(_INTRODUCTION.format(path=path))

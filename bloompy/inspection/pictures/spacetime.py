@@ -9,6 +9,7 @@ Leslie Lamport introduced these diagrams in "Time, clocks, and the ordering of e
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Collection, Iterable, Mapping
 from html import escape
 from typing import TYPE_CHECKING
@@ -18,7 +19,7 @@ from bloompy.base.human_readable_text import counted
 from bloompy.base.markup import html_markup
 from bloompy.base.markup.size_limit import PICTURE_CHARACTERS
 from bloompy.base.markup.value_format import one_line
-from bloompy.base.plain_text import fitted_to_stdout
+from bloompy.base.plain_text import fitted_to_stdout, has_unicode
 from bloompy.inspection.pictures.event_selection import choose
 from bloompy.inspection.pictures.spacetime_folding import folded_run
 from bloompy.inspection.pictures.spacetime_layout import WIDTH
@@ -108,12 +109,12 @@ class SpaceTime:
 
         Args:
             width: how many columns the text can have.
-            ascii: use only ASCII characters.
+            ascii: use only ASCII characters. The diagram always does so if standard output has no Unicode.
             note_lines: how many lines the changed rows of one tick may take. With None, all rows and messages wrap, and none is cut.
         """
         lines = lines_of(self.story, choose(self.story, self._limit or SHOWN_LINES, self._focus, self._selected))
         with self._names.in_use():
-            return TextDiagram(self.story, lines, width, ascii, note_lines).text()
+            return TextDiagram(self.story, lines, width, ascii or not has_unicode(sys.stdout), note_lines).text()
 
     def summary(self) -> str:
         """Return how many nodes, ticks and messages the run has, as one line of text."""

@@ -8,11 +8,11 @@ from __future__ import annotations
 from itertools import zip_longest
 from textwrap import wrap
 
-from attrs import astuple, define, field, frozen
+from attrs import define, field, frozen
 
 from bloompy.base.markup.row_format import rounded_text
 from bloompy.base.markup.value_format import cut, display_width, one_line
-from bloompy.base.plain_text import PLAIN_FORMS, escaped_for_stdout, plain_text
+from bloompy.base.plain_text import escaped
 from bloompy.inspection.pictures.change_notes import brief_text, change_lines, wrapped_row
 from bloompy.inspection.pictures.log_entries import commands_in
 from bloompy.inspection.pictures.spacetime_model import SHOWN_CHANGES, DiagramModel, MessageArrow
@@ -47,7 +47,9 @@ class LineCharacters:
 
 
 UNICODE = LineCharacters()
-ASCII = LineCharacters(*(PLAIN_FORMS[symbol] for symbol in astuple(UNICODE)))
+ASCII = LineCharacters(*"|:-.><++X!o*:~")
+_ASCII_SIGNS = str.maketrans({"…": "~", "→": "->", "✗": "X", "‹": "<", "›": ">"})
+"""The ASCII forms of the signs in labels and notes."""
 
 
 @define(eq=False)
@@ -83,7 +85,7 @@ class TextDiagram:
         between = max(len(self.story.lanes) - 1, 1)
         room = self.width - _TIME_COLUMNS - 3 - _NOTE_COLUMNS
         widest_label = min(room // between, _MAX_SPACING) - _ARROW_COLUMNS
-        labels = [escaped_for_stdout(self._fitting_label(line.arrow, widest_label)) for line in self.lines if line.arrow is not None]
+        labels = [self._encodable(self._fitting_label(line.arrow, widest_label)) for line in self.lines if line.arrow is not None]
         longest = max((display_width(label) for label in labels), default=0)
         wished = (
             max(longest + 9, *(display_width(one_line(node)) + 2 for node in self.story.lanes), _MIN_SPACING) if self.story.lanes else 1
@@ -97,8 +99,8 @@ class TextDiagram:
         return text.replace(UNICODE.more, ASCII.more) if self.ascii else text
 
     def _encodable(self, text: str) -> str:
-        """Return a text with the escapes that it will have in the output, so that the columns allow for their width."""
-        return plain_text(text, "ascii") if self.ascii else escaped_for_stdout(text)
+        """Return a text as it will appear in the diagram, so that the columns allow for the width of its escapes."""
+        return escaped(text.translate(_ASCII_SIGNS), "ascii") if self.ascii else text
 
     def _failures(self, drawn: list[str]) -> list[str]:
         """Return the wrapped texts of the failures that were cut off in the `drawn` lines. At most two failures are included."""
@@ -149,7 +151,7 @@ class TextDiagram:
 
     def _wrapped_note(self, line: DiagramLine, columns: int) -> list[str]:
         """Return a line's note as one or more lines of text."""
-        note = self._note(line)
+        note = self._encodable(line.note)
         changes = [change.text(_value_text) for change in line.changes]
         fits = display_width(note) <= columns and len(changes) <= SHOWN_CHANGES
         if self.note_lines is None:
@@ -243,10 +245,6 @@ class TextDiagram:
         """Return the diagram as a list of events, without lifelines."""
         entries = [self._encodable(entry) for line in self.lines for entry in self._list_entries(line)]
         return [part for entry in entries for part in self._fitted(entry, self.width)]
-
-    def _note(self, line: DiagramLine) -> str:
-        """Return a line's note. A leading "…" is not escaped, because the method `text` later replaces it by one ASCII character."""
-        return f"…{self._encodable(line.note[1:])}" if line.note.startswith("…") else self._encodable(line.note)
 
     def _list_entries(self, line: DiagramLine) -> list[str]:
         """Return the list entries for one line: its message, and its tick or note."""

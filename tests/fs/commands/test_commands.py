@@ -72,10 +72,10 @@ def test_silence_is_no_answer(run: Callable[..., Result]) -> None:
     assert (asked.exit_code, "did not answer" in asked.stderr) == (2, True)
 
 
-def test_names_that_a_terminal_has_no_letters_for_are_escaped(run: Callable[..., Result], cluster: LocalCluster) -> None:
+def test_names_are_written_in_utf8_whatever_the_terminal_has(run: Callable[..., Result], cluster: LocalCluster) -> None:
     run("mkdir", "/caf\u00e9 \u20ac")
     environment = {"BLOOMPY_NAMENODE": cluster.namenode, "BLOOMPY_SECRET": cluster.secret}
-    assert CliRunner(charset="latin-1").invoke(commands, ["ls", "-C"], env=environment).stdout_bytes == b"/caf\xe9 \\u20ac\n"
+    assert CliRunner(charset="latin-1").invoke(commands, ["ls", "-C"], env=environment).stdout_bytes == "/café €\n".encode()
 
 
 def test_what_changes_while_it_is_moved_here_stays_there(run: Callable[..., Result], fs: Client, monkeypatch: pytest.MonkeyPatch) -> None:
