@@ -88,6 +88,8 @@ def _matching_format(kinds: Mapping[str, re.Pattern[bytes]], head: bytes) -> str
 class DecompressedStream(io.RawIOBase):
     """A raw stream of a file's decompressed content. It cannot seek, so it can be read only once.
 
+    We don't use `bz2.open` or `lzma.open`, because they silently return only the first archive of a file if the second one is damaged.
+
     Args:
         packing: the compression, as `compression_of` returns it.
         path: the name of the file, for error messages.

@@ -2,6 +2,8 @@
 
 `from_texts` builds a parser for strings, as in CSV. `from_values` builds a parser for values that are already typed, as in JSON and
 Parquet. `parse_values` applies either parser to a column, and finds out which values do not fit.
+
+We check the values ourselves, because a library may be too lenient. For example, DuckDB reads 1.5 in a column of integers as 2.
 """
 
 from __future__ import annotations

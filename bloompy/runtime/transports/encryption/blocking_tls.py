@@ -1,6 +1,7 @@
 """Drives a `TlsSession` over a blocking connection: runs the handshake, and sends the replies and alerts of TLS.
 
 The caller supplies `send` and `receive`, which move encrypted bytes. `peer` names the other end in error messages.
+`ssl.SSLSocket` would need a real socket, whereas our connections must also run on the simulated machine.
 """
 
 from __future__ import annotations
