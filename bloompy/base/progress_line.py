@@ -5,22 +5,20 @@ If Ctrl-C or pytest-timeout ends the search, the line says in the exception how 
 
 from __future__ import annotations
 
-import os
 import sys
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any, Self
 
 from bloompy.base.interrupts import InterruptHold, stopping_point
 from bloompy.base.notebook_cells import ipython_shell
 from bloompy.base.runner_signals import TimeoutWatch, is_timeout, keeping_failure
+from bloompy.base.terminal_line import TerminalLine
 
 PROGRESS_S = 1.0
 """The line appears after this many seconds, and `update` changes it this often."""
-
-_DEFAULT_COLUMNS = 80
 
 _WRITER: ContextVar[Callable[[str], object] | None] = ContextVar("bloompy writer of progress", default=None)
 """The function that gets the texts of all lines. So a search inside another search does not open a second line."""
@@ -58,7 +56,7 @@ class ProgressLine:
         self._started_at = time.monotonic()
         self._shown_at = self._started_at
         self._notebook_output: Any = None  # IPython's handle of the line in a notebook.
-        self._terminal_text = ""  # The text that the line in a terminal has now.
+        self._terminal = TerminalLine(sys.stderr)
 
     def __enter__(self) -> Self:
         self._hold = InterruptHold(is_atomic=False).__enter__()
@@ -91,8 +89,7 @@ class ProgressLine:
         _WRITER.reset(self._token)
         if self._notebook_output is not None:
             self._notebook_output.update({"text/plain": ""}, raw=True)
-        if self._terminal_text:
-            self._write_to_terminal("")
+        self._terminal.erase()
 
     def update(self) -> None:
         """Stop if Ctrl-C was pressed. Otherwise show the status, at most once in `PROGRESS_S`. A search may call this for every run."""
@@ -109,23 +106,13 @@ class ProgressLine:
 
     def _write(self, text: str) -> None:
         if not hasattr(ipython_shell(), "kernel"):
-            self._write_to_terminal(text)
+            self._terminal.show(text)
         elif self._notebook_output is None:
             from IPython.display import display
 
             self._notebook_output = display({"text/plain": text}, raw=True, display_id=True)  # type: ignore[no-untyped-call]
         else:
             self._notebook_output.update({"text/plain": text}, raw=True)
-
-    def _write_to_terminal(self, text: str) -> None:
-        """Overwrite the line, if stderr is a terminal. The cursor returns to the first column, so other output can replace the line."""
-        with suppress(OSError, ValueError):  # A search must not fail because its terminal has been closed.
-            if sys.stderr is not None and sys.stderr.isatty():
-                # A text that fills the whole width would wrap, and "\r" returns only to the start of the last line.
-                text = text[: _terminal_columns() - 1]
-                sys.stderr.write(f"\r{text.ljust(len(self._terminal_text))}\r")
-                sys.stderr.flush()
-                self._terminal_text = text
 
 
 @contextmanager
@@ -134,10 +121,3 @@ def reporting(failure_text: Callable[[], str]) -> Iterator[None]:
     with ProgressLine("reporting") as line, InterruptHold(), keeping_failure():
         line.failure_text = failure_text
         yield
-
-
-def _terminal_columns() -> int:
-    """Return the width of the terminal of stderr. Some terminals do not know their width."""
-    with suppress(OSError, ValueError):
-        return os.get_terminal_size(sys.stderr.fileno()).columns or _DEFAULT_COLUMNS
-    return _DEFAULT_COLUMNS

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from bloompy.base.human_readable_text import printable
+from bloompy.base.terminal_line import new_bar
 from bloompy.commands.options import HadoopOption
 from bloompy_fs.commands.byte_sizes import ByteSize
 from bloompy_fs.commands.command_group import client_command
@@ -206,13 +207,7 @@ def progress_bar(name: str, size: Callable[[], int] | None) -> Iterator[Callable
     if not sys.stderr.isatty() or (size and total < PROGRESS_FROM_BYTES):
         yield None
         return
-    with click.progressbar(length=total, label=printable(os.path.basename(name)), file=sys.stderr) as bar:
-        done = 0
-
-        def progress(copied: int) -> None:
-            nonlocal done
-            if copied > done:  # the count drops when a copy restarts, but the bar must not move back
-                bar.update(copied - done)
-                done = copied
-
-        yield progress
+    label = printable(os.path.basename(name))
+    with new_bar(sys.stderr, desc=label, total=total or None, unit="B", unit_scale=True, miniters=1) as bar:
+        # The count drops when a copy restarts, but the bar must not move back.
+        yield lambda copied: bar.update(max(copied - bar.n, 0))

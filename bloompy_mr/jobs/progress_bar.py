@@ -12,8 +12,10 @@ from typing import Any
 import click
 
 from bloompy.base.human_readable_text import printable
+from bloompy.base.terminal_line import TerminalLine
 
-BAR_CHARACTERS = 20
+DELAY_S = 0.5
+"""A terminal shows no progress for this long, so that a quick command doesn't wait for the import of tqdm."""
 PAUSE_S = 2.0
 """The minimum time between two progress lines when standard error is not a terminal."""
 
@@ -60,40 +62,37 @@ class JobProgressBar:
     def __init__(self, quiet: bool) -> None:
         self.quiet = quiet
         self.live = sys.stderr.isatty()
-        self._shown = ""
-        self._next_line_at = 0.0
+        self._terminal = TerminalLine(sys.stderr)
+        self._printed = ""
+        self._next_line_at = time.monotonic() + DELAY_S if self.live else 0.0
 
     def show(self, status: Any) -> None:
-        """Show the progress of a job's map and reduce tasks."""
-        text = f"map {_bar(status.map_progress)} {status.maps_done}/{status.maps}  reduce {_bar(status.reduce_progress)} "
-        text += f"{status.reduces_done}/{status.reduces}  running {status.attempts.get('RUNNING', 0)}"
+        """Show the progress of a job's map and reduce tasks. In the bar, all tasks weigh the same."""
+        text = f"map {status.maps_done}/{status.maps}  reduce {status.reduces_done}/{status.reduces}"
+        text += f"  running {status.attempts.get('RUNNING', 0)}"
         if failed := status.attempts.get("FAILED", 0):
             text += f"  failed {failed}"
-        self.show_text(text)
+        done = status.map_progress * status.maps + status.reduce_progress * status.reduces
+        self.show_text(text, done / max(status.maps + status.reduces, 1))
 
     def show_step(self, step: str, share: float) -> None:
         """Show the progress of a step of a flow. Without a terminal, skip 0 % and 100 %, because a step may end as soon as it begins."""
         if self.live or 0 < share < 1:
-            self.show_text(f"{step} {_bar(share)}")
+            self.show_text(step, share)
 
-    def show_text(self, text: str) -> None:
-        """Show a text in place of the previous text."""
-        if self.quiet:
+    def show_text(self, text: str, share: float | None = None) -> None:
+        """Show a text, and the share of the work that is done, in place of the previous ones."""
+        if self.quiet or time.monotonic() < self._next_line_at:
             return
+        line = text if share is None else f"{text}  {share:.0%}"
         if self.live:
-            click.echo("\r" + text.ljust(len(self._shown)), nl=False, err=True)
-        elif time.monotonic() >= self._next_line_at and text != self._shown:
-            click.echo(text, err=True)
+            self._terminal.show(text, share)
+        elif line != self._printed:
+            click.echo(line, err=True)
+            self._printed = line
             self._next_line_at = time.monotonic() + PAUSE_S
-        self._shown = text
 
     def end(self) -> None:
-        """End the progress line, so that later output begins on a new line."""
-        if self.live and self._shown:
-            click.echo(err=True)
-        self._shown = ""
-
-
-def _bar(fraction: float) -> str:
-    full = round(min(max(fraction, 0.0), 1.0) * BAR_CHARACTERS)
-    return "[" + "#" * full + "." * (BAR_CHARACTERS - full) + f"] {fraction:4.0%}"
+        """Erase the progress line, so that later output takes its place."""
+        self._terminal.erase()
+        self._printed = ""

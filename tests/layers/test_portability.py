@@ -31,7 +31,6 @@ EXCEPTIONS = {
     "bloompy/runtime/machine/unix_only.py": "It rejects server commands and real jobs on Windows.",
     "bloompy/runtime/explainer/child_process.py": "It forks only where it can.",
     "bloompy/testing/fault_search/parallel/": "It forks only where it can.",
-    "bloompy/inspection/monitoring/process_metrics.py": "It first looks for /proc.",
     "bloompy/commands/serving/launchers.py": "Only server commands need these calls.",
     "bloompy/commands/serving/options.py": "Only server commands need these calls.",
     "bloompy/commands/serving/parent_watchdog.py": "Only server commands need these calls.",

@@ -108,7 +108,7 @@ def served(servers: Servers) -> dict[str, tuple[str, str]]:
     for server in servers.running.values():
         for one in text_string_to_metric_families(server.metrics()):
             name = f"{one.name}_total" if one.type == "counter" else one.name
-            labels = ", ".join(f"`{label}`" for label in (one.samples[0].labels if one.samples else ()))
+            labels = ", ".join(f"`{label}`" for label in sorted(one.samples[0].labels if one.samples else ()))
             found[name] = (labels or found.get(name, ("",))[0], one.documentation)
     return found
 
@@ -117,7 +117,7 @@ def shown() -> dict[str, tuple[str, str]]:
     """The same as the page has it."""
     rows = re.findall(r"^\| `(\w+)` \| (.*?) ?\| (.*?) \|$", METRICS_PAGE.read_text(), re.MULTILINE)
     assert len({name for name, *_ in rows}) == len(rows)
-    return {name: (labels, about) for name, labels, about in rows}
+    return {name: (", ".join(sorted(labels.split(", "))), about) for name, labels, about in rows}
 
 
 @pytest.mark.slow

@@ -1,7 +1,7 @@
 """Metrics and health checks of a running node.
 
 - `http_endpoints.py` serves both over HTTP. Begin there.
-- `metrics.py` writes the text format of Prometheus.
+- `metrics.py` defines and checks metrics, which prometheus-client then writes as text.
 - `node_metrics.py` and `process_metrics.py` list the metrics that every node has.
 - `hang_diagnosis.py` finds out why a node hangs, and `hang_responder.py` answers HTTP requests while a server's event loop hangs.
 

@@ -1,16 +1,21 @@
-"""Defines metrics, and writes them in the text format that Prometheus reads (its "exposition format", version 0.0.4)."""
+"""Defines metrics, and has prometheus-client write them in the text format that Prometheus reads (its "exposition format", version 0.0.4).
+
+The checks are ours, because the library would silently change an invalid name, and would write two values for the same labels.
+"""
 
 from __future__ import annotations
 
 import math
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from numbers import Integral
-from typing import Any, Literal
+from typing import TYPE_CHECKING, Any, Literal
 
 from attrs import evolve, frozen
 
 from bloompy.errors import UsageError
+
+if TYPE_CHECKING:
+    import prometheus_client
 
 TYPE = "text/plain; version=0.0.4; charset=utf-8"
 """The Content-Type of the Prometheus text format."""
@@ -20,8 +25,8 @@ type Values = float | Mapping[Any, float]
 
 _NAME = re.compile(r"[a-zA-Z_][a-zA-Z0-9_]*")
 _KINDS = ("counter", "gauge", "summary", "histogram", "untyped")
-_LABEL_ESCAPES = str.maketrans({"\\": r"\\", "\n": r"\n", '"': r"\""})
-_HELP_ESCAPES = str.maketrans({"\\": r"\\", "\n": r"\n"})
+_ZERO_FRACTION = re.compile(r"^([^#].*)\.0$", re.MULTILINE)
+"""Matches a sample whose value ends in ".0". We write a count as "1", since scripts may compare the text."""
 
 
 @frozen
@@ -40,26 +45,28 @@ class Metric:
     about: str
     samples: tuple[tuple[str, Mapping[str, str], float], ...]
 
-    def lines(self) -> Iterator[str]:
-        """Yield the lines of text that Prometheus reads for this metric. Raise UsageError if it could not read them."""
+    def collect(self) -> Iterator[prometheus_client.Metric]:
+        """Yield this metric as a collector of prometheus-client does. Raise UsageError if Prometheus could not read it."""
+        import prometheus_client  # Imported by the first scrape, so that servers start faster.
+
         _check_name(self.name)
-        if self.kind not in _KINDS:
+        if self.kind not in _KINDS or (self.kind == "counter" and not self.name.endswith("_total")):
             raise UsageError(f"the metric {self.name} has the kind {self.kind!r}", hint="make it with gauge, counter or summary")
-        yield f"# HELP {self.name} {_encodable(self.about).translate(_HELP_ESCAPES)}"
-        yield f"# TYPE {self.name} {self.kind}"
+        name = self.name.removesuffix("_total") if self.kind == "counter" else self.name  # The library appends it again.
+        family = prometheus_client.Metric(name, _encodable(self.about), self.kind)
         seen = set()
         for suffix, labels, value in self.samples:
             _check_name(self.name + suffix)
             _check_labels(self.name, tuple(labels))
-            texts = {name: _encodable(text).translate(_LABEL_ESCAPES) for name, text in labels.items()}
-            label_text = ",".join(f'{name}="{text}"' for name, text in texts.items())
-            series = f"{self.name}{suffix}{{{label_text}}}" if label_text else f"{self.name}{suffix}"
+            texts = {label: _encodable(text) for label, text in labels.items()}
             # For Prometheus, the order of labels means nothing, and an empty label is the same as none.
-            identity = suffix, frozenset((name, text) for name, text in texts.items() if text)
+            identity = suffix, frozenset((label, text) for label, text in texts.items() if text)
             if identity in seen:
-                raise UsageError(f"{series!r:.200} has two values", hint="give each value other labels, or another name")
+                series = f"{self.name}{suffix} with the labels {texts!r:.200}" if texts else self.name + suffix
+                raise UsageError(f"{series} has two values", hint="give each value other labels, or another name")
             seen.add(identity)
-            yield f"{series} {_number_text(self.name, value)}"
+            family.add_sample(self.name + suffix, texts, _number(self.name, value))
+        yield family
 
 
 def gauge(name: str, about: str, values: Values, *labels: str) -> Metric:
@@ -101,7 +108,7 @@ def _samples(name: str, values: Values, labels: tuple[str, ...]) -> tuple[tuple[
     _check_name(name)
     _check_labels(name, labels)
     if not isinstance(values, Mapping):
-        _number_text(name, values)
+        _number(name, values)
         return (("", {}, values),)
     samples = []
     for key, value in values.items():
@@ -110,7 +117,7 @@ def _samples(name: str, values: Values, labels: tuple[str, ...]) -> tuple[tuple[
             raise UsageError(
                 f"the key {key!r:.80} of {name} does not fit its labels {labels}", hint="name one label for each part of a key"
             )
-        _number_text(name, value)
+        _number(name, value)
         samples.append(("", dict(zip(labels, map(_encodable, label_values), strict=True)), value))
     return tuple(samples)
 
@@ -132,17 +139,14 @@ def _encodable(value: object) -> str:
     return (value if isinstance(value, str) else str(value)).encode(errors="backslashreplace").decode()
 
 
-def _number_text(name: str, value: Any) -> str:
-    """Return a number of any type as Prometheus writes it. Raise UsageError for anything else."""
+def _number(name: str, value: Any) -> float:
+    """Convert a number of any type to a float. Raise UsageError for anything else."""
     try:
-        number = float(value)
+        return float(value)
     except OverflowError:
-        number = math.inf if value > 0 else -math.inf
+        return math.inf if value > 0 else -math.inf
     except TypeError, ValueError:
         raise UsageError(f"the metric {name} has the value {value!r:.80}", hint="give a number, or leave the value out") from None
-    if not math.isfinite(number):
-        return {math.inf: "+Inf", -math.inf: "-Inf"}.get(number, "NaN")
-    return str(int(value)) if isinstance(value, Integral) else repr(number)
 
 
 def exposition(metrics: Iterable[Metric], on_error: Callable[[Exception], object] | None = None) -> str:
@@ -154,29 +158,31 @@ def exposition(metrics: Iterable[Metric], on_error: Callable[[Exception], object
     families: dict[str, list[Metric]] = {}
     for metric in metrics:
         families.setdefault(str(getattr(metric, "name", "")), []).append(metric)
-    lines: list[str] = []
+    texts: list[str] = []
     taken: set[str] = set()
     for family in families.values():
         # If metrics of one name contradict each other, the first one stays. So a user's metric cannot displace one of the node.
         for parts in [family, family[:1]][: len(family)]:
             try:
-                lines += _family_lines(parts, taken)
+                texts.append(_family_text(parts, taken))
                 break
             except Exception as error:  # A user's function has made the metric, from any values.
                 if on_error is None:
                     raise
                 on_error(error)
-    return "".join(f"{line}\n" for line in lines)
+    return "".join(texts)
 
 
-def _family_lines(parts: list[Metric], taken: set[str]) -> list[str]:
-    """Return the lines for metrics of one name, and add the names of their series to `taken`."""
+def _family_text(parts: list[Metric], taken: set[str]) -> str:
+    """Return the text for metrics of one name, and add the names of their series to `taken`."""
+    from prometheus_client import generate_latest
+
     first = parts[0]
     if not isinstance(first, Metric):
         raise UsageError(f"{first!r:.80} is not a metric", hint="make it with gauge, counter or summary")
     names = {first.name, *(first.name + suffix for suffix, _, _ in first.samples)}
     if names & taken or any(part.kind != first.kind for part in parts):
         raise UsageError(f"the metric {first.name} has the name of another one", hint="choose another name")
-    lines = list(evolve(first, samples=tuple(sample for part in parts for sample in part.samples)).lines())
+    text = generate_latest(evolve(first, samples=tuple(sample for part in parts for sample in part.samples))).decode()
     taken |= names
-    return lines
+    return _ZERO_FRACTION.sub(r"\1", text)

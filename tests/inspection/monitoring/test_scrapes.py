@@ -14,6 +14,7 @@ from random import Random
 from urllib.request import urlopen
 
 import pytest
+from prometheus_client import parser
 
 from bloompy import Node
 from bloompy.errors import UsageError
@@ -43,7 +44,6 @@ def random_scrape(seed):
 @pytest.mark.slow
 @pytest.mark.campaign(size=200)
 def test_the_python_parser_of_prometheus_reads_every_scrape(seeds):
-    parser = pytest.importorskip("prometheus_client.parser")
     for seed in seeds:
         families = parser.text_string_to_metric_families(random_scrape(seed).decode())
         series = [(sample.name, *sorted(sample.labels.items())) for family in families for sample in family.samples]
@@ -60,8 +60,13 @@ def test_promtool_reads_every_scrape():
 
 
 def test_numbers_of_all_types_keep_their_values():
-    lines = list(gauge("a", "About.", dict(enumerate(NUMBERS)), "no").lines())[2:]
-    assert " ".join(line.split()[1] for line in lines) == "1 0 0 -1.5 1e+300 +Inf +Inf -Inf NaN 1000.0 0.25 200"
+    lines = exposition([gauge("a", "About.", dict(enumerate(NUMBERS)), "no")]).splitlines()[2:]
+    assert " ".join(line.split()[1] for line in lines) == "1 0 0 -1.5 1e+300 +Inf +Inf -Inf NaN 1000 0.25 200"
+
+
+def test_only_values_lose_their_zero_fraction():
+    text = exposition([gauge("a", "Since 1.0", {"1.0\n": 10.0, "2.0": 1.05}, "version")])
+    assert text.splitlines() == ["# HELP a Since 1.0", "# TYPE a gauge", 'a{version="1.0\\n"} 10', 'a{version="2.0"} 1.05']
 
 
 @pytest.mark.parametrize("arguments", [(None,), ("many",), ({"x": 1},), ({("x", "y"): 1}, "one"), ({("x", "y"): 1}, "same", "same")])
