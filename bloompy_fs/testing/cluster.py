@@ -28,6 +28,12 @@ class HdfsCluster(LocalCluster):
 
     It listens on 127.0.0.1, and has no secret. Every user may write to "/". The user who runs the test is the superuser.
 
+    - Its clients must run under your account or as root. On systems other than Linux, or to let other accounts in, pass a `secret=` and
+      `hdfs=HdfsSettings("127.0.0.1:0", authentication=False)`.
+    - The servers run as threads, and close their files when you kill them. To test what `kill -9` leaves on disk, use `processes=True`.
+    - A restarted DataNode keeps its data port if the port is still free, but gets a new HTTP port.
+    - Writes from hdfs-native 0.14 can fail for five seconds after you kill a DataNode, unless you use `kill_datanode(wait=True)`.
+
     Example:
         with HdfsCluster() as cluster:
             client = hdfs_native.Client(cluster.hdfs_url)

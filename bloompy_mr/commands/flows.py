@@ -112,8 +112,8 @@ def columns(path: str, format: str | None, encoding: str | None, secret: Cluster
     PATH is a file, a directory or a glob. From the first records, the command infers the column types and how the files represent missing
     values, numbers and dates.
 
-    Comments in the output point out lines that hold totals or units. Remove those lines from your files, because a run treats them as
-    records if they fit the declared types, and fails otherwise.
+    Comments in the output point out lines that hold totals or units. Remove those lines from your files, because a run refuses the totals
+    that it recognizes, and treats any other line as a record if it fits the declared types.
 
     Phone numbers, codes such as 007, and ambiguous columns remain strings, and numbers that a float would round become Decimal. A column
     that is missing from some files gets `| None`. Columns with duplicate names are left out, with a warning.

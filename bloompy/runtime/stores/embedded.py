@@ -94,7 +94,7 @@ class EmbeddedStore:
     - It has rows, but none of the tables that the program declares.
     - The class has another name, and the two share at most half of their tables. The side with fewer tables counts.
 
-    If a table is empty, and a removed table with the same columns has rows, the logger `bloompy.store` warns that `was=` may be missing.
+    If a table is empty, and a removed table with the same columns has rows, the store refuses to open, because `was=` may be missing.
 
     Args:
         path: the file of the store. While the store is open, and after a crash, `path-log` and perhaps `path-wal` are beside it.

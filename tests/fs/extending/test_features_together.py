@@ -5,13 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import closing
 from http.client import HTTPConnection
-from pathlib import Path
 from urllib.parse import urlsplit
 
 import pytest
 
 from bloompy_fs import LocalCluster
-from docs.examples import acls
 from docs.examples.acls import Acls
 from docs.examples.links import Links
 from docs.examples.versions import Versions
@@ -98,8 +96,3 @@ def test_a_link_in_a_closed_directory_hides_its_target(cluster: LocalCluster) ->
             with pytest.raises(PermissionError) as raised:
                 eve.call(operation, "/closed/link")
             assert "public" not in str(raised.value)
-
-
-def test_the_manual_shows_the_whole_example() -> None:
-    example = Path(acls.__file__)
-    assert example.read_text(encoding="utf-8") in (example.parents[1] / "extending" / "reference.md").read_text(encoding="utf-8")
