@@ -269,7 +269,7 @@ def test_a_campaign_keeps_to_its_limits_and_its_schedules_repeat(seeds):
 
     def recorded(sim):
         beats(sim)
-        runs.append((sim.random_seed, sim.schedule, events(sim)))
+        runs.append((sim.seed, sim.schedule, events(sim)))
 
     result = campaign(recorded, runs=seeds.size + 3, first_seed=seeds.first, faults=faults, processes=1, options={"trace": True})
     assert result.failure is None, str(result)

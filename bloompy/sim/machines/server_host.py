@@ -177,7 +177,7 @@ class ServerHost(MachineHost):
         self.has_power = text != CRASH_TEXTS["power"]
         self.server_machine.process.kill()
         if not self.has_power:
-            self.file_disk.cut_power(Random(f"{self.sim.random_seed} {self.address} {self.incarnation} power"))
+            self.file_disk.cut_power(Random(f"{self.sim.seed} {self.address} {self.incarnation} power"))
         super().end(kind, text)
         self._went_down.notify()
 

@@ -122,7 +122,7 @@ class SimulatedSocket:
         route = f"{self._process.host.address} {other._process.host.address}"
         self._ports.connection_counts[route] += 1
         # Each connection has its own generator. So if shrinking removes a fault, other connections keep their timing.
-        jitter = Random(f"{self._process.sim.random_seed} {route} {self._ports.connection_counts[route]}")
+        jitter = Random(f"{self._process.sim.seed} {route} {self._ports.connection_counts[route]}")
         self._stream = StreamEnd(self._process.host, self.changed, jitter)
         other._stream = StreamEnd(other._process.host, other.changed, jitter)
         for near, far in ((self, other), (other, self)):

@@ -6,10 +6,6 @@ A plan depends on the statistics of earlier runs, but never on the number of pro
   in advance, and a run of a guessed plan counts only if the true plan gives the same run.
 - The runs of a `LocalCluster` are slow, and give many statistics. After its first 16 runs, each is planned 8 runs in advance.
 - Later runs are planned in batches, at least 32 runs in advance.
-
-A third of the later runs are *branches*: they repeat an earlier run up to a rare situation (`archive.py`). The first 100 runs have none,
-unless the campaign continues another one. In so few runs, branches find fewer bugs than fresh runs do.
-A branch has the seed of the run that it repeats. So runs are identified by their numbers, which count from 0.
 """
 
 from __future__ import annotations
@@ -21,11 +17,9 @@ from typing import Any, Protocol
 from attrs import evolve
 
 from bloompy.sim.faults import Faults
-from bloompy.testing.fault_search.archive import Archive, BranchPoint, PointChooser
 from bloompy.testing.fault_search.nemesis.campaign_statistics import CampaignStatistics
 from bloompy.testing.fault_search.nemesis.fault_plan import FaultPlan
 from bloompy.testing.fault_search.nemesis.fault_planner import FaultPlanner, allows_overtime
-from bloompy.testing.fault_search.run_summary import RunSummary
 from bloompy.testing.fault_search.running import Plan
 
 MOST_DEPTH = 5
@@ -48,9 +42,6 @@ SAME_WEIGHTS_RUNS = 8
 _CLUSTER_LEAD_RUNS = 8
 """How many runs in advance the early runs of a cluster are planned. So many cores can then work on them."""
 
-_BRANCH_SHARE = 0.35
-"""The share of the later runs that are branches."""
-
 _FIRST_OUTLASTING_RUN = 18
 """The first run whose faults may outlast a long timeout. Such runs are slow, so the usual runs get the first chance to find a bug."""
 
@@ -62,7 +53,7 @@ _FIRST_CASCADING_RUN = 35
 """The first run that may have a cascade of crashes. Few bugs need one, so it follows only every second holding run."""
 
 _REPLANNING_GROWTH = 1.1
-"""A batch gets new weights of ticks only if the number of runs has grown by this factor. The archive keeps the weights of its runs."""
+"""A batch gets new weights of ticks only if the number of runs has grown by this factor."""
 
 
 class Totals(Protocol):
@@ -80,38 +71,33 @@ class Totals(Protocol):
 
 
 class RunPlans:
-    """An iterator over the plans of a campaign. Add each run to the totals, and give it to `learn`, before you take the next plan.
+    """An iterator over the plans of a campaign. Add each run to the totals before you take the next plan.
 
     Args:
         totals: the totals of the campaign, which keeps adding to them.
         first_seed: the seed of the first run.
         mix: the faults to choose from.
         options: more arguments of `Simulation`.
-        has_time_limit: whether the campaign has a time limit. It then keeps an archive, even if it plans only a few runs.
 
     Attributes:
-        archive: the situations that the runs have reached.
         taken: how many plans have been taken.
+        earlier_runs: the runs of the campaigns that this one continues, whose seeds it skips. Set it after the first run.
+        has_servers: whether the first run has started a cluster. Set it after that run, too.
     """
 
-    def __init__(self, totals: Totals, first_seed: int, mix: Faults, options: Mapping[str, Any], *, has_time_limit: bool = False) -> None:
+    def __init__(self, totals: Totals, first_seed: int, mix: Faults, options: Mapping[str, Any]) -> None:
         self._totals = totals
         self._first_seed = first_seed
         self._mix = mix
         self._allows_overtime = allows_overtime(mix)
         self._options = options
-        self.archive = Archive()
         self.taken = 0
-        self._earlier_runs = 0  # The runs of the campaigns that this one continues.
-        self._keeps_archive = has_time_limit or totals.planned > EARLY_RUNS
-        self._may_branch = True
-        self._has_servers = False  # Whether the first run has started a cluster.
+        self.earlier_runs = 0
+        self.has_servers = False
         self._early_planner: FaultPlanner | None = None
-        self._early_chooser: PointChooser | None = None
         self._batch_planner: FaultPlanner | None = None
         self._batch_planner_runs = 0  # From how many runs that planner has its weights.
         self._batched: dict[int, Plan] = {}  # The plans of later runs that nobody has taken yet, by number.
-        self._branch_points: dict[int, BranchPoint] = {}  # For each branch that is planned and has not ended, by number.
 
     def __iter__(self) -> RunPlans:
         return self
@@ -131,28 +117,11 @@ class RunPlans:
         if self._early_planner is None:
             self._early_planner = FaultPlanner(self._totals.survey, self._mix)
         ahead = number + _CLUSTER_LEAD_RUNS
-        if self._has_servers and number >= SAME_WEIGHTS_RUNS and ahead < min(EARLY_RUNS, self._totals.planned):
-            self._batched[ahead] = self._plan(self._early_planner, self._early_chooser, ahead)
+        if self.has_servers and number >= SAME_WEIGHTS_RUNS and ahead < min(EARLY_RUNS, self._totals.planned):
+            self._batched[ahead] = self._plan(self._early_planner, ahead)
         if number in self._batched:
             return self._with_current_tracing(self._batched.pop(number))
-        return self._plan(self._early_planner, self._early_chooser, number)
-
-    def learn(self, plan: Plan, run: RunSummary) -> None:
-        """Add the run of the latest plan to the archive."""
-        assert run.statistics is not None
-        if (point := self._branch_points.pop(self.taken - 1, None)) is not None:
-            point.branches += 1
-        self.archive.add(plan, run.statistics)
-        if self.taken == 1:
-            self._has_servers = run.has_servers
-        # A test that reads its seed may rely on getting each seed once, for example to name a file.
-        self._may_branch &= not run.statistics.has_read_seed
-
-    def continue_from(self, archive: Archive) -> None:
-        """Go on with the archive of earlier campaigns, and with the seeds after theirs. Call this after the first run."""
-        self.archive = archive
-        self._earlier_runs = archive.runs
-        self._early_chooser = self._new_chooser()
+        return self._plan(self._early_planner, number)
 
     @property
     def is_past_early_runs(self) -> bool:
@@ -174,7 +143,7 @@ class RunPlans:
         has_same_weights = number > SAME_WEIGHTS_RUNS and number // SAME_WEIGHTS_RUNS == self._totals.runs // SAME_WEIGHTS_RUNS
         if self._early_planner is None or number >= min(EARLY_RUNS, self._totals.planned) or not has_same_weights:
             return None
-        plan = self._plan(self._early_planner, self._early_chooser, number)
+        plan = self._plan(self._early_planner, number)
         # PCT needs the mean number of frames of all earlier runs, which nearly every run changes.
         return None if plan.order == "pct" else plan
 
@@ -186,28 +155,15 @@ class RunPlans:
         if self._batch_planner is None or self._totals.runs >= _REPLANNING_GROWTH * self._batch_planner_runs:
             self._batch_planner = FaultPlanner(self._totals.survey, self._mix)
             self._batch_planner_runs = self._totals.runs
-        chooser = self._new_chooser()
         for number in numbers:
-            self._batched[number] = self._plan(self._batch_planner, chooser, number)
+            self._batched[number] = self._plan(self._batch_planner, number)
 
-    def _new_chooser(self) -> PointChooser | None:
-        """Return a chooser for the points that the archive has now, or None if there can be no branches."""
-        return self.archive.chooser() if self._may_branch else None
-
-    def _plan(self, planner: FaultPlanner, chooser: PointChooser | None, number: int) -> Plan:
-        """Plan one run with the statistics so far. With a chooser, the run may be a branch."""
+    def _plan(self, planner: FaultPlanner, number: int) -> Plan:
+        """Plan one run with the statistics so far."""
         totals = self._totals
-        seed = self._first_seed + self._earlier_runs + number
-        random = Random(f"{seed} point")
-        if chooser is not None and random.random() < _BRANCH_SHARE:
-            point = self._branch_points[number] = chooser.choose(random)
-            parent = point.plan.aim
-            assert parent is not None
-            branch = planner.plan_branch(seed, point.moment.tick, point.moment.begun)
-            fault_plan = evolve(parent, branches=(*parent.branches, branch))
-            return evolve(point.plan, options=self._options, untraced=totals.untraced, aim=fault_plan)
+        seed = self._first_seed + self.earlier_runs + number
         fault_plan = planner.plan(seed, totals.never_injected)
-        fault_plan = evolve(fault_plan, records_situations=self._keeps_archive, allows_overtime=self._allows_overtime)
+        fault_plan = evolve(fault_plan, allows_overtime=self._allows_overtime)
         if number >= _FIRST_OUTLASTING_RUN:
             turn = number % (_EARLY_OUTLASTING_GAP if number < EARLY_RUNS else _LATER_OUTLASTING_GAP)
             if turn == 0:

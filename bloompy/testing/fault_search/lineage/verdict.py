@@ -27,7 +27,7 @@ def lineage_verdict(bounds: FaultBounds, sim: Simulation, *, end_s: float, runs:
         "restarts" if bounds.crashes else "crashes",
         "pauses",
         "late or duplicated messages",
-        *([f"random choices other than those of seed={sim.random_seed}"] if _chooses_at_random(sim) else ()),
+        *([f"random choices other than those of seed={sim.seed}"] if _chooses_at_random(sim) else ()),
     ]
     if is_proof:
         limits = [*([crashes] if bounds.crashes else ()), f"faults before {time_text(bounds.end_s)}", f"runs of {time_text(end_s)}"]

@@ -17,8 +17,6 @@ Read the modules in this order:
 7. `outages.py` and `frame_delivery_faults.py` have the classes of the running faults.
    `variation_chooser.py` varies which frames share a tick, and where an fsync falls. `input_styles.py` varies the inputs of a model.
    `restarted_clients.py` lets old frames reach a client that has restarted, and its servers. `request_ids.py` says which fit.
-8. `situations.py` notes what a run has reached, with the help of `peer_standings.py`. `bloompy.testing.fault_search.archive` goes on from
-   there.
 
 All faults become ordinary decisions in the run's schedule, so replays and shrinking do not depend on this package.
 `python -m tests.bugs` measures how often the nemesis finds realistic bugs.

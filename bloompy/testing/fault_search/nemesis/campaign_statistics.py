@@ -13,7 +13,6 @@ from collections import Counter, defaultdict
 from attrs import define, field
 
 from bloompy.testing.fault_search.nemesis.declared_timeouts import Timeout
-from bloompy.testing.fault_search.nemesis.situations import Moment, Situation
 from bloompy.testing.fault_search.nemesis.tick_signatures import TickFeature, TickSignature, TickSignatureTable
 
 PARTS = ("first", "second", "last")
@@ -35,11 +34,9 @@ class RunStatistics:
         later: the signatures of the ticks after the test ended the faults.
         frames: the number of frames on each channel while the run was exposed.
         faults: for each crash, pause, partition, disk error and jump, its kind and the number of ticks before this fault.
-        situations: the first moment of each situation that the run has reached while it was exposed.
         ticks_until_calm: the number of ticks until the test ended the faults, or the run ended.
         exposed_s: for how many seconds the run was exposed.
         length_s: how many virtual seconds the run took.
-        has_read_seed: whether the test has read `sim.seed`.
         client_steps: for each client, how many ticks and sent frames it has had up to its last request.
         fragile_clients: the clients that deserve restarts of their own. They have a `main`, or have used an id again after a restart.
         is_outlasting: whether the run had faults that were planned to outlast a long timeout.
@@ -60,11 +57,9 @@ class RunStatistics:
     later: set[TickSignature] = field(factory=set)
     frames: Counter[str] = field(factory=Counter)
     faults: list[tuple[str, int]] = field(factory=list)
-    situations: dict[Situation, Moment] = field(factory=dict)
     ticks_until_calm: int = 0
     exposed_s: float = 0.0
     length_s: float = 0.0
-    has_read_seed: bool = False
     client_steps: dict[str, int] = field(factory=dict)
     fragile_clients: set[str] = field(factory=set)
     is_outlasting: bool = False

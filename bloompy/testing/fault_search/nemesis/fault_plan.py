@@ -118,23 +118,6 @@ class PlannedFault:
 
 
 @frozen(kw_only=True)
-class Branch:
-    """The point at which a run leaves the earlier run that it repeats, and its faults from there on.
-
-    Attributes:
-        tick: the number of the tick, counted over all nodes from 1. The new faults can begin at this very tick.
-        seed: the seed for all further faults, and for the further choices of the test.
-        faults: these replace the faults that have not begun.
-        weights: the weights of the further ticks.
-    """
-
-    tick: int
-    seed: int
-    faults: tuple[PlannedFault, ...]
-    weights: TickWeights
-
-
-@frozen(kw_only=True)
 class FaultPlan:
     """The faults of one run. The default plan has no faults: it is for the first run, which only observes.
 
@@ -158,8 +141,6 @@ class FaultPlan:
         overtime_s: how much longer than usual the faults go on (`bloompy/sim/core/overtime.py`).
         is_overtime_at_must: whether the overtime is for the `must` of a `sim` test. Otherwise it is for a model.
         spreads_inputs: whether a model spreads its inputs over the overtime, too.
-        records_situations: whether the run notes the situations that it reaches. That costs time, and only long campaigns need them.
-        branches: the points at which the run changes its plan, in order. Up to the last one, it repeats an earlier run.
     """
 
     faults: tuple[PlannedFault, ...] = ()
@@ -179,8 +160,6 @@ class FaultPlan:
     overtime_s: float = 0.0
     is_overtime_at_must: bool = False
     spreads_inputs: bool = False
-    records_situations: bool = False
-    branches: tuple[Branch, ...] = ()
 
 
 def limits_of(mix: Faults) -> dict[Kind, int]:

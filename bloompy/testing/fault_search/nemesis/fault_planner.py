@@ -6,7 +6,7 @@ Delays and duplicates may gather on a few channels. Losses do so only if the tes
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Iterable
+from collections.abc import Collection
 from random import Random
 
 from attrs import evolve
@@ -15,7 +15,7 @@ from bloompy.sim.faults import Faults
 from bloompy.testing.fault_search.nemesis.campaign_statistics import CampaignStatistics
 from bloompy.testing.fault_search.nemesis.declared_timeouts import affordable_lengths_s
 from bloompy.testing.fault_search.nemesis.fault_durations import RANGE_OF
-from bloompy.testing.fault_search.nemesis.fault_plan import Branch, FaultPlan, Kind
+from bloompy.testing.fault_search.nemesis.fault_plan import FaultPlan, Kind
 from bloompy.testing.fault_search.nemesis.fault_shapes import SCALE_OF, Shape, ShapePlanner
 from bloompy.testing.fault_search.nemesis.fault_timing_weights import TickWeights
 from bloompy.testing.fault_search.nemesis.random_draws import pick
@@ -239,7 +239,6 @@ class FaultPlanner:
             is_overtime_at_must=is_at_must,
             spreads_inputs=spreads_inputs,
             has_timetable=self._statistics.has_timetable and not (spreads_inputs and random.random() < 0.4),
-            records_situations=False,  # A branch would repeat the whole long run.
         )
 
     def _long_timeouts_s(self) -> list[float]:
@@ -263,16 +262,6 @@ class FaultPlanner:
         if not self._statistics.first.ends_faults:
             shares.pop("crash", None)  # Such a test may expect to read all nodes at its end.
         return shares
-
-    def plan_branch(self, seed: int, tick: int, begun: Iterable[str]) -> Branch:
-        """Plan the rest of a run that repeats an earlier run up to a tick. `begun` has the kinds of the faults before this tick."""
-        planner = self._shape_planner(f"{seed} branch")
-        outages = planner.draw_outages()
-        for kind in begun:
-            if kind in outages:
-                outages.remove(kind)
-        faults = planner.plan_rest(pick(self._random, self._shapes), outages)
-        return Branch(tick=tick, seed=seed, faults=tuple(faults), weights=self._weights)
 
     def _shape_planner(self, seed: str) -> ShapePlanner:
         """Begin to plan a run: seed the random numbers, and recompute the weights if they are due."""

@@ -189,7 +189,7 @@ class ShapePlanner:
         # A lag differs from any other partition only by its length, or by the restarts beside it.
         may_lag = "partition" in outages and ("crash" in outages or "partition_s" in self._mix.long_tail)
         if self._is_possible_relay(shape, outages):
-            faults = [self._plan_relay(_RELAYS[shape], outages, "alone")]
+            faults = [self._plan_relay(_RELAYS[shape], outages)]
         elif shape in _LAGGING_SPLITS and may_lag:
             faults = self._plan_lagging(_LAGGING_SPLITS[shape], outages)
         elif shape == "relapsing" and self._is_possible_relapse(outages):
@@ -198,17 +198,7 @@ class ShapePlanner:
             faults = []
         else:
             faults = self._plan_scattered(outages)
-        return [*self._with_jumps(faults, "alone"), *self._plan_slowdowns("alone")]
-
-    def plan_rest(self, shape: Shape, outages: list[Kind]) -> list[PlannedFault]:
-        """Plan the rest of a run that branches from an earlier run. `outages` are those that the earlier run has left over."""
-        random = self._random
-        faults = [self._draw_fault(kind, "soon") for kind in self._draw_frame_faults()[: pick(random, _FRAME_FAULT_COUNTS)]]
-        if self._is_possible_relay(shape, outages):
-            faults.append(self._plan_relay(_RELAYS[shape], outages, "soon"))
-        elif outages:
-            faults.append(self._plan_chain(outages, "soon", _STARTS, 1.0, []))
-        return [*self._with_jumps(faults, "soon"), *self._plan_slowdowns("soon")]
+        return [*self._with_jumps(faults), *self._plan_slowdowns()]
 
     def plan_one_of_each(self, kinds: list[Kind], span: float) -> list[PlannedFault]:
         """Plan one fault of each of these kinds, within the first `span` of the run, which is a fraction from 0 to 1."""
@@ -229,7 +219,7 @@ class ShapePlanner:
             restarts.append(evolve(self._draw_restart("alone"), victim=victim, threshold=step, length=pick(random, _RESTART_LENGTHS)))
             if "crash" in outages:
                 outages.remove("crash")
-        return self._with_jumps([*restarts, *self._plan_scattered(outages)], "alone") if has_other_faults else restarts
+        return self._with_jumps([*restarts, *self._plan_scattered(outages)]) if has_other_faults else restarts
 
     def plan_cascading(self, broadcasts: Mapping[str, int]) -> PlannedFault:
         """Plan a chain of all crashes, and return the first. `broadcasts` counts those of each channel in a run without faults."""
@@ -258,7 +248,7 @@ class ShapePlanner:
         if first_kind in OUTAGES and random.random() < _SETTLED_CHANCES[has_late_inputs]:
             faults[0] = evolve(faults[0], start="settled", role=pick(random, _SETTLED_ROLES), split="isolate")
         has_other_faults = random.random() < _DISTURBED_OUTLASTING_CHANCE
-        return self._with_jumps([*faults, *self._plan_scattered(outages)], "alone") if has_other_faults else faults
+        return self._with_jumps([*faults, *self._plan_scattered(outages)]) if has_other_faults else faults
 
     # -- scattered runs
 
@@ -365,7 +355,7 @@ class ShapePlanner:
         """Return whether a shape is a relay, and the run has the faults for at least two steps."""
         return shape in _RELAYS and (self._may_cut_off or len(outages) > 1)
 
-    def _plan_relay(self, relay: _Relay, outages: list[Kind], first_start: Start) -> PlannedFault:
+    def _plan_relay(self, relay: _Relay, outages: list[Kind]) -> PlannedFault:
         """Plan a relay, and return its first step."""
         random = self._random
         unused = list(outages)
@@ -384,7 +374,7 @@ class ShapePlanner:
             if position:
                 step = self._on_scale(relay.scale, most_ticks, self._draw_fault(kind, relay.second_start if position == 1 else "soon"))
             else:
-                step = self._draw_fault(kind, first_start, 0.25)
+                step = self._draw_fault(kind, "alone", 0.25)
             is_first_of_run = step.start == "alone"
             role = pick(random, relay.first_roles if is_first_of_run else relay.roles)
             split = pick(random, relay.splits)
@@ -413,11 +403,10 @@ class ShapePlanner:
 
     # -- single faults
 
-    def _with_jumps(self, faults: list[PlannedFault], start: Start) -> list[PlannedFault]:
+    def _with_jumps(self, faults: list[PlannedFault]) -> list[PlannedFault]:
         """Return the faults together with the jumps of clocks that the mix allows.
 
         Some jumps follow another fault, because a clock matters most while a node waits for a peer that is cut off or down.
-        The others have the given `start`.
         """
         random = self._random
         faults = list(faults)
@@ -429,14 +418,14 @@ class ShapePlanner:
                 jump = self._draw_jump(pick(random, _STARTS))
                 faults[position] = evolve(faults[position], followers=(*faults[position].followers, jump))
             else:
-                faults.append(self._draw_jump(start))
+                faults.append(self._draw_jump("alone"))
         return faults
 
     def _draw_jump(self, start: Start) -> PlannedFault:
         # A short fault never ends the outage that it follows.
         return evolve(self._draw_fault("jump", start), length="short", end="on time")
 
-    def _plan_slowdowns(self, start: Start) -> list[PlannedFault]:
+    def _plan_slowdowns(self) -> list[PlannedFault]:
         """Return the starvations and slow disks that the mix allows. They begin in the first half of the run, since they act slowly."""
         random = self._random
         limits = limits_of(self._mix)
@@ -444,7 +433,7 @@ class ShapePlanner:
         for kind in ("starve", "slow_disk"):
             count = sum(random.random() >= _LEAVE_OUT_CHANCE for _ in range(limits[kind]))
             faults = [
-                evolve(self._draw_fault(kind, start, 0.5), length=pick(random, _SLOWDOWN_LENGTHS), end="on time") for _ in range(count)
+                evolve(self._draw_fault(kind, "alone", 0.5), length=pick(random, _SLOWDOWN_LENGTHS), end="on time") for _ in range(count)
             ]
             if count > 1 and random.random() < _OVERLOAD_CHANCE:
                 first, *others = faults

@@ -169,7 +169,7 @@ class RestartedClients:
 
     @cached_property
     def _random(self) -> Random:
-        return Random(f"{self._sim.random_seed} echoes")
+        return Random(f"{self._sim.seed} echoes")
 
     @cached_property
     def _style(self) -> _Style:
