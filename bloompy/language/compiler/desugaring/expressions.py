@@ -31,7 +31,7 @@ from bloompy.language.compiler.desugaring.shapes import (
 )
 from bloompy.language.compiler.desugaring.table_accesses import Read
 from bloompy.language.compiler.desugaring.template_strings import as_constructor_call
-from bloompy.language.compiler.desugaring.templates import Clause, loops_of, opened, placed, tuple_of
+from bloompy.language.compiler.desugaring.templates import Clause, built, loops_of, opened, placed, tuple_of
 from bloompy.language.compiler.desugaring.values_as_collections import check_loop, check_membership
 from bloompy.language.compiler.helper_methods import mangled
 from bloompy.language.compiler.subquery_variable_renaming import Comprehension, rename_apart
@@ -59,6 +59,7 @@ class Rewriter:
         self.is_in_block = False
         self._certain_assignment: ast.expr | None = None
         self._read_marks: set[ast.expr_context] = set()
+        self._optional_row_marks: set[ast.expr_context] = set()
         self.begin()
 
     def begin(self) -> None:
@@ -115,7 +116,9 @@ class Rewriter:
             case ast.IfExp(test, then, otherwise):
                 test = self.condition(test, local)
                 if (truth := self.decided_by_call(test)) is not None:
-                    return self.value(then if truth else otherwise, local)
+                    chosen, other = (then, otherwise) if truth else (otherwise, then)
+                    value = self.value(chosen, local)
+                    return self._as_optional_row(value) if isinstance(other, ast.Constant) and other.value is None else value
                 return changed(node, test=test, body=self.value(then, local), orelse=self.value(otherwise, local))
             case ast.Compare(left, [ast.Is() | ast.IsNot() as operator], [ast.Constant(None)]):
                 value = self.value(left, local)
@@ -143,7 +146,19 @@ class Rewriter:
     def condition(self, node: ast.expr, local: LocalNames) -> ast.expr:
         """Return a rewritten expression of which only the truth counts."""
         value = self.value(node, local)
+        if getattr(value, "ctx", None) in self._optional_row_marks:
+            # Such a row is always true, but another call may choose None, so this test is no mistake.
+            return rewritten_from(self._noted(value, built(self.names, "bool(tuple(_0))", node, value)), node)
         return rewritten_from(self._noted(value, row_idioms.as_condition(self.names, value)), node)
+
+    def _as_optional_row(self, value: ast.expr) -> ast.expr:
+        """Mark a lookup into a collection with a default, which the arguments of a call have chosen in place of None."""
+        collection = direct_row(self.names, value)
+        if not isinstance(value, ast.Subscript) or collection is None or collection.default is None:
+            return value
+        mark = ast.Load()
+        self._optional_row_marks.add(mark)
+        return changed(value, ctx=mark)
 
     def head_of_if(self, test: ast.expr, local: LocalNames) -> ast.expr:
         """Return the rewritten condition of an `if` statement. Python always runs a `:=` at its start, so that can assign a name again."""

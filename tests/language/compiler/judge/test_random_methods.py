@@ -33,7 +33,7 @@ def test_random_methods_mean_what_they_mean_in_python(is_flat: bool, seeds: Seed
         assert same_with_rows > 0.75 * seeds.size
 
 
-@pytest.mark.campaign(size=60)
+@pytest.mark.campaign(size=60, regressions=[427735588])
 def test_statements_in_helpers_mean_what_they_mean_written_out(seeds: Seeds) -> None:
     for seed in seeds:
         text = random_program(seed)
