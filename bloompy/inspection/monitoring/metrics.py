@@ -45,6 +45,10 @@ class Metric:
     about: str
     samples: tuple[tuple[str, Mapping[str, str], float], ...]
 
+    def lines(self) -> Iterator[str]:
+        """Yield the lines of text that Prometheus reads for this metric. Raise UsageError if it could not read them."""
+        yield from exposition([self]).split("\n")[:-1]
+
     def collect(self) -> Iterator[prometheus_client.Metric]:
         """Yield this metric as a collector of prometheus-client does. Raise UsageError if Prometheus could not read it."""
         import prometheus_client  # Imported by the first scrape, so that servers start faster.
