@@ -79,6 +79,8 @@ class Hdfs:
 
     def write(self, number):
         """This client gives up during an election. What it was not told is written does not count, so it begins the file again."""
+        from hdfs_native.error import HdfsError
+
         data, path, deadline = content(self.name, number), f"/{self.name}-{number}", time.monotonic() + 120
         while True:
             try:
@@ -87,7 +89,7 @@ class Hdfs:
                 with self.files.append(path) as file:
                     file.write(data[3:])
                 return
-            except (OSError, RuntimeError):
+            except (OSError, HdfsError):
                 if time.monotonic() > deadline:
                     raise
                 time.sleep(0.05)

@@ -31,6 +31,7 @@ from tests.fs.http import HERE, served
 from tests.fs.transcripts import differing, stories
 
 hdfs_native = pytest.importorskip("hdfs_native")
+HdfsError = pytest.importorskip("hdfs_native.error").HdfsError
 
 STORIES = stories(Path(__file__).with_name("clients.txt"))
 WORDS, LARGE = b"some words\nmore words\n", random.Random(0).randbytes(2_500_000)
@@ -78,7 +79,7 @@ def write(native: Any, path: str, data: bytes, **options: Any) -> None:
             with native.create(path, hdfs_native.WriteOptions(replication=1, **options)) as file:
                 file.write(data)
             return
-        except RuntimeError as error:
+        except HdfsError as error:
             if not tries_left or "NotReplicatedYetException" not in f"{error} {error.__context__}":
                 raise
             native.delete(path)
@@ -202,7 +203,7 @@ def outcome(call: Callable[..., Any], *words: str) -> str:
         found = call(*words)
     except (FileNotFoundError, FileExistsError) as error:
         return NOT_FOUND if isinstance(error, FileNotFoundError) else EXISTS
-    except RuntimeError as error:
+    except (RuntimeError, HdfsError) as error:
         return str(re.findall(r"\.(?:Hadoop)?(\w+Exception)", str(error))[0])
     return "false" if found is False else found if isinstance(found, str) else ""
 
