@@ -42,9 +42,10 @@ def asked(url: str, path: str, password: str = "") -> tuple[int, str]:
 
 
 def numbers(text: str) -> dict[tuple[str, str], float]:
-    """By name and last label what is served, each once."""
+    """Return each value by its name and its last label. For the rows of a rule, that is its place."""
     samples = [sample for one in text_string_to_metric_families(text) for sample in one.samples]
-    found = [(sample.name, *list(sample.labels.values())[-1:], sample.value) for sample in samples]
+    labels = [[sample.labels["place"]] if "place" in sample.labels else list(sample.labels.values())[-1:] for sample in samples]
+    found = [(sample.name, *label, sample.value) for sample, label in zip(samples, labels, strict=True)]
     assert len({one[:-1] for one in found}) == len(found)
     return {(one[0], one[1] if len(one) > 2 else ""): one[-1] for one in found}
 

@@ -9,7 +9,7 @@ import anyio
 import pytest
 
 from bloompy.errors import DoubtfulTest, UsageError
-from bloompy.sim import Simulation
+from bloompy.sim import Faults, Simulation
 from bloompy.testing.fault_search.campaign import campaign
 from tests.sim.programs import Journal
 
@@ -111,7 +111,7 @@ def test_a_real_loop_changes_no_run():
             runs.append((sim.schedule.encode(), [(event.time, event.kind) for event in sim.trace.events]))
 
         runs = []
-        campaign(test, runs=4, processes=1, options={"trace": True})
+        assert campaign(test, runs=4, faults=Faults.mix(spare=["a"]), processes=1, options={"trace": True})
         assert len(runs) == 4
         return runs
 
