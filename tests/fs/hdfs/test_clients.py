@@ -189,7 +189,7 @@ def by_fsspec(address: str) -> Calls:
         "is": lambda path: files.info(path)["type"],
         "exists": lambda path: "yes" if files.exists(path) else "no",
         "size": lambda path: str(files.size(path)),
-        "rename": files.mv,
+        "rename": lambda path, target: files.mv(path, target, overwrite=False),
         "replace": lambda path, target: files.mv(path, target, overwrite=True),
         "write": lambda path, *words: put(files.open(path, "wb", replication=1), words),
         "append": lambda path, *words: put(files.open(path, "ab"), words),
