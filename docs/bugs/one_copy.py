@@ -67,7 +67,7 @@ def run(sim, primary):
 FAULTS = Faults(crashes=1, forever=1.0, spare=("backup", "client"))
 
 
-@random_faults(runs=300, faults=FAULTS)
+@random_faults(faults=FAULTS)
 def test_bug(sim):
     run(sim, Primary)
 

@@ -135,7 +135,7 @@ def test_every_run_is_the_same_for_any_number_of_processes(capsys: pytest.Captur
 def test_the_runs_of_a_campaign_are_the_same_on_every_system() -> None:
     """Only a change of the search may change these numbers. Then measure it with `python -m tests.bugs`."""
     result = campaign(echoes, faults=FAULTS, processes=2)
-    assert (result.frames, dict(result.counts)) == (336, {"drop": 53, "crash": 53, "partition": 71, "delay": 26, "duplicate": 32})
+    assert (result.frames, dict(result.counts)) == (382, {"drop": 54, "partition": 68, "crash": 44, "duplicate": 36, "delay": 31})
 
 
 @pytest.mark.slow

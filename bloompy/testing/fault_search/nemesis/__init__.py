@@ -1,8 +1,8 @@
 """Decides when and where the faults of a campaign happen. Jepsen calls this part of a test its nemesis.
 
 A campaign is a series of runs of one test, each with different faults. Purely random faults are mostly wasted.
-Most bugs need several faults in a certain order, and if a coin is tossed at each tick, the fault usually comes in the run's first second.
-The nemesis does better, because it plans whole runs, and sees which rules fire and what the earlier runs of the campaign did.
+A fault at a random time usually hits a mere heartbeat. And if each tick has the same chance of a fault, the fault usually comes in the
+run's first second. The nemesis does better, because it sees which rules fire, and what the earlier runs of the campaign did.
 
 Read the modules in this order:
 

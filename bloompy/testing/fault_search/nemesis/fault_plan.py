@@ -79,7 +79,7 @@ type End = Literal["on time", "reaction", "handover"]
 """Whether a fault may end before its drawn length is over.
 
 - "on time": it never ends early.
-- "reaction": it ends when the system has had some ticks to react.
+- "reaction": it ends when the system has reacted with a few unusual ticks.
 - "handover": it ends when the next long outage or cutoff begins.
 """
 

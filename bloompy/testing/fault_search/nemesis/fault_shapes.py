@@ -36,7 +36,7 @@ from bloompy.testing.fault_search.nemesis.tick_novelty import RecentScale
 
 type Shape = Literal["scattered", "lagging", "absent", "chasing", "rolling", "racing", "relapsing"]
 
-SCALE_OF: dict[Kind, Scale] = dict.fromkeys(("crash", "disk", "pause", "partition", "jump"), "outage")
+SCALE_OF: dict[Kind, Scale] = {"crash": "crash", "disk": "crash", "pause": "outage", "partition": "outage", "jump": "outage"}
 SCALE_OF |= dict.fromkeys(("drop", "delay", "duplicate", "blackout", "stall"), "frame")
 SCALE_OF |= {"cutoff": "outage", "starve": "outage", "slow_disk": "outage"}
 """For each kind of fault, its usual scale."""
@@ -166,7 +166,7 @@ class ShapePlanner:
 
     Args:
         mix: the faults that the test allows.
-        unit: on each scale, the weight of a run divided by its number of kinds of ticks.
+        unit: on each scale, about the weight of one unusual tick.
         random: the source of random numbers.
     """
 
@@ -460,7 +460,7 @@ class ShapePlanner:
         """Return a fault with a random threshold, role, length and end.
 
         With the start "alone", the fault begins within the first `span` of the run, which is a fraction from 0 to 1.
-        With any other start, the fault follows another fault. It then waits for a few times the `unit` of its scale.
+        With any other start, the fault follows another fault. It then waits for a few ticks of a rare kind, which have most of the weight.
         """
         random = self._random
         scale = SCALE_OF[kind]

@@ -1,6 +1,6 @@
 """Weighs a tick by how new it is to its node, so that a fault can hit a node that has just changed its role.
 
-To `fault_timing_weights.py`, a new leader's first commit is a tick like any other.
+The weights of `fault_timing_weights.py` come from all runs of a campaign. To them, a new leader's first commit is as common as any other.
 But many deep bugs need a fault at just such a first step, several times in a row. So the scales here look only at the current run.
 """
 

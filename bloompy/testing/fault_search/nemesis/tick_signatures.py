@@ -57,6 +57,7 @@ class TickSignature:
     Attributes:
         features: the features. First come the rules in the order of the program, then the arrivals, and then the start.
         idle_start: `START` or `RESTART` if this is the first tick after a start or restart, and it has no input. Otherwise empty.
+        forgets: whether a node of this class loses any state in a crash.
         remembers: whether the tick both receives a message and stores a row that a crash right after the tick would lose.
         is_fed: whether the tick has rows for an input interface.
         sends: whether a rule of the tick sends messages.
@@ -66,6 +67,7 @@ class TickSignature:
 
     features: tuple[TickFeature, ...]
     idle_start: str
+    forgets: bool
     remembers: bool
     is_fed: bool
     sends: bool
@@ -134,7 +136,7 @@ class TickSignatureTable:
         acts = any(feature.rule for feature in features)
         reacts = acts and (receives or is_fed)
         idle_start = start if batch.empty else ""
-        content = features, idle_start, remembers, is_fed, sends, acts, reacts
+        content = features, idle_start, self.forgets, remembers, is_fed, sends, acts, reacts
         return _BY_CONTENT.setdefault(content, TickSignature(*content))
 
     def _features(self, batch: TickBatch, fired: tuple[int, ...], start: str) -> Iterator[TickFeature]:

@@ -128,5 +128,5 @@ def test_a_client_in_rules_is_fragile_only_if_it_loses_its_counter(is_durable):
 
 @pytest.mark.slow
 def test_a_late_reply_shrinks_to_the_restart_and_the_frame():
-    failure = campaign(scenario_of(reused_number), runs=100, first_seed=1000, faults=Faults.mix(), processes=1).failure
+    failure = campaign(scenario_of(reused_number), runs=100, faults=Faults.mix(), processes=1).failure
     assert sorted(fault.kind for fault in failure.outcome.schedule.faults) in (["crash"], ["crash", "duplicate"])
