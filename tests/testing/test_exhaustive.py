@@ -40,7 +40,9 @@ def test_small(model):
 
 
 @pytest.fixture
-def run(pytester):
+def run(pytester, monkeypatch):
+    # The inner pytest warns of each plugin that this process has already imported, which would spoil the counts of warnings.
+    monkeypatch.setenv("PYTEST_ADDOPTS", "-W ignore::pytest.PytestAssertRewriteWarning")
     def run(*options, sent_below=1000, kept_below=1000):
         pytester.makepyfile(test_it=TEST.format(sent_below=sent_below, kept_below=kept_below))
         return pytester.runpytest("-p", "no:hypothesispytest", *options)

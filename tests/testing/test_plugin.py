@@ -348,8 +348,10 @@ Shrinking was stopped by Ctrl-C after *
 
 
 @pytest.fixture
-def run(pytester):
+def run(pytester, monkeypatch):
     """Runs a test file in this process, and returns the result."""
+    # The inner pytest warns of each plugin that this process has already imported, which would spoil the counts of warnings.
+    monkeypatch.setenv("PYTEST_ADDOPTS", "-W ignore::pytest.PytestAssertRewriteWarning")
 
     def run(tests, *options):
         pytester.makepyfile(test_it=PROGRAM + tests)
