@@ -31,7 +31,7 @@ ELSEWHERE = {
     "bloompy/runtime/recording/file_ring.py": "below the commands; tests/runtime/recording/test_files.py checks its mode",
     "bloompy/runtime/recording/crash_copies.py": "below the commands; tests/runtime/recording/test_crash_copies.py checks its mode",
     "bloompy/runtime/transports/user_secret.py": "below the commands; tests/runtime/transports/test_own_account.py checks its mode",
-    "bloompy/testing/fault_search/archive_file.py": "the plans of simulated runs, without any row",
+    "bloompy/testing/fault_search/continuation.py": "the plans of simulated runs, without any row",
     "bloompy/commands/tour/command.py": "files to edit",
     "bloompy/inspection/notebook/example_notebooks.py": "files to edit",
     "bloompy_mr/io/temp_directories.py": "beside the output of a job",
