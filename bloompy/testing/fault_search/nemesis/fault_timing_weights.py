@@ -13,8 +13,8 @@ whole run, however long the run is.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping
-from typing import Any, Literal
+from collections.abc import Iterable
+from typing import Literal
 
 from bloompy.testing.fault_search.nemesis.campaign_statistics import CampaignStatistics
 from bloompy.testing.fault_search.nemesis.tick_signatures import EXTENSION, RESTART, START, TickFeature, TickSignature
@@ -84,25 +84,6 @@ class TickWeights:
         self.unit = dict.fromkeys(SCALES, self._weight_per_kind(per_run_by_signature))
         self.unit["frame"] = self._weight_per_kind(signature for signature in per_run_by_signature if signature.sends)
         self.unit["amnesia"] = self._weight_per_kind(signature for signature in per_run_by_signature if signature.remembers)
-
-    def to_data(self) -> dict[str, Any]:
-        """Return the weights as JSON data, for `from_data`."""
-        return {
-            "features": list(self._feature_counts.items()),
-            "kinds": list(self._per_run_by_kind.items()),
-            "totals": self._run_totals,
-            "unit": self.unit,
-        }
-
-    @classmethod
-    def from_data(cls, data: Mapping[str, Any]) -> TickWeights:
-        """Return the weights that `to_data` has described. They give each tick the same weight as the original."""
-        weights = cls(CampaignStatistics())
-        weights._feature_counts = Counter({TickFeature(*feature): ticks for feature, ticks in data["features"]})
-        weights._per_run_by_kind = {None if kind is None else TickFeature(*kind): ticks for kind, ticks in data["kinds"]}
-        weights._run_totals = data["totals"]
-        weights.unit = data["unit"]
-        return weights
 
     def _weight_per_kind(self, signatures: Iterable[TickSignature]) -> float:
         """Return 1 divided by the number of kinds among these signatures. A kind that occurs less than once a run counts only in part."""
