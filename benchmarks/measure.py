@@ -27,6 +27,10 @@ class WrongResult(Exception):
     """A contestant did other work than it should: its time means nothing."""
 
 
+class PeerFailure(WrongResult):
+    """A peer has failed during one round, for example because it lost its leader."""
+
+
 class Unavailable(Exception):
     """This machine lacks a contestant. The message says how to get it."""
 
@@ -66,6 +70,16 @@ def in_turns(contestants: Sequence[Callable[[], Mapping[str, float]]], rounds: i
     """
     counted = [[contestant() for contestant in contestants] for _ in range(warm_up + rounds)][warm_up:]
     return [{work: [turn[work] for turn in turns] for work in turns[0]} for turns in zip(*counted, strict=True)]
+
+
+def with_retries[T](peer_round: Callable[[], T], attempts: int = 3) -> T:
+    """Run one round of a peer, and repeat it if the peer fails. Only peers get a second chance, so this never flatters bloompy."""
+    for _ in range(attempts - 1):
+        try:
+            return peer_round()
+        except PeerFailure as failure:
+            print(f"Repeating a round, because {failure}.", file=sys.stderr)
+    return peer_round()
 
 
 def compare(contestants: Mapping[str, Contestant], rounds: int, expected: int) -> dict[str, list[float]]:

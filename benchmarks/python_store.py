@@ -4,7 +4,7 @@ The loads are those of `replicated_log`. PySyncObj is a library, so its writer r
 which is its default. bloompy has a client in another process, and fsyncs its log, once on this disk and once on a RAM disk.
 PySyncObj runs with its default settings and with each of `TUNINGS`, of which the best counts for each load.
 
-A tuned PySyncObj may warn that it is "truncating already-applied log entries". The benchmark fails if its members really diverge.
+A tuned PySyncObj may warn that it is "truncating already-applied log entries". If its members really diverge, we repeat that round.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from statistics import median
 from typing import Any
 
 from benchmarks.figures import Comparison
-from benchmarks.measure import ROOT, WrongResult, command, in_turns, require_packages
+from benchmarks.measure import ROOT, PeerFailure, WrongResult, command, in_turns, require_packages, with_retries
 from benchmarks.ports import HOST, free_ports
 from benchmarks.replicated_log import KEYS, MEMORY, OUTSTANDING, VALUE, bloompy_load, rates
 from bloompy_paxos.client import AsyncClient
@@ -43,7 +43,7 @@ type Member = subprocess.Popen[str]
 def read_answer(member: Member) -> Any:
     assert member.stdout is not None
     if not (line := member.stdout.readline()):
-        raise WrongResult(f"{member.args} has failed")
+        raise PeerFailure(f"{member.args} has failed")
     return json.loads(line)
 
 
@@ -60,7 +60,7 @@ def agreed_answer(members: Mapping[str, Member], request: str, is_expected: Call
         if is_expected(first) and all(other == first for other in others):
             return first
         time.sleep(0.05)  # We poll, because members don't announce changes. This is outside the measured time.
-    raise WrongResult(f"the members of PySyncObj do not agree on the expected {request}")
+    raise PeerFailure(f"the members of PySyncObj do not agree on the expected {request}")
 
 
 @contextmanager
@@ -116,7 +116,7 @@ def figures(small: bool = False) -> list[Comparison]:
         for cluster in clusters:
             cluster.leader()
         our_contestants = [partial(rates, partial(bloompy_load, cluster), seconds) for cluster in clusters]
-        their_contestants = [partial(pysyncobj_rates, settings, seconds) for settings in ({}, *TUNINGS)]
+        their_contestants = [partial(with_retries, partial(pysyncobj_rates, settings, seconds)) for settings in ({}, *TUNINGS)]
         in_turns(our_contestants, aging_rounds)
         default, *others = in_turns([*their_contestants, *our_contestants], rounds)
         for cluster in clusters:

@@ -18,7 +18,7 @@ from attrs import define, field
 
 from benchmarks import etcd
 from benchmarks.figures import Comparison
-from benchmarks.measure import Unavailable, WrongResult, command, in_turns
+from benchmarks.measure import PeerFailure, Unavailable, WrongResult, command, in_turns, with_retries
 from bloompy_paxos.client import AsyncClient
 from bloompy_paxos.cluster import LocalCluster
 
@@ -78,9 +78,9 @@ async def etcd_load(port: int, outstanding: int, seconds: float) -> float:
     running = False
     await asyncio.sleep(0.2)
     for connection in connections:
-        if connection.refused:
-            raise WrongResult(f"etcd refused {connection.refused} puts")
         connection.close()
+    if refused := sum(connection.refused for connection in connections):
+        raise PeerFailure(f"etcd has refused {refused} puts")
     return rate
 
 
@@ -149,6 +149,11 @@ def leader_first(members: list[etcd.Member]) -> list[etcd.Member]:
     return sorted(members, key=lambda member: not member.leads())
 
 
+def etcd_rates(members: list[etcd.Member], seconds: float) -> dict[str, float]:
+    """Return the rates of etcd at its current leader."""
+    return rates(partial(etcd_load, leader_first(members)[0].port), seconds)
+
+
 def measured_in(place: Path, seconds: float, aging_rounds: int, rounds: int) -> list[dict[str, list[float]]]:
     """Start both stores in a directory, age them, measure their rates, and then kill their leaders. Return our values, and etcd's."""
     with (
@@ -160,7 +165,7 @@ def measured_in(place: Path, seconds: float, aging_rounds: int, rounds: int) -> 
         cluster.leader()
         contestants = [
             lambda: rates(partial(bloompy_load, cluster), seconds),
-            lambda: rates(partial(etcd_load, leader_first(members)[0].port), seconds),
+            lambda: with_retries(partial(etcd_rates, members, seconds)),
         ]
         ours, theirs = in_turns(contestants, rounds, warm_up=aging_rounds)
         ours[FAILOVER] = [asyncio.run(bloompy_failover(cluster, cluster.leader()))]

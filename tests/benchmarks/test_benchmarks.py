@@ -10,7 +10,7 @@ import pytest
 from benchmarks import commit_bytecodes, empty_tasks, file_memory, graphs
 from benchmarks.catalog import COMPARISONS, GUARDS
 from benchmarks.figures import Comparison, Figure
-from benchmarks.measure import ROOT, Unavailable, WrongResult, compare, in_turns
+from benchmarks.measure import ROOT, PeerFailure, Unavailable, WrongResult, compare, in_turns, with_retries
 from benchmarks.setting import with_version
 from tests.campaigns.seeds import Seeds
 
@@ -88,6 +88,25 @@ def test_a_namenode_takes_hundreds_of_new_files_in_a_tick(replicas: int) -> None
 def test_contestants_take_turns_and_their_warm_up_does_not_count() -> None:
     turns = iter(range(6))
     assert in_turns([lambda: {"turn": next(turns)}] * 2, rounds=2, warm_up=1) == [{"turn": [2, 4]}, {"turn": [3, 5]}]
+
+
+@pytest.mark.parametrize(
+    ("errors", "raised"),
+    [([PeerFailure] * 2, None), ([PeerFailure] * 3, PeerFailure), ([WrongResult], WrongResult)],
+)
+def test_only_a_failure_of_the_peer_is_retried_and_only_twice(errors, raised):
+    remaining = list(errors)
+
+    def peer_round():
+        if remaining:
+            raise remaining.pop()("it has failed")
+        return "rates"
+
+    if raised is None:
+        assert with_retries(peer_round) == "rates"
+    else:
+        with pytest.raises(raised):
+            with_retries(peer_round)
 
 
 def test_a_contestant_with_another_result_is_refused() -> None:
