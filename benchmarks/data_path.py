@@ -28,7 +28,7 @@ TRIALS = {
 
 def start_trial(sources: Path, trial: str, megabytes: int) -> subprocess.Popen[str]:
     """Start a trial whose processes all import bloompy from `sources`."""
-    environment = os.environ | {"PYTHONPATH": str(sources), "PYTHONDONTWRITEBYTECODE": ""}
+    environment = os.environ | {"PYTHONPATH": str(sources)}
     arguments = [sys.executable, "-m", "benchmarks.data_path_trials", trial, str(megabytes)]
     return subprocess.Popen(arguments, cwd=sources, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 

@@ -41,9 +41,8 @@ def used(form: str, task: str, directory: Path) -> tuple[float, list[Any]]:
 
 
 def environment() -> dict[str, str]:
-    """With bytecode kept beside the sources, as it is after an installation."""
-    others = ("PYTHONDONTWRITEBYTECODE", "PYTHONPYCACHEPREFIX")
-    return {name: value for name, value in os.environ.items() if name not in others} | {"PYTHONPATH": str(ROOT)}
+    """Return the environment of a script that imports the benchmarks from another directory."""
+    return os.environ | {"PYTHONPATH": str(ROOT)}
 
 
 def check(task: str, form: str, found: list[Any], expected: list[Any]) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import gc
+import os
 import resource
 import sys
 import time
@@ -133,6 +134,8 @@ def command_parser(about: str | None) -> argparse.ArgumentParser:
 
 def run_figures(figures: Callable[[bool], Sequence[Comparison | Figure]], options: argparse.Namespace) -> None:
     """Measure and print the figures, with the options from `command_parser`."""
+    # An installed package has its bytecode. Without it, every process that a benchmark starts would compile all its modules.
+    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
     try:
         measured = figures(options.small)
     except Unavailable as reason:

@@ -61,25 +61,29 @@ def page(measurements: Mapping[str, Measurement]) -> str:
 
 
 def _settings(measurements: Mapping[str, Measurement]) -> Iterator[str]:
-    """Yield one sentence if all benchmarks ran at the same commit on the same machine, and otherwise one for each setting."""
+    """Yield a sentence for each commit and machine. The most common comes last, so it needs no list of names."""
     names_by_setting = defaultdict(list)
     for name, measurement in measurements.items():
         names_by_setting[measurement.setting].append(name)
-    for setting, names in names_by_setting.items():
-        subject = "All tables" if len(names_by_setting) == 1 else f"The figures of {', '.join(names)}"
+    groups = sorted(names_by_setting.items(), key=lambda group: len(group[1]))
+    for number, (setting, names) in enumerate(groups, 1):
+        if number < len(groups):
+            subject = f"The figures of {', '.join(names)}"
+        else:
+            subject = "All comparisons" if len(groups) == 1 else "All other comparisons"
         dates = " and ".join(sorted({measurements[name].date for name in names}))
         yield f"{subject} were measured on {dates} with bloompy at {setting}."
 
 
 def _summary(measurements: Mapping[str, Measurement]) -> Iterator[str]:
-    """Yield a table with the range of every topic. Nobody chooses its rows, so it cannot leave out a bad result."""
-    yield _row("what", "peer", "cases", "bloompy at best", "geometric mean", "at worst", "the worst case")
-    yield "|---|---|---:|---|---|---|---|"
+    """Yield a table with the mean and the worst ratio of every topic. Nobody chooses its rows, so it cannot leave out a bad result."""
+    yield _row("what", "peer", "cases", "bloompy on average", "at worst")
+    yield "|---|---|---:|---|---|"
     for name, measurement in measurements.items():
         for ranked in _by_topic(measurement.comparisons):
             worst = ranked[-1]
-            costs = [ranked[0].cost, geometric_mean(comparison.cost for comparison in ranked), worst.cost]
-            yield _row(f"[{worst.topic}](#{name})", worst.peer, str(len(ranked)), *map(_marked_verdict, costs), worst.work)
+            costs = [geometric_mean(comparison.cost for comparison in ranked), worst.cost]
+            yield _row(f"[{worst.topic}](#{name})", worst.peer, str(len(ranked)), *map(_marked_verdict, costs))
 
 
 def _section(name: str, measurement: Measurement) -> Iterator[str]:

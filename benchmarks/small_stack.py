@@ -28,7 +28,7 @@ def run_test(base: str, folder: Path) -> dict[str, float]:
     folder.mkdir(exist_ok=True)
     (folder / "tags.py").write_text(re.sub(r"class Tags\(\w+\)", f"class Tags({base})", tags), encoding="utf-8")
     (folder / "test_tags.py").write_text(TEST_TAGS_PY + "\ntest_tags_follow_a_file()\n", encoding="utf-8")
-    environment = os.environ | {"PYTHONPATH": str(ROOT), "PYTHONDONTWRITEBYTECODE": ""}
+    environment = os.environ | {"PYTHONPATH": str(ROOT)}
     began_s = children_cpu_s()
     done = subprocess.run([sys.executable, "test_tags.py"], cwd=folder, env=environment, capture_output=True, text=True, check=False)
     if done.returncode != 0:

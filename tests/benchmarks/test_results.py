@@ -54,17 +54,17 @@ def test_a_ratio_fits_its_row_however_much_the_rounds_differ(unit: str) -> None:
     assert check_ratios(page_of(*(Comparison("topic", "work", "peer", unit, rounds(), rounds()) for _ in range(200)))) == 200
 
 
-def test_the_summary_and_a_brief_table_show_the_best_and_the_worst() -> None:
+def test_the_summary_and_a_brief_table_show_the_worst() -> None:
     seconds = {"usual": 2, "slow": 8, "quick": 0.5}
     page = page_of(*(Comparison("queries", work, "DuckDB", "s", [ours], [1], is_brief=True) for work, ours in seconds.items()))
-    assert "| [queries](#tpch) | DuckDB | 3 | 2× better | **2× worse** | **8× worse** | slow |" in page
+    assert "| [queries](#tpch) | DuckDB | 3 | **2× worse** | **8× worse** |\n" in page
     assert "the best and the worst of 3 | quick | s | 0.5 | 1 | 2× better |\n|  | slow | s | 8 | 1 | **8× worse** |" in page
     assert "with DuckDB 1.0" in page
 
 
 def test_figures_from_different_commits_say_so() -> None:
     page = results.page({"tpch": Measurement("Monday", "abc", [], []), "flows": Measurement("Friday", "def", [], [])})
-    assert "of tpch were measured on Monday with bloompy at abc.\nThe figures of flows were measured on Friday with bloompy at def." in page
+    assert "of tpch were measured on Monday with bloompy at abc.\nAll other comparisons were measured on Friday with bloompy at def." in page
 
 
 def test_a_run_saves_each_benchmark_survives_a_failure_and_can_repeat_one(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -83,7 +83,7 @@ def test_a_run_saves_each_benchmark_survives_a_failure_and_can_repeat_one(tmp_pa
     seconds.update(groups=3, ticks=4)
     assert runner.main(["--save", "ticks", "groups"]) == 0
     assert {name: saved.comparisons[0].cost for name, saved in results.load().items()} == seconds
-    assert "All tables were measured on" in (tmp_path / "results.md").read_text(encoding="utf-8")
+    assert "All comparisons were measured on" in (tmp_path / "results.md").read_text(encoding="utf-8")
 
 
 @pytest.mark.parametrize("option", ["--small", "--guards", "cliffs", "unknown"])
