@@ -18,6 +18,7 @@ from pathlib import Path
 
 from attrs import frozen
 
+from bloompy.errors import UsageError
 from bloompy.testing import random_faults
 from bloompy.testing.fault_search.running import replay
 from tests.campaigns.cpu_limit import campaign_within
@@ -121,6 +122,7 @@ def measure(name, campaigns, *, first=0, repaired=False, cpu_limit_s=None):
         first_finds.append(None if found.failure is None else found.runs)
         if found.failure is not None:
             outcome = found.failure.outcome
+            assert not isinstance(outcome.error, UsageError), f"bloompy refuses the test of {name}, which doesn't show its bug: {outcome}"
             assert replay(test, outcome.word).kind == outcome.kind, f"the token of {name}, {outcome} does not repeat it"
             errors.append(str(outcome))
     return Measured(tuple(first_finds), runs_made, cpu_s, tuple(errors))

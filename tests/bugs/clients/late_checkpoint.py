@@ -26,6 +26,7 @@ class Buggy(Wire):
     __batch__ = "message"
 
     opened = table("-> session: int", default=0, durable=True)  # the last session that was handed out
+    granted = table("client, nonce -> session: int", durable=True)  # the session of each login, so that a retry gets the same
     latest = table("client -> session: int, no: int, taken: float", default=(0, 0, 0.0), durable=True)  # the worker's checkpoint
 
     def is_newer(self, new, old):
@@ -34,9 +35,13 @@ class Buggy(Wire):
     @rule
     def open_session(self):
         for request in self.log_in:
-            session = self.opened.session + 1
-            self.opened <+- (session,)
-            self.logged_in <~ row(request, session=session)
+            if (request.client, request.nonce) in self.granted:
+                self.logged_in <~ row(self.granted[request.client, request.nonce])
+            else:
+                session = self.opened.session + 1
+                self.opened <+- (session,)
+                self.granted <+ row(request, session=session)
+                self.logged_in <~ row(request, session=session)
 
     @rule
     def keep_checkpoint(self):
