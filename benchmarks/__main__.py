@@ -1,6 +1,6 @@
 """Run benchmarks one after the other, each in a process of its own. If one fails, the others still run.
 
-Without names, this runs all comparisons of results.md, which takes up to an hour on two cores. Keep the machine idle meanwhile.
+Without names, this runs all comparisons of results.md, which takes about an hour on two cores. Keep the machine idle meanwhile.
 """
 
 from __future__ import annotations
