@@ -14,7 +14,7 @@ from pathlib import Path
 from benchmarks.measure import ROOT, Unavailable
 from bloompy.runtime.transports.greeting import OLDEST_PEER
 
-PREVIOUS_COMMIT = "3b7cd043"
+PREVIOUS_COMMIT = "96984094"
 """The commit of the previous release. `tests/compat` runs its manual and its servers, too."""
 PREVIOUS_VERSION = OLDEST_PEER
 
