@@ -141,7 +141,7 @@ def _siblings(place: str) -> list[str]:
     """Return the files in the same directory as `place`, or the modules in the same package."""
     if place.endswith(".py"):
         directory = os.path.dirname(place)
-        return [os.path.join(directory, file.name) for file in Path(directory).glob("*.py")]
+        return [os.path.join(directory, file.name) for file in sorted(Path(directory).glob("*.py"))]
     package = place.rpartition(".")[0]
     search_path = getattr(sys.modules.get(package), "__path__", ()) if package else [os.getcwd()]
     return [f"{package}.{module.name}" if package else module.name for module in pkgutil.iter_modules(search_path)]

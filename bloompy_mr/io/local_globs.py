@@ -1,4 +1,7 @@
-"""Matches globs against local files. The matches are those of Python's `glob`, which however skips whatever it can't list or stat."""
+"""Matches globs against local files.
+
+It finds the same files as Python's `glob`, which however skips whatever it can't list or stat, and goes round a loop of links forty times.
+"""
 
 from __future__ import annotations
 
@@ -7,8 +10,10 @@ import fnmatch
 import os
 from collections.abc import Iterator
 from glob import has_magic
+from operator import attrgetter
 
 from bloompy.base import file_errors
+from bloompy.base.os_compat.paths import real_path
 
 _ANY_DEPTH = "**"
 
@@ -79,21 +84,25 @@ def _matches_in(directory: str, part: str, only_directories: bool) -> Iterator[s
         yield path
 
 
-def _visible_tree(directory: str, only_directories: bool) -> Iterator[str]:
-    """Yield all paths below a directory, except hidden ones. Links are followed until the system reports a loop."""
+def _visible_tree(directory: str, only_directories: bool, parents: frozenset[str] = frozenset()) -> Iterator[str]:
+    """Yield all paths below a directory, except hidden ones. Links are followed, unless they lead back to one of the `parents`."""
+    resolved = real_path(directory or ".")
+    if resolved in parents:
+        return
     for entry in _entries(directory, hidden=False):
         path = os.path.join(directory, entry.name)
         if _is_directory(entry):
             yield path
-            yield from _visible_tree(path, only_directories)
+            yield from _visible_tree(path, only_directories, parents | {resolved})
         elif not only_directories:
             yield path
 
 
 def _entries(directory: str, hidden: bool) -> list[os.DirEntry[str]]:
+    """Return the entries of a directory. They are sorted, so that the same error comes first on every disk."""
     try:
         with os.scandir(directory or ".") as entries:
-            return [entry for entry in entries if hidden or not entry.name.startswith(".")]
+            return sorted((entry for entry in entries if hidden or not entry.name.startswith(".")), key=attrgetter("name"))
     except OSError as error:
         if not leads_nowhere(error):
             raise

@@ -67,7 +67,7 @@ def _make_side_files_importable() -> None:
     We cannot add the task's working directory, because it is deleted when the task ends. It holds symlinks to the side files, so we add the
     directory that the links point to.
     """
-    for directory in {os.path.dirname(os.readlink(name)) for name in os.listdir() if os.path.islink(name)}:
+    for directory in sorted({os.path.dirname(os.readlink(name)) for name in os.listdir() if os.path.islink(name)}):
         if directory not in sys.path:
             sys.path.insert(0, directory)
             importlib.invalidate_caches()

@@ -19,7 +19,7 @@ PARTS = (*NAMES, "*", "*", "**", "**", "?", "a*", ".*", "*.csv", "[ab]", "[!a]*"
 
 
 def fill_randomly(root: Path, chance: random.Random, directory_links: int) -> None:
-    """Create directories, files and links. With two loops through directories, both matchers would take exponential time."""
+    """Create directories, files and links. With two loops through directories, `glob` would take exponential time."""
     directories = [root]
     files = [root / "missing" if chance.random() < 0.3 else Path(__file__)]
     for _ in range(25):
@@ -58,10 +58,16 @@ def test_the_matches_are_those_of_glob(tmp_path: Path, seeds: Seeds, monkeypatch
             pattern = chance.choice(["", "./", f"{glob.escape(str(root))}/"]) + "/".join(parts)
             expected = set(glob.glob(pattern, recursive=True))
             try:
-                assert set(matching_paths(pattern)) == expected, pattern
+                found = set(matching_paths(pattern))
             except FileNotFoundError as error:  # `glob` passes over a broken link, although a directory may be missing there.
                 assert Path(error.filename).is_symlink(), pattern
                 assert not Path(error.filename).exists(), pattern
+                continue
+            if directory_links:  # Only `glob` goes round a loop again and again, which gives it more paths to the same files.
+                assert found <= expected, pattern
+                assert set(map(os.path.realpath, found)) == set(map(os.path.realpath, expected)), pattern
+            else:
+                assert found == expected, pattern
 
 
 @pytest.mark.parametrize("pattern", ["", "x" * 300 + "*", "missing/**", "file/**", "file/*", "loop/*", "loop/x", "a\0b"])
