@@ -54,10 +54,11 @@ readme_set_up() {
     with_locked_pip bash -c "${command% && *}" > .ci/set-up.log 2>&1 || { cat .ci/set-up.log; return 1; }
 }
 
-readme_tests() {
+# shellcheck disable=SC2120  # Only `.ci/pythons` passes folders.
+readme_tests() { # [FOLDER…]
     local command
     command=$(readme_command)
-    env -u CI bash -c "${command##* && }"
+    env -u CI bash -c "${command##* && } \"\$@\"" bash "$@"
 }
 
 # Prints the minor versions of Python that pyproject.toml names, one in each line, the oldest first.

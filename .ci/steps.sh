@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# How `.ci/run` runs its steps: which of them belong to a share, and what has failed.
+# How `.ci/run` and `.ci/full` run their steps: which of them belong to a share, and what has failed.
 
 logs=.ci/step
 share=1/1

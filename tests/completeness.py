@@ -1,13 +1,12 @@
-"""A plugin of pytest with which `.ci/run` and `.ci/foreign` make sure that every test runs.
+"""A plugin of pytest with which the scripts in `.ci` make sure that every test runs.
 
-`.ci/run` runs pytest twice. The first run saves the names of the tests that have passed. The second runs all other tests, and none may skip.
+`.ci/full` runs pytest twice. The first run saves which tests have passed (see `passed_tests.py`). The second runs all others, and none may skip.
 So no marker and no missing program can keep a test from running without anybody noticing.
 Without root, the second run lists the tests that the machine cannot run. Every run ends with a short summary of its skips.
 """
 
 from __future__ import annotations
 
-import os
 from collections.abc import Generator
 from pathlib import Path
 
@@ -18,22 +17,10 @@ from tests.skips import Skip, listing, skip_of, summary
 CLIENTS = {"dask", "duckdb", "hdfs_native", "pandas", "playwright", "pyarrow", "pyright"}
 """Programs that read what bloompy serves, or show it. They are in the extra `clients`, which the README's command does not install."""
 
-SAVE_PASSED = "BLOOMPY_SAVE_PASSED"
-"""This variable names the file for the tests that have passed. It is not an option, because CI must not change the README's command."""
-
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--except", metavar="FILE", type=Path, help="leave out the tests that this file names, one in each line")
     parser.addoption("--no-skips", action="store_true", help="fail each test that skips, for example because a program is not installed")
     parser.addoption("--list-skips", metavar="FILE", type=Path, help="append the skips to this file, and fail each test that lacks an extra")
-
-
-def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Leave out the tests that `--except` names."""
-    if (path := config.getoption("--except")) is not None:
-        names = set(path.read_text(encoding="utf-8").splitlines())
-        config.hook.pytest_deselected(items=[item for item in items if item.nodeid in names])
-        items[:] = [item for item in items if item.nodeid not in names]
 
 
 @pytest.hookimpl(wrapper=True)
@@ -96,13 +83,10 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> Genera
 
 
 def pytest_sessionfinish(session: pytest.Session) -> None:
-    """Save which tests have passed and which have skipped, in the process that has the reports of all."""
+    """Save which tests have skipped, in the process that has the reports of all."""
     reporter = session.config.pluginmanager.get_plugin("terminalreporter")
     if reporter is None or hasattr(session.config, "workerinput"):
         return
-    if passed_path := os.environ.get(SAVE_PASSED):
-        passed = sorted(report.nodeid for report in reporter.stats.get("passed", ()))
-        Path(passed_path).write_text("".join(f"{name}\n" for name in passed), encoding="utf-8")
     if skips_path := session.config.getoption("--list-skips"):
         with skips_path.open("a", encoding="utf-8") as file:
             file.writelines(f"{line}\n" for line in listing(skips_of_run(reporter)))

@@ -6,10 +6,7 @@ compile. So a process stays in its folder while that has work. Long work comes f
 
 from __future__ import annotations
 
-import os
-from collections import Counter
 from collections.abc import Hashable, Iterable, Mapping
-from itertools import chain
 from pathlib import Path
 from typing import Any
 
@@ -18,7 +15,7 @@ import pytest
 from bloompy.base.os_compat import cores
 
 TIMES = Path(__file__).with_name("times.txt")
-"""The seconds that the long files of tests took. A run with BLOOMPY_SAVE_TIMES=1 writes them, as `.ci/nightly` does."""
+"""The seconds that the long files of tests took. `python -m tests.planted choose` writes them."""
 LONG_S = 4
 """A file is long if it takes at least so many seconds."""
 SHORT_S = 1
@@ -99,16 +96,3 @@ def saved_times_s() -> dict[str, int]:
     """Return the seconds that each long unit took."""
     lines = (line.split(maxsplit=1) for line in TIMES.read_text(encoding="utf-8").splitlines())
     return {unit: int(time_s) for time_s, unit in lines}
-
-
-def pytest_sessionfinish(session: pytest.Session) -> None:
-    """Save the times of the long units if `.ci/nightly` asks for them, in the process that has the reports of all."""
-    reporter: Any = session.config.pluginmanager.get_plugin("terminalreporter")
-    if hasattr(session.config, "workerinput") or reporter is None or not os.environ.get("BLOOMPY_SAVE_TIMES"):
-        return
-    times_s = Counter[str]()
-    for report in chain.from_iterable(reporter.stats.values()):
-        if isinstance(report, pytest.TestReport):
-            times_s[unit_of(report.nodeid)] += report.duration
-    lines = [f"{time_s:.0f} {unit}\n" for unit, time_s in times_s.most_common() if time_s >= LONG_S]
-    TIMES.write_text("".join(lines), encoding="utf-8")

@@ -11,6 +11,7 @@ from zlib import crc32
 
 import pytest
 
+from tests.passed_tests import leave_out
 from tests.scheduling import saved_times_s, unit_of
 
 SHARE = "SHARE_OF_TESTS"
@@ -39,5 +40,4 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     # Some tests start a pytest of their own, which must not inherit the variable.
     share, count = map(int, os.environ.pop(SHARE, "1/1").split("/"))
     if count > 1:
-        config.hook.pytest_deselected(items=[item for item in items if share_of(item.nodeid, count) != share])
-        items[:] = [item for item in items if share_of(item.nodeid, count) == share]
+        leave_out(config, items, {item.nodeid for item in items if share_of(item.nodeid, count) != share})

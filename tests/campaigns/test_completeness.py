@@ -1,4 +1,4 @@
-"""Two runs of pytest, as `.ci/run` makes them, run every test once, and no skip goes unnoticed."""
+"""Two runs of pytest, as `.ci/full` makes them, run every test once, and no skip goes unnoticed."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ def test_client(): raise ImportError(name="pandas.core")
 def test_marked(): pass
 """)
     (folder / "test_file.py").write_text("import pytest\npytest.importorskip('no_such_module')")
-    monkeypatch.setenv("BLOOMPY_SAVE_PASSED", "passed")
-    code, output = run(folder, "python -m pytest -p tests.completeness -k 'not left_out'")
+    monkeypatch.setenv("BLOOMPY_PASSED", "passed")
+    code, output = run(folder, "python -m pytest -p tests.completeness -p tests.passed_tests -k 'not left_out'")
     assert (code, tried(folder)) == (0, [1])
     assert "1 passed, 3 skipped" in output
 
-    monkeypatch.delenv("BLOOMPY_SAVE_PASSED")
-    code, output = run(folder, "python -m pytest -p tests.completeness --except=passed --no-skips --continue-on-collection-errors")
+    monkeypatch.delenv("BLOOMPY_PASSED")
+    code, output = run(folder, "python -m pytest -p tests.completeness -p tests.passed_tests --except=passed --no-skips --continue-on-collection-errors")
     assert (code, tried(folder)) == (1, [2])
     assert "skipped" not in output.splitlines()[-1]
     for reason in ("pandas is not installed", "no browser", "no_such_module"):
@@ -43,8 +43,7 @@ def test_program(): pytest.skip("chromium is not installed")
 """
 
 
-def test_a_run_ends_with_its_failures_and_one_line_about_missing_extras(tmp_path, monkeypatch):
-    monkeypatch.delenv("BLOOMPY_SAVE_PASSED", raising=False)
+def test_a_run_ends_with_its_failures_and_one_line_about_missing_extras(tmp_path):
     folder = project(tmp_path, SKIPS_OF_EACH_KIND + "def test_wrong(): assert False")
     _, output = run(folder, "python -m pytest -p tests.completeness")
     assert output.splitlines()[-4:-1] == [
@@ -54,8 +53,7 @@ def test_a_run_ends_with_its_failures_and_one_line_about_missing_extras(tmp_path
     ]
 
 
-def test_without_root_the_second_run_lists_what_the_machine_lacks_but_fails_for_a_missing_extra(tmp_path, monkeypatch):
-    monkeypatch.delenv("BLOOMPY_SAVE_PASSED", raising=False)
+def test_without_root_the_second_run_lists_what_the_machine_lacks_but_fails_for_a_missing_extra(tmp_path):
     folder = project(tmp_path, SKIPS_OF_EACH_KIND)
     _, output = run(folder, "python -m pytest -p tests.completeness --list-skips=left-out")
     assert "2 failed, 3 skipped" in output

@@ -17,8 +17,7 @@ def test_a_process_finishes_its_folder_then_begins_a_vacant_one_and_then_helps()
 
 
 @pytest.mark.slow
-def test_each_test_runs_once_though_a_process_crashes(tmp_path, monkeypatch):
-    monkeypatch.delenv("BLOOMPY_SAVE_TIMES", raising=False)
+def test_each_test_runs_once_though_a_process_crashes(tmp_path):
     folder = project(tmp_path, """
 def test_crash():
     if not os.path.exists("crashed"):
