@@ -139,11 +139,8 @@ QUERIES = [
     "(name for c in self.item)",
 ]
 
-# These are valid Python, but are refused outside blocks, because they look as if the name were a temporary.
-LIKE_TEMPORARIES = {
-    *itertools.product(["self.item[1]"], [query for query in QUERIES if " x in name" in query]),
-    *itertools.product(["self.item[1]", "(1, 2)", "(self.state.n, 1)"], ["((c.k, (c.k, c.v) in name) for c in self.item)"]),
-}
+# Python runs these, but they look for a pair among numbers, so they are refused.
+NEVER_MATCHING = set(itertools.product(["self.item[1]", "(1, 2)", "(self.state.n, 1)"], ["((c.k, (c.k, c.v) in name) for c in self.item)"]))
 
 
 class Table(list):
@@ -209,7 +206,7 @@ def check(value, query, names, evaluator):
     found = by_bloompy(statements, names, evaluator)
     if not isinstance(found, BloomError):
         assert found == expected, statements
-    elif (value, query) not in LIKE_TEMPORARIES:  # bloompy rejects more than Python does, but then also without the name.
+    elif (value, query) not in NEVER_MATCHING:  # bloompy rejects more than Python does, but then also without the name.
         direct = by_bloompy([f"self.out <= {re.sub(r'(?<!for )name', f'({value})', query)}"], names, evaluator)
         assert isinstance(direct, BloomError), (statements, found)
     return True
@@ -261,14 +258,10 @@ def test_an_invariant_takes_names(kind):
 
 # Each takes a value for a temporary. The hint has one phrase for each meaning, and the statements that follow it give these rows.
 AS_TEMPORARIES = {
-    "r = self.item[1]; self.out <= ((x.v, x.k) for x in r)": {
-        "use r without a loop": ("r = self.item[1]; self.out <= (r.v, r.k)", {(2, 1)}),
-        "in tuple(r)": ("r = self.item[1]; self.out <= ((x, 0) for x in tuple(r))", {(1, 0), (2, 0)}),
-    },
     "r = self.item[1]; self.out <= (c for c in self.item if c in r)": {
         "c == r": ("r = self.item[1]; self.out <= (c for c in self.item if c == r)", {(1, 2)}),
     },
-    "r = (self.state.pairs[0], self.state.pairs[1]); self.out <= (c for c in self.item if (c.k, c.v) in r)": {
+    "r = (self.state.n, 1); self.out <= (c for c in self.item if (c.k, c.v) in r)": {
         "(c.k, c.v) == r": ("r = (1, 2); self.out <= (c for c in self.item if (c.k, c.v) == r)", {(1, 2)}),
         "in list(r)": ("r = (self.state.pairs[0], self.state.pairs[2]); self.out <= (c for c in self.item if (c.k, c.v) in list(r))", {(0, 1)}),
     },
@@ -282,19 +275,15 @@ AS_TEMPORARIES = {
     "vs = {c.v for c in self.item}; self.out <= ((x.v, 0) for x in vs)": {
         "write x for": ("vs = {c.v for c in self.item}; self.out <= ((x, 0) for x in vs)", {(1, 0), (2, 0)}),
     },
-    "vs = [c.v.real for c in self.item]; self.out <= ((x.real, 0) for x in vs)": {
-        "getattr(x, 'real')": ("vs = [c.v.real for c in self.item]; self.out <= ((getattr(x, 'real'), 0) for x in vs)", {(1, 0), (2, 0)}),
-    },
-    "log = self.state.log; self.out <= ((x.log, 0) for x in log)": {
-        "write x for": ("log = self.state.log; self.out <= ((x, 0) for x in log)", {(1, 0), (2, 0), (7, 0)}),
-    },
     "ps = [(k, v) for k, v in self.item]; self.out <= ((p.v, 0) for p in ps)": {
         "unpack": ("ps = [(k, v) for k, v in self.item]; self.out <= ((v, 0) for _, v in ps)", {(1, 0), (2, 0)}),
         "in parentheses": ("ps = ((k, v) for k, v in self.item); self.out <= ((p.v, 0) for p in ps)", {(1, 0), (2, 0)}),
     },
-    "ts = [s.text for s in self.state]; self.out <= ((t[0], 0) for t in ts)": {
-        "write t for": ("ts = [s.text for s in self.state]; self.out <= ((t, 0) for t in ts)", {("a1b", 0)}),
-        "where you assign ts": ("ts = [s.text[0] for s in self.state]; self.out <= ((t, 0) for t in ts)", {("a", 0)}),
+    "vs = [c.v for c in self.item]; self.out <= ((x[0], 0) for x in vs)": {
+        "write x for": ("vs = [c.v for c in self.item]; self.out <= ((x, 0) for x in vs)", {(1, 0), (2, 0)}),
+    },
+    "ts = [s.text for s in self.state]; self.out <= ((0, t == ('a1b',)) for t in ts)": {
+        "write t for": ("ts = [s.text for s in self.state]; self.out <= ((0, t == 'a1b') for t in ts)", {(0, True)}),
     },
     "vs = [c.v for c in self.item]; self.out <= ((0, x == (1,)) for x in vs)": {
         "write x for": ("vs = [c.v for c in self.item]; self.out <= ((0, x == 1) for x in vs)", {(0, True), (0, False)}),
@@ -324,6 +313,15 @@ def test_a_value_that_is_taken_for_a_temporary_is_refused_with_a_hint_for_each_m
 
 AS_IN_PYTHON = {
     "r = self.item[1]; self.out <= r": {(1, 2)},
+    "r = self.item[1]; self.out <= ((x, 0) for x in tuple(r))": {(1, 0), (2, 0)},
+    "r = (self.state.pairs[0], self.state.pairs[1]); self.out <= ((b, a) for a, b in r)": {(1, 0), (2, 1)},
+    "r = (self.state.pairs[0], self.state.pairs[2]); self.out <= (c for c in self.item if (c.k, c.v) in r)": {(0, 1)},
+    "ts = [s.text for s in self.state]; self.out <= ((t[0], 0) for t in ts)": {("a", 0)},
+    "heads = [s.log[:1] for s in self.state]; self.out <= ((n, 0) for n, in heads)": {(2, 0)},
+    "vs = [c.v.real for c in self.item]; self.out <= ((x.real, 0) for x in vs)": {(1, 0), (2, 0)},
+    "vs = [c.v for c in self.item]; self.out <= ((x, 0) for x in vs if x in (1,))": {(1, 0)},
+    "ps = [(c.v,) for c in self.item]; self.out <= ((p[0], self.item[p].v) for p in ps)": {(1, 2), (2, 2)},
+    "ps = [(e.b, e.a) for e in self.edge]; self.out <= (p for p in ps if p in self.edge)": {(1, 2), (2, 1)},
     "vs = [c.v for c in self.item]; self.out <= (len(vs), sum(v for v in vs))": {(3, 5)},
     "vs = [self.state.n, 2]; self.out <= ((0, agg.count()) for _ in vs)": {(0, 2)},
     "odd = (n % 2 for n in self.state.log); self.out <= ((n, agg.count()) for n in odd)": {(0, 1), (1, 3)},

@@ -1,7 +1,7 @@
 """Refuses code that takes the name of a Python value for a temporary, such as `t.term for t in terms` after `terms = [v.term for …]`.
 
-Most of these forms would fail, or never match, when the rule runs. A few are valid Python, such as `t[0]`, but bloompy 0.7.0 read them as
-rows outside blocks. We refuse those only there, so that no program changes its result silently.
+Such code would fail or never match when the rule runs. Inside a block or a helper, we refuse only the reading of a column, because a
+condition or the arguments of a call may keep the other forms from running.
 """
 
 from __future__ import annotations
@@ -17,6 +17,9 @@ from bloompy.language.compiler.subquery_variable_renaming import bound_names
 from bloompy.language.compiler.symbol_table import MethodNames
 from bloompy.language.ir.nodes import Collection
 
+_NUMBERS = (bool, int, float)
+_SCALARS = (*_NUMBERS, str)
+
 
 def check_loop(names: MethodNames, loop: ast.comprehension | ast.For, value: ast.expr, body: Iterable[ast.AST], is_in_block: bool) -> None:
     """Check how `body` uses the variables of `for … in name`, where the name stands for the rewritten `value`."""
@@ -24,12 +27,8 @@ def check_loop(names: MethodNames, loop: ast.comprehension | ast.For, value: ast
         return
     name = loop.iter.id
     items = _items_of(value)
-    if not is_in_block and is_written_row(names, value):
-        hint = f"use {name} without a loop, or write `in tuple({name})` for its columns"
-        refuse_at(names, loop.iter, f"{name} is one row rather than a temporary, so this loops over its columns", hint)
-        return
     if isinstance(loop.target, ast.Tuple | ast.List):
-        if not is_in_block and not has_star(loop.target.elts):
+        if not is_in_block:
             _check_pattern(names, name, value, loop.target)
         return
     variable = ast.unparse(loop.target)
@@ -39,23 +38,19 @@ def check_loop(names: MethodNames, loop: ast.comprehension | ast.For, value: ast
     uses = [node for node in nodes if isinstance(operand := _operand_of(names, node), ast.Name) and operand.id == variable]
     for use in uses:
         if isinstance(use, ast.Attribute):
-            # A value with no visible items may be meant as a single row.
-            for item in items if items or is_in_block else [value]:
-                # A query in parentheses has columns, whether or not it is a temporary.
-                if not (isinstance(item, ast.Tuple) and isinstance(value, ast.GeneratorExp) and is_query(names, value)):
-                    _check_attribute(names, name, item, use, is_in_block)
+            _check_attribute(names, name, value, use)
     if is_in_block:
         return
     for node in nodes:
         for item in items:
             _check_key(names, name, variable, item, node)
-    if isinstance(value, ast.ListComp) and is_query(names, value) and _width_of(names, value.elt) is None:
-        _check_single_values(names, name, variable, [use for use in uses if not isinstance(use, ast.Attribute)])
+    if isinstance(value, ast.ListComp) and is_query(names, value):
+        _check_single_values(names, name, variable, _type_of(names, value.elt), uses)
 
 
 def _check_pattern(names: MethodNames, name: str, value: ast.expr, pattern: ast.Tuple | ast.List) -> None:
-    items = _items_of(value)
-    if items and all(_width_of(names, item) is not None for item in items):
+    """Refuse a pattern that would have to unpack a number."""
+    if not any(item_type in _NUMBERS for item_type in _item_types(names, value)):
         return
     text = ", ".join(map(ast.unparse, pattern.elts))
     if len(pattern.elts) == 1:
@@ -67,29 +62,31 @@ def _check_pattern(names: MethodNames, name: str, value: ast.expr, pattern: ast.
         refuse_at(names, pattern, message, hint)
 
 
-def _check_attribute(names: MethodNames, name: str, item: ast.expr, use: ast.Attribute, is_in_block: bool) -> None:
+def _check_attribute(names: MethodNames, name: str, value: ast.expr, use: ast.Attribute) -> None:
+    """Refuse `x.a` if the items of a value are plain tuples, or if the column `a` is itself an item."""
     variable = ast.unparse(use.value)
-    if isinstance(item, ast.Tuple) and not hasattr(tuple, use.attr):
-        message = f"{variable} is a plain tuple from {name}, so it has no column {use.attr!r}"
-        hint = f"unpack the tuples in the `for`, or assign a query in parentheses to {name}, whose rows have columns: (… for …)"
-        refuse_at(names, use, message, hint)
-    is_own_column = _column_name(item) == use.attr and _width_of(names, item) is None
-    if is_own_column and not (is_in_block and _may_have_attribute(names, item, use.attr)):
-        message = f"{name} is a Python value rather than a temporary, so {variable} is not a row with the column {use.attr!r}"
-        hint = f"write {variable} for the item itself, or getattr({variable}, {use.attr!r}) for its attribute"
-        refuse_at(names, use, message, hint)
+    # A query in parentheses has columns, whether or not it is a temporary.
+    has_columns = isinstance(value, ast.GeneratorExp) and is_query(names, value)
+    for item in _items_of(value):
+        if isinstance(item, ast.Tuple) and not has_columns and not hasattr(tuple, use.attr):
+            message = f"{variable} is a plain tuple from {name}, so it has no column {use.attr!r}"
+            hint = f"unpack the tuples in the `for`, or assign a query in parentheses to {name}, whose rows have columns: (… for …)"
+            refuse_at(names, use, message, hint)
+        elif isinstance(item, ast.Attribute) and item.attr == use.attr and _lacks_own_name(direct_row(names, item.value), use.attr):
+            message = f"{name} is a Python value rather than a temporary, so {variable} is not a row with the column {use.attr!r}"
+            hint = f"write {variable} for the item itself, or getattr({variable}, {use.attr!r}) for its attribute"
+            refuse_at(names, use, message, hint)
 
 
-def _may_have_attribute(names: MethodNames, item: ast.expr, attribute: str) -> bool:
-    """Return whether the value of a column may have an attribute of the same name. Enums have `value` and `name`."""
-    source = direct_row(names, item.value) if isinstance(item, ast.Attribute) else None
-    if source is None or attribute not in source.schema.index.keys() - {"value", "name"}:
-        return True
-    return source.schema.columns[source.schema.index[attribute]].type not in (Any, int, float, str)
+def _lacks_own_name(source: Collection | None, column: str) -> bool:
+    """Return whether `source` has this column, and its values seem to have no attribute of that name. Enums have `value` and `name`."""
+    if source is None or column not in source.schema.index.keys() - {"value", "name"}:
+        return False
+    return source.schema.columns[source.schema.index[column]].type in (Any, int, float, str)
 
 
 def _check_key(names: MethodNames, name: str, variable: str, item: ast.expr, use: ast.AST) -> None:
-    """Refuse a tuple as a key where a row with the same columns would give another key, because rows are matched by name."""
+    """Refuse a tuple as a key if it has the wrong length. A row could work there, because its columns are matched by name."""
     match use:
         case ast.Compare(key, [ast.In() | ast.NotIn()], [source]) | ast.Subscript(source, key):
             pass
@@ -102,19 +99,20 @@ def _check_key(names: MethodNames, name: str, variable: str, item: ast.expr, use
         return
     columns = tuple(map(_column_name, item.elts))
     key_names = collection.schema.key_names
-    if len(columns) == 1 or (columns != key_names and {*key_names} <= {*columns}):
+    if len(columns) != len(key_names) and (len(columns) == 1 or {*key_names} <= {*columns}):
         message = f"{variable} is a plain tuple from {name}, so its items are not matched by name with the key of {ast.unparse(source)}"
         hint = f"unpack the tuple in the `for`, and pass the key itself: {collection.schema.key_text}"
         refuse_at(names, key, message, hint)
 
 
-def _check_single_values(names: MethodNames, name: str, variable: str, uses: list[ast.AST]) -> None:
-    """Refuse `x[0]` and the like for an item of a list, unless another index shows that `x` is no row with one column."""
-    if uses and all(ast.unparse(use.slice) in ("0", "-1") for use in uses if isinstance(use, ast.Subscript)):
-        use = ast.unparse(uses[0])
-        message = f"{name} is a list rather than a temporary, so {variable} is the value itself, but {use} reads it as a row"
-        hint = f"write {variable} for the value; if that has parts, take it apart where you assign {name}"
-        refuse_at(names, uses[0], message, hint)
+def _check_single_values(names: MethodNames, name: str, variable: str, item_type: object, uses: list[ast.AST]) -> None:
+    """Refuse `x[0]` and the like if the items of a list are numbers, and `x == (y,)` also if they are strings."""
+    for use in uses:
+        impossible_types = _SCALARS if isinstance(use, ast.Compare) else _NUMBERS
+        if item_type in impossible_types and not isinstance(use, ast.Attribute):
+            text = ast.unparse(use)
+            message = f"{name} is a list rather than a temporary, so {variable} is the value itself, but {text} reads it as a row"
+            refuse_at(names, use, message, f"write {variable} for the value")
 
 
 def check_membership(names: MethodNames, test: ast.Compare, key: ast.expr, value: ast.expr) -> None:
@@ -130,6 +128,9 @@ def check_membership(names: MethodNames, test: ast.Compare, key: ast.expr, value
     if key_width in item_widths:
         return
     if key_width is not None and (is_written_row(names, value) or key_width == _width_of(names, value)):
+        # An untyped column could hold a tuple, but the mistake is far more likely, and would be silent.
+        if any(item_type not in (Any, *_SCALARS) for item_type in _item_types(names, value)):
+            return
         message = f"{name} is one tuple rather than a temporary, so `in` looks for {key_text} among its items"
         hint = f"write `{key_text} == {name}` to compare the two, or `{key_text} in list({name})` to search the items"
         refuse_at(names, test, message, hint)
@@ -150,6 +151,25 @@ def _items_of(value: ast.expr) -> list[ast.expr]:
     return []
 
 
+def _item_types(names: MethodNames, value: ast.expr) -> list[object]:
+    """Return the result of `_type_of` for each visible item of a value. The items of a row are its columns."""
+    if (source := direct_row(names, value)) is not None:
+        return [column.type for column in source.schema.columns[: source.schema.shown]]
+    return [_type_of(names, item) for item in _items_of(value)]
+
+
+def _type_of(names: MethodNames, node: ast.expr) -> object:
+    """Return the type of a constant, or the declared type of a column, which may be `Any`. Return `object` for any other expression."""
+    if isinstance(node, ast.Constant):
+        return type(node.value)
+    if isinstance(node, ast.Attribute):
+        # A collection with a single row stands for that row, as in `self.role.term`.
+        source = direct_row(names, node.value) or names.collection(node.value)
+        if source is not None and node.attr in source.schema.index:
+            return source.schema.columns[source.schema.index[node.attr]].type
+    return object
+
+
 def _column_name(node: ast.expr) -> str | None:
     """Return the name that a temporary gives to the column with this value: "a" for both `x.a` and `a`."""
     return node.attr if isinstance(node, ast.Attribute) else getattr(node, "id", None)
@@ -168,7 +188,9 @@ def _width_of(names: MethodNames, node: ast.expr) -> int | None:
 def _operand_of(names: MethodNames, node: ast.AST) -> ast.expr | None:
     """Return the `x` of `x.a`, `x[i]`, `*x`, `tuple(x)` or `x == (y,)`, which are the ways to use a row."""
     match node:
-        case ast.Attribute(operand) | ast.Subscript(operand) | ast.Starred(operand) | ast.Compare(operand, _, [ast.Tuple([_])]):
+        case ast.Attribute(operand) | ast.Subscript(operand) | ast.Starred(operand):
+            return operand
+        case ast.Compare(operand, [ast.Eq() | ast.NotEq()], [ast.Tuple([_])]):
             return operand
         case ast.Call(_, [operand]) if calls(names, node, tuple):
             return operand
