@@ -38,11 +38,6 @@ async def call_node(driver: Driver, request: str, row: Any, reply: str, timeout_
     return await driver.calls.reply_to(request, plain_row, reply, timeout_s, driver.begin_call, share_reply)
 
 
-def sharing_option(share_reply: bool | None) -> dict[str, bool]:
-    """Return `share_reply` as a keyword argument, unless it is the default. A user's subclass may override `call` without that argument."""
-    return {} if share_reply is None else {"share_reply": share_reply}
-
-
 async def ask_node(driver: Driver, view: str, columns: Mapping[str, Any]) -> frozenset[Any]:
     """Return all rows of a view that have these column values."""
     answer: asyncio.Future[frozenset[Any]] = asyncio.get_running_loop().create_future()

@@ -12,8 +12,8 @@ from bloompy.language.ir.nodes import Program
 _OF_ONE_REQUEST = Origin.OWN | Origin.SINGLE | Origin.PICKED
 
 
-def replies_are_shared(program: Program, request: str, reply: str, matched: tuple[str, ...], watched: frozenset[str]) -> bool | None:
-    """Return whether requests that agree in the matched columns seem to share a reply, or None if the rules leave that open.
+def replies_are_shared(program: Program, request: str, reply: str, matched: tuple[str, ...], watched: frozenset[str]) -> bool:
+    """Return whether requests that agree in the matched columns seem to share a reply. If the rules leave that open, they don't.
 
     Args:
         program: the program that gets the requests.
@@ -27,10 +27,8 @@ def replies_are_shared(program: Program, request: str, reply: str, matched: tupl
     result = all_origins(flow.column(reply, position) for position in results)
     ways = [way for way in flow.ways(reply) if way & (Need.REQUEST | Need.MORE)]
     needs = all_needs(ways)
-    # If Python or another node decides, a result may be that of one request. An error is then better than a guess.
-    if_decided_elsewhere = False if results else None
     if not ways:
-        return if_decided_elsewhere
+        return False  # Python or another node decides.
     sources = _sources_of(program, reply)
     if result & Origin.OWN and not needs & Need.AGREEMENT:
         return False
@@ -41,7 +39,7 @@ def replies_are_shared(program: Program, request: str, reply: str, matched: tupl
     if all_needs(flow.ways(reply)) & Need.FOREIGN and not all(way & Need.FRESH for way in flow.ways(reply)):
         exits = {name for name in flow.reached - {request} if program.by_name[name].kind in ("channel", "output")} | watched
         if any(flow.row(name) & _OF_ONE_REQUEST for name in sorted(exits - {reply})):
-            return if_decided_elsewhere
+            return False  # The request leaves the rules, so Python or another node may answer it alone.
         # Python can also read a table without a callback.
         if result & Origin.FOREIGN and any(program.by_name[name].kind == "input" for name in sources - flow.reached):
             return False
@@ -50,9 +48,7 @@ def replies_are_shared(program: Program, request: str, reply: str, matched: tupl
     # A request that has failed a test must not get the acknowledgement of another. It may well learn the result of a round.
     tests = Need.FILTER if result & (Origin.TREND | Origin.PICKED) else Need.FILTER | Need.ADMISSION
     awaited = all_needs(way for way in ways if not way & (Need.FRESH | tests))
-    if awaited & Need.EVENT:
-        return True
-    return None if awaited & Need.FOREIGN or any(way & Need.OTHERS and not way & tests for way in ways) else False
+    return bool(awaited & Need.EVENT)
 
 
 def partners_of(program: Program, request: str, reply: str) -> tuple[str, ...]:

@@ -92,8 +92,8 @@ class Ticket(msgspec.Struct, array_like=True):
         is_repeated: whether the calls have been sent before.
         callers: the caller of each call. A caller is a random number, and has one call at a time.
         numbers: the number of each call. A caller's numbers grow.
-        share_reply: whether the calls share their reply with the client's other calls that wait for it. Only clients of release
-            0.7.0 send False, which rules that out even if the other calls ask for it.
+        share_reply: True if the calls share their reply with the client's other calls that wait for it, and otherwise None.
+            Only recordings have False. Never send it, because a leader of release 0.8.0 would take it for a veto.
         settled: (caller, number) of earlier calls whose replies have come from elsewhere, such as a worker. The group stops waiting
             for those.
     """
