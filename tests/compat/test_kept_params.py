@@ -1,4 +1,4 @@
-"""Groups record the values of their params: a group of the previous release after its upgrade, and kept stores for ever.
+"""Groups record the values of their params: together with a member of the previous release, and in kept stores for ever.
 
 To add stores: `python -m tests.compat.test_kept_params tests/compat/stores/COMMIT`.
 """
@@ -40,20 +40,14 @@ def rejects_false_for_zero(store: Client) -> bool:
     return False
 
 
-def test_a_group_of_the_previous_release_records_its_values_after_the_upgrade(tmp_path, tmp_path_factory) -> None:
-    old = previous_sources(tmp_path_factory)
+def test_members_of_both_releases_agree_on_their_values(tmp_path, tmp_path_factory) -> None:
     members = free_addresses(2)
     options = (f"--program={Path(__file__).with_name('priced_store.py')}:Priced", "--set", "cents=3", *SHORT_LOG)
     with closing(Servers(tmp_path)) as servers, Client(members, SECRET, timeout_s=60) as store:
-        for address in members:
-            servers.add(address, old, "paxos", "serve", tmp_path / address, "--listen", address, "--members", ",".join(members), *options)
-        for address in members:
-            # Each write needs both members, so the one of the previous release has understood all entries so far.
-            assert not rejects_false_for_zero(store)
-            servers.stop(address)
-            servers.start(address, ROOT)
+        for address, sources in zip(members, (previous_sources(tmp_path_factory), ROOT), strict=True):
+            servers.add(address, sources, "paxos", "serve", tmp_path / address, "--listen", address, "--members", ",".join(members), *options)
         wait_for(lambda: rejects_false_for_zero(store), "the group to adopt its features")
-        store.put("last", 1)
+        store.put("last", 1)  # Each write needs both members, so each has accepted the features.
         for address in members:
             servers.stop(address)
     for address in members:

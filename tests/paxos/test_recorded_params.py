@@ -145,10 +145,9 @@ def test_a_peer_with_another_value_is_rejected_even_before_the_group_has_recorde
         [server] = cluster.servers.values()
         transport = server.served.transport
         first_numbers = transport.greeting.settings[:4]
-        for version in ("0.7.0", transport.greeting.version):
-            settings = (*first_numbers, *ParamChecksums(Scaled(factor=2)).numbers)
-            with pytest.raises(IncompatibleVersion, match="other:1 has another value for factor"):
-                transport.greeted("other:1", type(transport.greeting)(version, settings=settings))
+        settings = (*first_numbers, *ParamChecksums(Scaled(factor=2)).numbers)
+        with pytest.raises(IncompatibleVersion, match="other:1 has another value for factor"):
+            transport.greeted("other:1", type(transport.greeting)(settings=settings))
 
 
 def test_a_decisive_param_shares_no_checksum_with_a_free_one():

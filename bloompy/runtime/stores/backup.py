@@ -25,7 +25,6 @@ from bloompy.errors import StoreError, UsageError
 from bloompy.runtime.stores.atomic_files import new_file, temporary_directory
 from bloompy.runtime.stores.error_translation import translating_errors
 from bloompy.runtime.stores.extension_notes import NOTE
-from bloompy.runtime.stores.main_file import FORMAT
 from bloompy.runtime.stores.recovery import open_file
 from bloompy.runtime.stores.store_lock import is_in_use
 
@@ -119,7 +118,7 @@ def _copy_with_retries(path: str | os.PathLike[str], copy: Path) -> StoreSummary
         was_in_use = is_in_use(name)
         try:
             with translating_errors(shown_path, "copied", copy=str(copy)):
-                return _copy_once(shown_path, name, copy, was_in_use)
+                return _copy_once(shown_path, name, copy)
         except StoreError as error:
             # If no node used the store before or after the attempt, the error is real, and a retry would not help.
             if not tries_left or not (was_in_use or is_in_use(name)):
@@ -128,7 +127,7 @@ def _copy_with_retries(path: str | os.PathLike[str], copy: Path) -> StoreSummary
     raise AssertionError("the last try returns or raises")
 
 
-def _copy_once(shown_path: str, name: str, copy: Path, was_in_use: bool) -> StoreSummary:
+def _copy_once(shown_path: str, name: str, copy: Path) -> StoreSummary:
     """Make one attempt to copy a store into the single file `copy`, and return its summary. `name` is the real path of the store.
 
     Raises:
@@ -143,9 +142,6 @@ def _copy_once(shown_path: str, name: str, copy: Path, was_in_use: bool) -> Stor
     # This is crash recovery: it replays the copied log, drops a record that was being appended, and verifies all rows.
     main = open_file(str(copy), str(copy))
     try:
-        # Earlier formats have no checksums over whole tables, so an inconsistent copy would go unnoticed.
-        if was_in_use and main.format < FORMAT:
-            raise StoreError(f"{shown_path} is in use by an earlier version of bloompy", hint="stop the node first")
         notes = {note: json.loads(value) for note, value in main.all("SELECT name, value FROM notes")}
         tables = main.all("SELECT name, id FROM collections WHERE schema NOT LIKE 'renamed to %' ORDER BY name")
     finally:
