@@ -1,4 +1,4 @@
-"""Groups in which a lost or doubled call shows. They run with the sources of any release from 0.3.0 on."""
+"""Groups in which a lost or doubled call shows. The previous release runs them, too."""
 
 from bloompy import Bloom, bootstrap, channel, rule, table
 from bloompy.stages import partitioned
@@ -16,13 +16,11 @@ class Messages(Bloom):
 class Counters(Messages):
     """Adds the amount of each request, also if it has seen that request before."""
 
-    __batch__ = "message"
-
     counter = table("key: str -> total: int", durable=True, default=0)
 
     @bootstrap
     def fill(self):
-        # With so many rows in a partition, a replica of 0.4.0 makes its snapshots in slices.
+        # With so many rows in a partition, a replica makes its snapshots in slices.
         self.counter <= ((f"unused {number}", 0) for number in range(4_400))
 
     @rule

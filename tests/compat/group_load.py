@@ -1,4 +1,4 @@
-"""A client that calls a group until its input ends, and never repeats a call. It runs with the sources of any release from 0.3.0 on.
+"""A client that calls a group until its input ends, and never repeats a call. The previous release runs it, too.
 
     python group_load.py counters|jobs NAME ADDRESS [DIRECTORY]
 

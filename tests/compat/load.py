@@ -1,4 +1,4 @@
-"""A client that writes and reads until its input ends. It runs with the sources of any release.
+"""A client that writes and reads until its input ends. The previous release runs it, too.
 
     python load.py keys|files|log|hdfs NAME ADDRESSES
 

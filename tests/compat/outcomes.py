@@ -13,10 +13,7 @@ from tests.docs.pages import Ran, lines_without_times
 
 FAILING_COMMANDS = {
     "bloompy check shop.py:Cart",
-    "bloompy check register.py:Register",
     "bloompy fs --user bob cat /user/ann/notes.txt 2>&1",
-    "bloompy mr run grep Grüße --input mail --output found --quiet 2>&1",
-    "pytest -q test_election.py",
     "python -m pytest -q test_register.py",
     "python -m pytest test_broadcast.py",
     "python -m pytest test_todo.py",
@@ -28,8 +25,6 @@ _ERROR_CODE = re.compile(r"\[B[A-Z]{2}\d{3}\]")
 _VERDICT = re.compile(r"\b\d+ (?:passed|failed|skipped|xfailed|xpassed|errors?)\b(?=$|,| in )", re.MULTILINE)
 _WORD = re.compile(r"[^\W\d]{2,}")  # a single letter is the name of a node, or a value
 _SENTENCE = re.compile(r"[a-z]+ [a-z]+ [a-z]+")
-_EXPLAINED_ROW = re.compile(r"[├└✓✗] |\), tick \d+ of ")
-_COLUMN_NAME = re.compile(r"(?<=[( ])\w+=")
 
 
 def changed_outcomes(ran: Ran) -> Iterator[str]:
@@ -65,21 +60,11 @@ def missing_results(shown: str, printed: str, code: str) -> list[str]:
         own_words = {"Row", "True", "False", "None", *_WORD.findall(code)}
         results = [line for line in results if own_words.issuperset(_WORD.findall(line))]
 
-    def content(line: str) -> object:
-        is_of_report = _EXPLAINED_ROW.search(line) or (has_sentences and line.startswith("  ") and "Row(" not in line)
-        return _words_and_values(line) if is_of_report else line
-
     missing = []
-    rest = [*map(content, lines_without_times(printed))]
+    rest = [*lines_without_times(printed)]
     for line in results:
-        if content(line) in rest:
-            rest = rest[rest.index(content(line)) + 1 :]
+        if line in rest:
+            rest = rest[rest.index(line) + 1 :]
         else:
             missing.append(line)
     return missing
-
-
-def _words_and_values(line: str) -> list[str]:
-    """Return what a line of a report says, apart from the notation of its rows. `+seen(name=a)` was `seen +('a',)` in earlier releases."""
-    with_leading_signs = re.sub(r"(\w+) ([-+])\(", r"\2\1(", line)
-    return re.findall(r"\w+|[^\s,']", _COLUMN_NAME.sub("", with_leading_signs))

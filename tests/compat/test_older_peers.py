@@ -36,9 +36,9 @@ from tests.paxos.backups.disasters import run
 from tests.runtime.programs import KeyValue, Protocol
 
 SECRET = "a secret for these tests"
-OLD = Greeting("0.6.0", oldest="0.1.0")
+OLD = Greeting("0.7.0", oldest="0.7.0")
 REFUSAL = (
-    f"bloompy {version()} does not work with bloompy 0.6.0, only with {OLDEST_PEER} and later; "
+    f"bloompy {version()} does not work with bloompy 0.7.0, only with {OLDEST_PEER} and later; "
     f"upgrade to {OLDEST_PEER} first, or stop all servers and clients and then start them with {version()}"
 )
 TIMEOUT_S = 120

@@ -20,7 +20,7 @@ from tests.docs.pages import blocks, run_blocks
         ("sh", "echo 3 passed, 1 warning in 2.5s", "…\n3 passed in 0.1s", ""),
         ("sh", "echo 1 failed, 2 passed in 0.1s", "…\n3 passed in 0.1s", "The page shows the verdicts ['3 passed']"),
         ("sh", "false\necho done", "done", "`false` fails"),
-        ("sh", "pytest() { true; }\npytest -q test_election.py", None, "`pytest -q test_election.py` succeeds"),
+        ("sh", "bloompy() { true; }\nbloompy check shop.py:Cart", None, "`bloompy check shop.py:Cart` succeeds"),
     ],
 )
 def test_a_sample_must_end_as_it_did(language: str, sample: str, shown: str | None, change: str, tmp_path: Path) -> None:
@@ -39,10 +39,3 @@ def test_results_must_stay_but_messages_may_change() -> None:
     assert missing_results("stock does not hold\n3 rows\n", "stock is missing\n4 rows\n", code) == ["3 rows"]
     assert missing_results("3 passed in 1s\n", "3 passed, 1 warning in 1s\n", code) == []
     assert missing_results("3 rows, 0.5 s\n", "3 rows, 12 ms\n", code) == []
-
-
-def test_a_report_may_name_its_columns_but_must_keep_its_values() -> None:
-    shown = "at the end:\n  ann: stock +('a', 2)\n"
-    assert missing_results(shown, "  ann: +stock(item=a, n=2)", "ann.stock") == []
-    for other in ("+stock(item=a, n=3)", "+stock(item=a, n=-2)", "-stock(item=a, n=2)", "+stock(n=2, item=a)"):
-        assert missing_results(shown, f"  ann: {other}", "ann.stock") == ["  ann: stock +('a', 2)"]

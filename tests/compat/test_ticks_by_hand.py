@@ -1,4 +1,4 @@
-"""A test that ticks one of our servers by hand can let time pass with one jump of the clock, as it could in 0.6.0."""
+"""A test that ticks one of our servers by hand can let time pass with one jump of the clock."""
 
 from __future__ import annotations
 

@@ -244,7 +244,6 @@ def test_the_exhaustive_searches_refuse_a_cluster():
 
 @pytest.mark.slow
 def test_the_cluster_invariant_of_a_user_compares_two_clusters(sim):
-    """Release 0.3.0 has promised that."""
     first = LocalCluster(1, program=NobodyAgrees, sim=sim)
     second = LocalCluster(1, program=NobodyAgrees, sim=sim)
     with first:
