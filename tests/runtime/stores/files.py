@@ -5,10 +5,12 @@ from __future__ import annotations
 import os
 import shutil
 import sqlite3
-from collections.abc import Mapping
-from contextlib import closing
+from collections.abc import Iterator, Mapping
+from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import Any
+
+import pytest
 
 from bloompy.engine.rows.tick_types import DurableChanges
 from bloompy.runtime.interfaces import Store
@@ -57,3 +59,27 @@ def to_former(path: Path) -> None:
     """Give a store that is closed the form that it had when each synchronisation was a transaction of sqlite3."""
     with closing(sqlite3.connect(path)) as file:
         file.executescript(_FORM)
+
+
+@contextmanager
+def failing(owner: Any, name: str, number: int) -> Iterator[None]:
+    """Make the function `name` of a module raise an OSError with this errno."""
+
+    def fail(*_: object) -> None:
+        raise OSError(number, os.strerror(number))
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(owner, name, fail)
+        yield
+
+
+def erase(store: EmbeddedStore) -> None:
+    """Do the steps of one erasure."""
+    while store.upkeep() == 0:
+        pass
+
+
+def placed(store: EmbeddedStore) -> int:
+    """Return how many rows the main file of an open store has."""
+    assert store._main is not None
+    return store._main.number("SELECT count(*) FROM rows")

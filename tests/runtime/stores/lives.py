@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -10,6 +11,7 @@ from bloompy import Bloom, Node
 from bloompy.runtime.stores import EmbeddedStore, MemoryStore
 from bloompy.runtime.stores.durable_table_schemas import tables_of
 from bloompy.sim import Simulation
+from tests.runtime.stores.files import commit
 
 Rows = Mapping[str, set[tuple[Any, ...]]]
 
@@ -34,6 +36,18 @@ class StoredLife:
             return _sets(self.store.load())
         finally:
             self.store.close()
+
+
+class NodelessLife(StoredLife):
+    """The life of a store that is opened with the tables of each program. It is quick, because no rule is compiled or run."""
+
+    def run(self, program: type[Bloom], **rows: Any) -> Rows:
+        """Open the store, write rows to its durable tables, and return all their rows."""
+        self.store.open(tables_of(program))
+        with closing(self.store):
+            if rows:
+                commit(self.store, **{name: list(given) for name, given in rows.items()})
+            return _sets(self.store.load())
 
 
 class SimulatedLife:
@@ -61,6 +75,11 @@ def life(kind: str, path: Path) -> Any:
     if kind == "simulated":
         return SimulatedLife()
     return StoredLife(EmbeddedStore(path / "state.db") if kind == "file" else MemoryStore())
+
+
+def nodeless_lives(path: Path) -> list[NodelessLife]:
+    """Return a new store in a file, and one in memory."""
+    return [NodelessLife(EmbeddedStore(path)), NodelessLife(MemoryStore())]
 
 
 def _put(program: Any, rows: Mapping[str, Any]) -> None:

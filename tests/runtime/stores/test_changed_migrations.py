@@ -5,15 +5,19 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
+
 import pytest
 
 from bloompy import Bloom, Node, agg, bootstrap, interface, migration, module, rule, table
 from bloompy.errors import StoreError
 from bloompy.runtime import Limits
 from bloompy.runtime.stores import MemoryStore
+from bloompy.runtime.stores.changed_migrations import check_migrations
 from bloompy.runtime.stores.durable_table_schemas import tables_of
 from bloompy.stages import traced
 from bloompy_paxos import replicated
+from tests.runtime.stores.lives import NodelessLife
 
 
 class Visited(Bloom):
@@ -178,6 +182,21 @@ def test_the_migrations_of_a_module_are_checked_alike(run):
     assert run(mall(supplied(AfterAnEmptiedOne))).shop.item["cake"].price == 6000
 
 
+def test_a_start_is_refused_only_for_an_edited_migration_or_one_that_may_convert_rows_twice():
+    for earlier, later, refusal in [
+        (InCents, InCents, None), (InCents, Both, None), (InCents, WithRenamedTable, None), (InCents, Unrelated, None),
+        (Edited, AfterAnEmptiedOne, None),
+        (InCents, Edited, "in_cents .* has changed since the store ran it"),
+        (InCents, Renamed, "to_cents .* has the rules of in_cents.* item twice"),
+        (Edited, Renamed, "has run in_cents, which the program lacks.* item twice"),
+    ]:
+        store = MemoryStore()
+        NodelessLife(store).run(earlier, item=[("cake", 40)], migrated=[("in_cents",)])
+        store.open(tables_of(later))
+        with pytest.raises(StoreError, match=refusal) if refusal else nullcontext():
+            check_migrations(later(), store.load(), store.earlier_notes, store.converts_tables)
+
+
 def test_subqueries_and_stages_do_not_hide_a_migration():
     class First(Shop):
         @migration
@@ -192,3 +211,4 @@ def test_subqueries_and_stages_do_not_hide_a_migration():
             self.item <+- ((d.name, agg.sum(d.price) + 1) for d in dear)
 
     assert tables_of(First).migrations["first"] == tables_of(Second).migrations["second"]
+    assert len(tables_of(First).migrations["first"]) == 2, "one checksum for each statement, and none for len()"

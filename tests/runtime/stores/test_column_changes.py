@@ -18,13 +18,15 @@ from hypothesis import strategies as st
 
 from bloompy import Bloom, Node, Row, interface, key, rule, table
 from bloompy.errors import StoreError, UsageError
+from bloompy.runtime.stores import MemoryStore
 from bloompy.runtime.stores.migration.schema_changes import plan_migration
 from bloompy.runtime.stores.migration.type_parser import plain_text, stored_schema
 from bloompy.runtime.stores.migration.type_widening import can_hold
 from bloompy.runtime.transports.row_codec import RowCodec
 from bloompy.schema import Schema, parse_schema
+from bloompy.values.frozen_mappings import frozendict
 from tests.runtime.stores.files import to_former
-from tests.runtime.stores.lives import life
+from tests.runtime.stores.lives import NodelessLife, life, nodeless_lives
 from tests.texts import any_text
 
 
@@ -135,6 +137,43 @@ def test_what_may_not_fit_is_refused_whatever_the_rows_are(old: str, new: str, t
         store.run(shop(old))
         with pytest.raises(StoreError, match="(?s)table 'item' was stored as.*@migration"):
             store.run(shop(new))
+
+
+def test_each_change_that_may_not_fit_is_refused_without_a_node() -> None:
+    for old, new in REFUSED:
+        store = NodelessLife(MemoryStore())
+        store.run(shop(old))
+        with pytest.raises(StoreError, match="(?s)table 'item' was stored as.*declare it as it was") as refusal:
+            store.run(shop(new))
+        assert "added=" not in refusal.value.hint
+
+
+def test_each_wider_or_respelled_type_keeps_its_values_without_a_node() -> None:
+    for old, new, value, converted in [*WIDER, *((old, new, value, value) for old, new, value in SAME)]:
+        store = NodelessLife(MemoryStore())
+        store.run(shop(f"it: {old}"), item=[(value,)])
+        assert repr(store.run(shop(f"it: {new}"))) == repr({"item": {(converted,)}}), f"{old} became {new}"
+
+
+@dataclass(frozen=True)
+class RaisedPoint(Point):
+    height: int
+
+
+def test_a_type_is_wider_only_if_it_has_all_values_of_the_other() -> None:
+    wider_and_narrower = [
+        (float, int), (int | None, int), (int | str | None, int | None), (Any, int), (object, tuple[int, str]), (Point, RaisedPoint),
+        (str, Literal["a"]), (Literal["a", "b"] | None, Literal["a", None]), (tuple, tuple[int, ...]), (frozenset[float], frozenset[int]),
+        (tuple[int, ...], tuple[int, int]), (tuple[float, str], tuple[int, str]), (frozendict[str, float], frozendict[str, int]),
+    ]  # fmt: skip
+    unrelated = [
+        (int, bool), (Literal[1], Literal[True]), (Any, Colour), (Point, Size), (tuple[int], tuple[int, int]),
+        (tuple[int, ...], frozenset[int]), (tuple[int, ...], tuple[int, str]), (frozendict[str, int], tuple[str, int]),
+    ]  # fmt: skip
+    for wider, narrower in wider_and_narrower:
+        assert (can_hold(wider, narrower), can_hold(narrower, wider)) == (True, False), (wider, narrower)
+    for one, other in unrelated:
+        assert (can_hold(one, other), can_hold(other, one)) == (False, False), (one, other)
 
 
 def test_a_schema_as_text_and_as_a_class_are_one(store: Any) -> None:
@@ -292,6 +331,14 @@ def test_values_stay_in_their_columns_wherever_the_key_is(tmp_path: Path, before
         node.program.letters.insert(tuple(before))
     with Node(with_columns(after)(), store=tmp_path / "s.db") as node:
         assert list(node.program.letters) == [tuple(after)]
+
+
+def test_a_store_follows_its_columns_through_several_orders(tmp_path: Path) -> None:
+    versions = {names: with_columns(names) for names in ("akb", "abk", "kab", "nbka")}
+    for store in nodeless_lives(tmp_path / "state.db"):
+        store.run(versions["akb"], letters=[tuple("akb")])
+        for names, version in versions.items():
+            assert store.run(version) == {"letters": {tuple(names)}}
 
 
 def test_a_store_that_has_not_noted_where_the_key_is_refuses_to_guess(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import random
+import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -15,6 +16,7 @@ from bloompy.errors import StoreError
 from bloompy.runtime.stores import embedded
 from bloompy.runtime.stores import write_ahead_log as logs
 from bloompy.runtime.stores.embedded import EmbeddedStore
+from bloompy.runtime.stores.replaced_file_detection import OpenStoreFiles
 from tests.campaigns.seeds import Seeds
 from tests.runtime.stores.files import DATA, ENDS, commit, opened
 
@@ -241,6 +243,20 @@ def test_nothing_is_written_to_a_file_that_was_removed_or_replaced(tmp_path: Pat
     lost.rename(tmp_path / "away")
     if replaced:
         lost.write_bytes((tmp_path / "away").read_bytes())
+    assert store.fault == "a file of its store was removed or replaced"
     with pytest.raises(StoreError, match="was replaced|cannot be written"):
         change(store, [4], "four")
     store.close()
+
+
+def test_a_replaced_file_is_noticed_even_if_a_coarse_clock_leaves_the_mtime_of_its_directory(tmp_path: Path) -> None:
+    for name in ("watched", "other"):
+        (tmp_path / name).touch()
+    recent = (time.time() + 86_400,) * 2  # It stays recent however long the test takes.
+    os.utime(tmp_path, recent)
+    files = OpenStoreFiles(str(tmp_path / "watched"))
+    files.check()
+    (tmp_path / "other").replace(tmp_path / "watched")
+    os.utime(tmp_path, recent)
+    with pytest.raises(StoreError, match="was replaced"):
+        files.check()

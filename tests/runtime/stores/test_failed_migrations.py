@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import pytest
 
-from bloompy import Bloom, Node, invariant, migration, table
+from bloompy import Bloom, Node, invariant, migration, rule, table
 from bloompy.errors import InvariantViolation, KeyConflict, WireError
 from bloompy.runtime.stores import MemoryStore
+from bloompy.runtime.stores.changed_migrations import check_start
+from bloompy.runtime.stores.durable_table_schemas import tables_of
+from bloompy.runtime.stores.rehearsal import open_checked
 from bloompy.sim import Simulation
+from tests.runtime.stores.lives import NodelessLife, nodeless_lives
 
 SALES = {(1, 0), (2, 100)}
 
@@ -51,6 +57,24 @@ class Violating(Renaming):
         (s for s in self.share if s.part <= 0)
 
 
+class ViolatingLater(Renaming):
+    """Fails only because a node looks ahead at the state that the tick after its migration leaves."""
+
+    copy = table("no -> part")
+
+    @migration
+    def fill(self):
+        self.share <+ ((o.no, o.cents) for o in self.order)
+
+    @rule
+    def copying(self):
+        self.copy <+ self.share
+
+    @invariant
+    def positive(self):
+        (c for c in self.copy if c.part <= 0)
+
+
 FAILURES = [(Dividing, ZeroDivisionError), (Clashing, KeyConflict), (Unstorable, WireError), (Violating, InvariantViolation)]
 
 
@@ -67,6 +91,22 @@ def test_at_a_node(tmp_path, kind, program, error):
     assert [path.read_bytes() for path in tmp_path.glob("*.db")] == before
     with Node(Shop(), store=store) as node:
         assert set(node.program.sale) == SALES
+
+
+@pytest.mark.parametrize(("program", "error"), [*FAILURES, (ViolatingLater, InvariantViolation)])
+def test_the_rehearsal_fails_before_the_store_is_converted(tmp_path, program, error):
+    for life in nodeless_lives(tmp_path / "shop.db"):
+        life.run(Shop, sale=SALES)
+        with pytest.raises(error):
+            open_checked(life.store, tables_of(program), partial(check_start, program(), life.store))
+        assert life.run(Shop) == {"sale": SALES}
+
+
+def test_a_due_migration_is_rehearsed_even_if_no_table_changes():
+    store = MemoryStore()
+    NodelessLife(store).run(Renaming, order=[(1, 0, "")])
+    with pytest.raises(ZeroDivisionError):
+        open_checked(store, tables_of(Dividing), partial(check_start, Dividing(), store))
 
 
 @pytest.mark.parametrize(("program", "error"), FAILURES[:3])

@@ -10,7 +10,7 @@ import shutil
 import sqlite3
 import tempfile
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -23,7 +23,7 @@ from bloompy.runtime.stores import EmbeddedStore, StoreFull, error_translation
 from bloompy.runtime.stores import write_ahead_log as logs
 from tests.runtime.one_input_programs import Journal
 from tests.runtime.rig import Rig
-from tests.runtime.stores.files import DATA, commit, left, opened
+from tests.runtime.stores.files import DATA, commit, failing, left, opened
 from tests.small_disk import fill, on_small_disk
 
 FULL = "the disk of the store is full"
@@ -59,18 +59,6 @@ def after_a_crash(store: EmbeddedStore) -> dict[Any, Any]:
     with tempfile.TemporaryDirectory() as made, closing(left(store, Path(made) / "copy.db")) as copy:
         copy.open(DATA)
         return dict(copy.load()["data"])
-
-
-@contextmanager
-def failing(owner: Any, name: str, number: int) -> Iterator[None]:
-    """A function of the system fails."""
-
-    def fail(*_: object) -> None:
-        raise OSError(number, os.strerror(number))
-
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(owner, name, fail)
-        yield
 
 
 @pytest.fixture

@@ -5,6 +5,7 @@ from __future__ import annotations
 import enum
 import math
 import sqlite3
+from contextlib import closing
 from dataclasses import dataclass, field
 from datetime import UTC, date, datetime, time, timedelta, timezone
 from decimal import Decimal
@@ -22,18 +23,20 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from bloompy.engine.rows.tick_types import DurableChanges
-from bloompy.errors import WireError
+from bloompy.errors import StoreError, WireError
 from bloompy.lattices import GREATEST, Bag, Map
-from bloompy.runtime.stores.canonical_key_bytes import key_bytes
+from bloompy.runtime.stores.canonical_key_bytes import key_bytes, new_key_bytes
 from bloompy.runtime.stores.embedded import EmbeddedStore
+from bloompy.runtime.stores.migration.class_keys import key_repairs
 from bloompy.runtime.transports.row_codec import RowCodec
-from bloompy.schema import parse_schema
-from tests.runtime.stores.files import opened, to_former
+from bloompy.schema import Schema, parse_schema
+from tests.runtime.stores.files import commit, opened, to_former
 
 ANY = parse_schema("key -> value", {}.__getitem__)
 
 
 Plain = enum.Enum("Plain", {"ONE": 1, "TWO": 2})  # whose members are equal to nothing else, 1 and 1.0 included
+Size = enum.Enum("Size", {"ONE": 1})
 Word = enum.Enum("Word", {"ONE": "one"})
 Number = enum.IntEnum("Number", {"ONE": 1, "TWO": 2})
 Text = enum.StrEnum("Text", {"ONE": "one"})
@@ -58,6 +61,11 @@ class Point:
 class Price:
     amount: Any
     note: str = field(default="", compare=False)
+
+
+@dataclass(frozen=True)
+class Cost:
+    amount: Any
 
 
 @dataclass(frozen=True, eq=False)
@@ -135,6 +143,62 @@ def test_what_cannot_be_stored_is_named(value: Any) -> None:
         bytes_of(value)
 
 
+@pytest.mark.parametrize("key", [math.nan, Decimal("NaN"), (1, (math.nan,)), frozenset({math.nan}), Price(math.nan), Map({math.nan: 1})])
+def test_a_new_key_with_nan_anywhere_in_it_is_refused(key: Any) -> None:
+    with pytest.raises(WireError, match="has NaN in it"):
+        new_key_bytes("t", ANY, (key, 1))
+    assert new_key_bytes("t", ANY, (1.5, key)) == bytes_of(1.5)
+
+
+def test_keys_of_different_classes_differ_in_a_column_that_allows_both() -> None:
+    names = {"Plain": Plain, "Size": Size, "Price": Price, "Cost": Cost, "date": date, "Decimal": Decimal}
+    for column_type, keys in {
+        "Plain | Size": [Plain.ONE, Size.ONE],
+        "Price | Cost": [Price(1), Cost(1)],
+        "tuple[Price | Cost, ...]": [(Price(1),), (Cost(1),)],
+        "date | str": [date(2020, 1, 1), "2020-01-01"],
+        "Decimal | str": [Decimal("0.1"), "0.1"],
+    }.items():
+        schema = parse_schema(f"key: {column_type}", lambda text: eval(text, names))
+        assert len({key_bytes("t", schema, key) for key in keys}) == 2, column_type
+
+
+@dataclass(frozen=True)
+class Box[Item]:
+    amount: Item
+
+
+def test_a_key_lacks_the_name_of_its_class_if_its_column_allows_no_other() -> None:
+    for column_type, key in [(Price, Price(1)), (Box[int], Box(1)), (Plain | None, Plain.ONE), (date, date(2020, 1, 1))]:
+        assert key_bytes("t", parse_schema("key: T", {"T": column_type}.__getitem__), key) == bytes_of(key), column_type
+
+
+def test_a_class_that_makes_two_stored_keys_equal_is_refused(tmp_path: Path) -> None:
+    @dataclass(frozen=True)
+    class Before:
+        amount: int
+        note: str
+
+    def tables(key_class: type) -> dict[str, Schema]:
+        return {"data": parse_schema("key: T -> value", {"T": key_class}.__getitem__)}
+
+    with closing(opened(tmp_path / "state.db", tables(Before))) as store:
+        commit(store, data=[(Before(1, "a"), 1), (Before(1, "b"), 2)])
+    with pytest.raises(StoreError, match="a class has changed, so that two rows of 'data' have the key"):
+        opened(tmp_path / "state.db", tables(Price))
+    schema = tables(Price)["data"]
+    row = RowCodec("data", schema).encode([(Price(1), 1)])
+    current, outdated = (key_bytes("data", schema, Price(1)), row, 0), (then("outdated"), row, 0)
+    with pytest.raises(StoreError, match="two rows of 'data' have the key"):
+        key_repairs("state.db", "data", schema, [current, outdated])
+
+
+def test_equal_numbers_are_one_key_in_a_column_of_several_types() -> None:
+    schema = parse_schema("key: int | float | Decimal | str", lambda text: eval(text, {"Decimal": Decimal}))
+    for keys in ([1, 1.0, Decimal("1.00")], [1.5, Decimal("1.5")], [LARGE, Decimal(LARGE)]):
+        assert len({key_bytes("t", schema, key) for key in keys}) == 1, keys
+
+
 # --- stores of earlier versions ---------------------------------------------------------------------------------
 
 TYPES = {"float": float, "Decimal": Decimal, "Plain": Plain, "Price": Price, "int": int}
@@ -164,17 +228,16 @@ def earlier(path: Path, placed: list[tuple[Any, int]], appended: list[tuple[Any,
     file.close()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("placed", "appended", "wanted"),
     [
         ([(HALF_THEN, 1), (HALF, 2)], [], {HALF: 2}),  # as the earlier version read them: nothing tells which is the later
-        ([(HALF, 1), (0.25, 3)], [(HALF_THEN, 2)], {HALF: 2, 0.25: 3}),
+        pytest.param([(HALF, 1), (0.25, 3)], [(HALF_THEN, 2)], {HALF: 2, 0.25: 3}, marks=pytest.mark.slow),
         ([(HALF_THEN, 1)], [(HALF, 2), (HALF_THEN, 3)], {HALF: 3}),
         ([(HALF, 1), (0.25, 3)], [(HALF_THEN, None)], {0.25: 3}),
-        ([(HALF_THEN, 1)], [(HALF, 2), (HALF_THEN, None), (HALF, None), (HALF_THEN, 5)], {HALF: 5}),
-        ([(HALF_THEN, 1), (HALF, 2)], [(HALF, None)], {}),
-        ([(Decimal("0.1"), 1), (0.1, 2), (Decimal(3), 3), (-2.0, 4)], [(Decimal("0.2"), None)], {Decimal("0.1"): 1, 0.1: 2, 3: 3, -2: 4}),
+        pytest.param([(HALF_THEN, 1)], [(HALF, 2), (HALF_THEN, None), (HALF, None), (HALF_THEN, 5)], {HALF: 5}, marks=pytest.mark.slow),
+        pytest.param([(HALF_THEN, 1), (HALF, 2)], [(HALF, None)], {}, marks=pytest.mark.slow),
+        pytest.param([(Decimal("0.1"), 1), (0.1, 2), (Decimal(3), 3), (-2.0, 4)], [(Decimal("0.2"), None)], {Decimal("0.1"): 1, 0.1: 2, 3: 3, -2: 4}, marks=pytest.mark.slow),
     ],
 )
 def test_keys_of_earlier_versions_are_one_again(placed: Any, appended: Any, wanted: dict[Any, int], tmp_path: Path) -> None:

@@ -14,7 +14,7 @@ from bloompy.errors import StoreError
 from bloompy.lattices import LEAST, Bag, Map
 from bloompy.runtime.stores import EmbeddedStore, MemoryStore
 from tests.runtime.stores.files import to_former
-from tests.runtime.stores.lives import StoredLife, life
+from tests.runtime.stores.lives import NodelessLife, StoredLife, life, nodeless_lives
 
 
 def program(name: str, *bases: type[Bloom], module: str = "shop", **members: Any) -> type[Bloom]:
@@ -135,6 +135,14 @@ STORIES: dict[str, list[tuple[type[Bloom], dict[str, Any], Any]]] = {
     "two tables cannot have been one": [
         (Shop, BOTH, BOTH), (program("Shop", a=was("item"), b=was("item")), {}, "'a' and 'b' both say that they were 'item'")
     ],
+    "one table cannot have been two": [
+        (program("Shop", a=ITEM, b=ITEM), {"a": ITEMS, "b": WINE}, {}),
+        (program("Shop", c=was(("a", "b"))), {}, "'c' was both 'a' and 'b', and both have rows"),
+    ],
+    "a new table may get the name of a renamed one at once": [(Shop, BOTH, BOTH), (Reused, {}, {"good": ITEMS, "item": set()})],
+    "the columns of a renamed table without rows do not matter": [
+        (Shop, {}, {}), (program("Shop", good=was("item"), item=ORDER), {"item": ORDERS}, {"good": set(), "item": ORDERS})
+    ],
     "a key is found again in its wider column": [
         (program("Shop", item="no: int -> name"), {"item": {(1, "a"), (2, "b")}}, {}),
         (Floats, {}, {"item": {(1.0, "a"), (2.0, "b")}}),
@@ -151,15 +159,33 @@ STORIES: dict[str, list[tuple[type[Bloom], dict[str, Any], Any]]] = {
 }
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("story", STORIES)
-def test_stories_of_a_store(store: Any, story: str) -> None:
+def follow(story: str, store: Any) -> None:
     for step, rows, then in STORIES[story]:
         if isinstance(then, str):
             with pytest.raises(StoreError, match=f"(?s){then}"):
                 store.run(step, **rows)
         else:
             assert store.run(step, **rows).items() >= then.items()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("story", STORIES)
+def test_stories_of_a_store(store: Any, story: str) -> None:
+    follow(story, store)
+
+
+NEED_A_NODE = {  # Their rows pass through rules, or are merged into lattices.
+    "a renamed module takes its tables along",
+    "lattices keep their values",
+    "a renamed lattice takes its value along",
+    "a key is found again in its wider column",
+}
+
+
+@pytest.mark.parametrize("story", [story for story in STORIES if story not in NEED_A_NODE])
+def test_stories_of_a_store_without_a_node(story: str, tmp_path: Path) -> None:
+    for store in nodeless_lives(tmp_path / "state.db"):
+        follow(story, store)
 
 
 @pytest.mark.slow
@@ -210,17 +236,27 @@ def discarding(self):
     self.old <- self.old
 
 
+EMPTY_BY_MISTAKE = [
+    (program("Shop", good=ITEM, order=ORDER), "'good' would start empty, but 'item', which .* has rows that fit it.*was='item'"),
+    (program("Shop", good="name -> price: int | None", order=ORDER), "'good' would start empty"),
+    (program("Shop", inner=module(program("Inner", item=ITEM)), order=ORDER), "'inner.item' would start empty"),
+    (program("Shop", item=table(ITEM), order=ORDER), "'item' has rows, but would start empty, because .* durable=True"),
+    (program("Shop", good="name -> amount: int"), r"has rows only in item, order, which shop\.Shop does not declare"),
+]
+
+
+def test_each_kind_of_orphan_table_is_refused_without_a_node() -> None:
+    store = NodelessLife(MemoryStore())
+    store.run(Shop, **BOTH)
+    for later, refusal in EMPTY_BY_MISTAKE:
+        with pytest.raises(StoreError, match=f"(?s){refusal}"):
+            store.run(later)
+    assert store.run(program("Passing")) == {}
+    assert store.run(program("Shop", book=BOOK, order=ORDER)) == {"book": set(), "order": ORDERS}
+
+
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("later", "refusal"),
-    [
-        (program("Shop", good=ITEM, order=ORDER), "'good' would start empty, but 'item', which .* has rows that fit it.*was='item'"),
-        (program("Shop", good="name -> price: int | None", order=ORDER), "'good' would start empty"),
-        (program("Shop", inner=module(program("Inner", item=ITEM)), order=ORDER), "'inner.item' would start empty"),
-        (program("Shop", item=table(ITEM), order=ORDER), "'item' has rows, but would start empty, because .* durable=True"),
-        (program("Shop", good="name -> amount: int"), r"has rows only in item, order, which shop\.Shop does not declare"),
-    ],
-)
+@pytest.mark.parametrize(("later", "refusal"), EMPTY_BY_MISTAKE)
 def test_a_table_does_not_start_empty_by_mistake(store: Any, later: type[Bloom], refusal: str) -> None:
     store.run(Shop, **BOTH)
     with pytest.raises(StoreError, match=f"(?s){refusal}"):
@@ -248,6 +284,14 @@ def test_a_program_without_durable_tables_leaves_a_store_as_it_was(store: Any) -
     with suppress(StoreError):  # Only a file is refused.
         store.run(program("Passing", note=table("text")))
     assert store.run(Shop) == BOTH
+
+
+def test_a_server_refuses_to_start_without_the_subclass_that_wrote_its_store() -> None:
+    server, store = program("Server", item=ITEM, __misses_subclasses__=True), NodelessLife(MemoryStore())
+    store.run(server, item=ITEMS)
+    assert store.run(program("WithQuotas", server)) == {"item": ITEMS}
+    with pytest.raises(StoreError, match="was last used with WithQuotas, which this program lacks"):
+        store.run(server)
 
 
 def test_a_module_s_own_param_of_that_name_is_its_param() -> None:

@@ -7,6 +7,7 @@ import os
 import random
 import re
 import sqlite3
+import struct
 from contextlib import closing
 from pathlib import Path
 from unittest.mock import patch
@@ -18,20 +19,15 @@ from bloompy.runtime.interfaces import ERASE_S
 from bloompy.runtime.stores import EmbeddedStore, embedded, page_gap_erasure, secure_erase
 from bloompy.runtime.stores import write_ahead_log as logs
 from tests.runtime.rig import Rig
-from tests.runtime.stores.files import commit, left, opened, rows_in
+from tests.runtime.stores.files import commit, erase, left, opened, rows_in
 
+PAGE_BYTES = 4_096
 MARK = re.compile(r"<\d{7}>")
 
 
 def marks_in(directory: Path) -> set[str]:
     """The marked values that are anywhere in the files of `state.db`."""
     return {mark for file in directory.glob("state.db*") for mark in MARK.findall(file.read_bytes().decode("latin-1"))}
-
-
-def erase(store: EmbeddedStore) -> None:
-    """Do the steps of one erasure."""
-    while store.upkeep() == 0:
-        pass
 
 
 class Writer:
@@ -131,6 +127,40 @@ def test_a_store_of_an_earlier_version_is_cleaned_and_shrinks_at_its_start(tmp_p
     with closing(opened(path)) as store:
         assert (marks_in(tmp_path), store.load()["data"]) == (set(), [(1, "stays")])
         assert store.size_bytes < 100_000
+
+
+def test_erasures_in_many_steps_remove_the_copies_that_sqlite_leaves(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(secure_erase, "_BATCH_BYTES", 20_000)
+    monkeypatch.setattr(secure_erase, "_ERASED_PAGES", 4)
+    with closing(opened(tmp_path / "state.db")) as store:
+        writer = Writer(store, 400, keys=300)
+        for _ in range(4):
+            writer.change(150)
+            erase(store)
+            assert filled_gaps(tmp_path / "state.db") == []
+        assert (store.upkeep(), dict(store.load()["data"])) == (None, writer.rows)
+
+
+def filled_gaps(path: Path) -> list[int]:
+    """Return the offsets of the leaves of a main file that have anything but zeros between their row pointers and their rows."""
+    data, offsets = path.read_bytes(), []
+    for offset in range(2 * PAGE_BYTES, len(data), PAGE_BYTES):
+        kind, row_count, rows_begin = struct.unpack_from(">B2xHH", data, offset)
+        if kind == 10 and data[offset + 8 + 2 * row_count : offset + rows_begin].strip(b"\0"):
+            offsets.append(offset)
+    return offsets
+
+
+def test_an_erasure_is_repeated_for_the_ticks_that_commit_while_it_runs(tmp_path: Path) -> None:
+    with closing(opened(tmp_path / "state.db")) as store:
+        commit(store, data=[(1, "<0000001>")])
+        assert store.upkeep() == 0
+        commit(store, {"data": [1]})
+        while (wait_s := store.upkeep()) == 0:
+            pass
+        assert wait_s == ERASE_S
+        erase(store)
+        assert (marks_in(tmp_path), store.upkeep()) == (set(), None)
 
 
 def test_an_erasure_waits_for_a_backup(tmp_path: Path) -> None:

@@ -10,6 +10,7 @@ import bloompy_fs
 from bloompy import Bloom, Node, table
 from bloompy.errors import StoreError
 from bloompy.runtime.stores import location_warnings
+from tests.runtime.stores.files import opened
 
 
 class Shop(Bloom):
@@ -51,5 +52,6 @@ def test_windows_warns_once_of_a_folder_that_is_not_temporary(tmp_path, monkeypa
     monkeypatch.setattr(location_warnings, "FOLDERS_LACK_FSYNC", True)
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path / "temporary"))
     for name in ("temporary/a.db", "kept/a.db", "kept/b.db"):
-        location_warnings.warn_of_location(str(tmp_path.resolve() / name))
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        opened(tmp_path / name).close()
     assert ["kept" in message for message in caplog.messages] == [True]

@@ -24,7 +24,7 @@ from bloompy.runtime.interfaces import Store
 from bloompy.runtime.stores import EmbeddedStore, MemoryStore, embedded, main_file
 from bloompy.runtime.stores.main_file_creation import create_main_file
 from bloompy.schema import Schema, parse_schema
-from tests.runtime.stores.files import commit, left, opened, rows_in, to_former
+from tests.runtime.stores.files import commit, left, opened, placed, rows_in, to_former
 from tests.texts import any_text
 
 
@@ -135,12 +135,6 @@ def test_what_cannot_be_stored_is_named_and_leaves_the_store_as_it_was(path: Pat
 
 
 # --- when rows are put in their places --------------------------------------------------------------------------
-
-
-def placed(store: EmbeddedStore) -> int:
-    """How many rows are there."""
-    assert store._main is not None
-    return store._main.number("SELECT count(*) FROM rows")
 
 
 @pytest.mark.slow

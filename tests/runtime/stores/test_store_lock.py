@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from bloompy.errors import StoreError
+from bloompy.runtime.stores import store_lock
 from bloompy.runtime.stores.backup import check
 from tests.runtime.stores.files import commit, opened, rows_in
 
@@ -48,12 +49,38 @@ def test_the_lock_outlasts_other_uses_of_the_file(tmp_path, touch):
     assert len(rows_in(path)) == 2
 
 
+@pytest.mark.usefixtures("no_leaked_descriptors")
+def test_a_lock_ends_even_if_a_starting_subprocess_has_its_descriptor(tmp_path, monkeypatch):
+    monkeypatch.setattr(store_lock, "WAIT_S", 0)
+    path = tmp_path / "state.db"
+    with closing(opened(path)) as store:
+        inherited = os.dup(store._main.lock._file.fileno())
+        with pytest.raises(StoreError, match="in use by another node"):
+            opened(path)
+    with open(inherited, "rb"):
+        assert rows_in(path) == []
+
+
 @pytest.mark.parametrize("link", [os.link, os.symlink])
 def test_another_name_has_the_same_lock(tmp_path, link):
     with closing(opened(tmp_path / "state.db")):
         link(tmp_path / "state.db", tmp_path / "other.db")
         with pytest.raises(StoreError, match="in use by another node"):
             opened(tmp_path / "other.db")
+
+
+def test_a_store_that_was_inherited_changes_no_file(tmp_path, monkeypatch):
+    with closing(opened(tmp_path / "state.db")) as store, monkeypatch.context() as patch:
+        commit(store, data=[(1, "a")])
+        before = {file: file.read_bytes() for file in tmp_path.iterdir()}
+        patch.setattr(store._main.lock, "is_inherited", True)
+        with pytest.raises(StoreError, match="has forked this one"):
+            store.load()
+        store.upkeep()
+        store.close()
+        with pytest.raises(StoreError, match="has forked this one"):
+            commit(store, data=[(2, "b")])
+        assert {file: file.read_bytes() for file in tmp_path.iterdir()} == before
 
 
 @pytest.mark.slow
@@ -90,6 +117,18 @@ def test_a_child_that_outlives_the_owner_does_not_keep_the_lock(tmp_path):
         process.stdout.readline()
         process.wait()
         assert rows_in(tmp_path / "state.db") == [(1, "a")]
+
+
+def test_no_file_of_a_store_gets_a_closed_standard_descriptor(tmp_path):
+    rows_in(tmp_path / "state.db")  # While SQLite creates a file, it would fill the descriptor itself.
+    standard_input = os.dup(0)
+    os.close(0)
+    try:
+        with closing(opened(tmp_path / "state.db")):
+            assert os.path.samestat(os.fstat(0), os.stat(os.devnull))
+    finally:
+        os.dup2(standard_input, 0)
+        os.close(standard_input)
 
 
 @pytest.mark.slow

@@ -13,10 +13,13 @@ from bloompy.errors import BloomError, WireError
 from bloompy.runtime import Limits
 from bloompy.runtime.recording import values
 from bloompy.runtime.stores import storable_rows
+from bloompy.runtime.stores.canonical_key_bytes import key_bytes
+from bloompy.runtime.transports.row_codec import RowCodec
 from bloompy.sim import Simulation
 from bloompy_fs.common.argument_checks import path_of
 from bloompy_paxos import replicated
 from bloompy_paxos.errors import CommandNotSendable
+from tests.runtime.stores.files import DATA
 
 LIMIT = 100_000
 
@@ -78,6 +81,17 @@ def test_a_simulated_disk_has_the_same_limit():
     sim.add(Archive, "a").add.insert((1, "valued", LIMIT))
     with pytest.raises(BloomError, match="a store keeps at most"):
         sim.run(for_s=1)
+
+
+@pytest.mark.parametrize("is_wrapped", [False, True])
+def test_a_row_may_take_exactly_the_limit(is_wrapped, monkeypatch):
+    codec, row = RowCodec("data", DATA["data"]), ("key", b"value")
+    key_size = len(key_bytes("data", DATA["data"], "key"))
+    size = len(codec.encode([row])) + key_size + is_wrapped * (key_size + storable_rows._WRAPPING_BYTES)
+    monkeypatch.setattr(storable_rows, "MAX_STORED_BYTES", size)
+    storable_rows.check_row_sizes(codec, [row], is_wrapped)
+    with pytest.raises(WireError, match=f"takes {size + 1} bytes"):
+        storable_rows.check_row_sizes(codec, [row, ("key", b"values")], is_wrapped)
 
 
 class Echo(Bloom):
