@@ -382,7 +382,7 @@ class Client:
         death of its worker. Workers fetch calls from this process, so they need no shared directory.
 
         A worker process serves all jobs of one executor, so it imports a library only once. It ends after 10 idle seconds. Both sides
-        unpickle data only from a peer that has the secret or a certificate. Only TLS encrypts the connection.
+        unpickle data only from a peer that has the secret or a certificate, either of which also encrypts the connection.
 
         A call runs in the working directory that your program had at `submit`, or on another machine in that with the same path. If the
         worker cannot enter it, the call runs in an empty temporary directory.

@@ -5,7 +5,7 @@ All peers use the operations and packets of the HDFS data transfer protocol, so 
 - `server.py` accepts connections at a DataNode, and `data_transfer.py` serves their requests.
 - `client.py` reads and writes chunks for bloompy's own clients.
 - `chain.py` forwards the writes of these clients along a chain of DataNodes.
-- `authentication.py` adds a handshake and authenticated records for these clients, and `tls.py` adds encryption.
+- `authentication.py` adds a handshake and encryption for these clients. `tagged_records.py` stands in where there is no TLS.
 - `access_control.py` checks tickets, the access tokens that a user with a TLS certificate needs for each chunk.
 - `connection.py` wraps the socket, with timeouts and cancellation.
 - `hdfs_messages.py` defines the messages of HDFS, and `protobuf.py` encodes them.

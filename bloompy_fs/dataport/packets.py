@@ -202,7 +202,8 @@ class PacketStream(DataConnection):
 
     def pass_on(self, *parts: Buffer) -> None:
         """Send bytes that are already encoded as packets or messages."""
-        self._send(*parts)
+        for part in parts:
+            self.sendall(part)
 
     def send_stretch(self, head: bytes, reader: ChunkReader, start: int, stop: int) -> None:
         """Send one packet: `head` from `packet_head`, followed by the bytes of a chunk from `start` to `stop`."""

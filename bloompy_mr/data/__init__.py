@@ -8,5 +8,5 @@ Nothing here depends on jobs or on the files of users. Where to begin:
 - `run_merge`: merges the fetched runs, and groups the values by key.
 - `key_order`, `partition` and `serialization`: how keys are sorted, assigned to reduce tasks, and encoded.
 
-Both the shuffle and the executor use `threaded_tcp_server` and `tls_socket`. `private_files` creates files that other users cannot read.
+Both the shuffle and the executor use `threaded_tcp_server`. `private_files` creates files that other users cannot read.
 """

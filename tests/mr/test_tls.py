@@ -19,6 +19,7 @@ from click.testing import CliRunner
 from bloompy import agg, interface, row, rule
 from bloompy.errors import CallTimeout, CertificateError, ParameterError, UsageError
 from bloompy.runtime.transports import Subject
+from bloompy.runtime.transports.encryption.tls_session import TlsSession
 from bloompy_fs.cluster import LocalCluster as FsCluster
 from bloompy_mr import Client, Flow, Job, JobTracker, LocalCluster, TaskTracker, files
 from bloompy_mr.commands import mr
@@ -109,17 +110,33 @@ def traffic(monkeypatch: pytest.MonkeyPatch) -> list[bytes]:
     return seen
 
 
+@pytest.fixture
+def translations(monkeypatch: pytest.MonkeyPatch) -> list[tuple[bytes, bytes]]:
+    """Each plaintext that TLS handles in this process, with its ciphertext."""
+    pairs = list[tuple[bytes, bytes]]()
+    encrypt, decrypt = TlsSession.encrypt, TlsSession.decrypt
+
+    def noting_encrypt(session: TlsSession, plaintext: bytes) -> bytes:
+        ciphertext = encrypt(session, plaintext)
+        pairs.append((bytes(plaintext), ciphertext))
+        return ciphertext
+
+    def noting_decrypt(session: TlsSession, ciphertext: bytes) -> bytes:
+        plaintext = decrypt(session, ciphertext)
+        pairs.append((plaintext, ciphertext))
+        return plaintext
+
+    monkeypatch.setattr(TlsSession, "encrypt", noting_encrypt)
+    monkeypatch.setattr(TlsSession, "decrypt", noting_decrypt)
+    return pairs
+
+
 @pytest.mark.slow
-@pytest.mark.parametrize("key", ["certificate", "secret", None])
+@pytest.mark.parametrize("key", ["certificate", "secret"])
 def test_no_port_has_data_in_clear(
-    key: str | None, request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, traffic: list[bytes], tmp_path: Path
+    key: str, request: pytest.FixtureRequest, traffic: list[bytes], translations: list[tuple[bytes, bytes]], tmp_path: Path
 ) -> None:
-    """If this process doesn't encrypt, the tap finds each of the words. So it listens in the right places."""
-    if key is None:
-        monkeypatch.setattr(
-            "bloompy.runtime.transports.connections.authentication_handshake.encrypts_with_secret", lambda credentials: False
-        )
-        monkeypatch.setattr(ShuffleFetcher, "_encrypted_with", lambda fetcher, secret, nonce, connection: connection)
+    """The tap finds each of the words in its encrypted form, so it listens in the right places."""
     client = request.getfixturevalue("client_of")("ann") if key == "certificate" else request.getfixturevalue("with_secret").client
     (tmp_path / "in").write_text(f"{WORD}-record\n" * 40)
     job = evolve(printing_job(), name=f"{WORD}-name")
@@ -131,7 +148,9 @@ def test_no_port_has_data_in_clear(
         assert executor.submit(bytes.hex, bytes(700_000)).result() == "00" * 700_000
     everything = b"".join(traffic)
     words = [f"{WORD}-name", f"{WORD}-record", f"{WORD}-call", f"{WORD}-call".upper()]
-    assert [word.encode() in everything for word in words] == [key is None] * len(words)
+    for word in map(str.encode, words):
+        assert word not in everything
+        assert any(word in plaintext and ciphertext in everything for plaintext, ciphertext in translations), word
 
 
 class Words(Flow):

@@ -256,7 +256,7 @@ def map_output(site):
 
 
 @contextmanager
-def calls(site):
+def executor_calls(site):
     def fetch(visitor):
         connection = socket.create_connection(split_address(visitor.via(f"{server.work.host}:{server.work.port}")))
         secret = (visitor.secret or "").encode()
@@ -326,7 +326,7 @@ PORTS = {
     "map output and logs, of a TaskTracker": Port(
         map_output, Wire.ENCRYPTED, (*_THREADED, "bloompy_mr/data/shuffle_transfer.py: ThreadedTcpServer"), needs_secret=True
     ),
-    "calls, of an executor": Port(calls, Wire.ENCRYPTED, (*_THREADED, "bloompy_mr/executor/call_handout_server.py: ThreadedTcpServer")),
+    "calls, of an executor": Port(executor_calls, Wire.ENCRYPTED, (*_THREADED, "bloompy_mr/executor/call_handout_server.py: ThreadedTcpServer")),
 }
 
 NO_PORTS = {

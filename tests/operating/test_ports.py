@@ -14,6 +14,7 @@ from bloompy_fs.dataport.client import ReplicaFailed
 from bloompy_mr.errors import FetchFailed
 from tests.operating.ports import MARK, NO_PORTS, PORTS, SECRET, Site, Visitor, Wire
 from tests.relay import needs_other_account
+from tests.runtime.transports.test_encryption import PROTOCOLS
 
 pytestmark = pytest.mark.slow
 
@@ -66,6 +67,11 @@ def test_with_a_secret_a_relay_reads_only_what_the_table_says(sites, port, secre
         is_served, is_readable = outcome(fetch, visitor)
     assert is_served == (port.wire is not Wire.NOTHING)
     assert is_readable == (port.wire is Wire.READABLE)
+
+
+def test_every_encrypted_port_is_tried_with_peers_that_decline_or_tamper():
+    encrypted = {port.start.__name__ for port in PORTS.values() if port.wire is Wire.ENCRYPTED}
+    assert encrypted == {protocol.__name__ for protocol in PROTOCOLS}, "add the port to PROTOCOLS in test_encryption.py"
 
 
 OPENERS = {

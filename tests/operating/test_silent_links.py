@@ -147,7 +147,7 @@ def test_a_reduce_task(tmp_path):
         with closing(ShuffleFetcher(b"ours", timeout_s=PATIENCE_S)) as fetcher:
             fetcher.log(proxy.address, 1, 0, 0)
             proxy.go_silent()
-            silent = fetcher._open[proxy.address].connection._connection
+            silent = fetcher._open[proxy.address].secure.connection
             assert silent.gettimeout() == PATIENCE_S
             silent.settimeout(0.1)  # The connection that replaces it has the whole limit.
             assert fetcher.log(proxy.address, 1, 0, 0) == b"text"
@@ -156,17 +156,17 @@ def test_a_reduce_task(tmp_path):
 def test_a_tasktracker_waits_for_a_slow_reduce_task(tmp_path, monkeypatch):
     answer_requests = ShuffleServer._answer_requests
 
-    def answer_late_requests_too(server, connection, *arguments):
+    def answer_late_requests_too(server, secure, *arguments):
         """The short limit stays on the socket, but the server reads only when the request is there."""
 
         def receive(count):
-            if not connection._plain:
-                REAL_MACHINE.wait_until_readable(connection._connection, PATIENCE_S)
-            return connection.recv(count)
+            if not secure.has_pending_bytes:
+                REAL_MACHINE.wait_until_readable(secure.connection, PATIENCE_S)
+            return secure.recv(count)
 
         monkeypatch.setattr(shuffle_transfer, "IDLE_TIMEOUT_S", 0.3)
-        connection._connection.settimeout(0.3)
-        answer_requests(server, SimpleNamespace(recv=receive), *arguments)
+        secure.connection.settimeout(0.3)
+        answer_requests(server, SimpleNamespace(recv=receive, receive_exactly=secure.receive_exactly, connection=secure.connection), *arguments)
 
     monkeypatch.setattr(ShuffleServer, "_answer_requests", answer_late_requests_too)
     data = bytes(6_000_000)

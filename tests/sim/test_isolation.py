@@ -118,7 +118,7 @@ ALLOWED = {
     "runtime/stores/backup.py", "runtime/stores/error_translation.py", "runtime/stores/recovery.py", "runtime/stores/members/owner_file.py", "runtime/stores/members/address_change.py", "runtime/stores/members/member_store.py",
     "runtime/deferred_signals.py", "runtime/event_loop_factory.py", "runtime/foreground_server.py", "runtime/transports/connections/connection_admission.py", "runtime/transports/connections/tcp_shared_state.py",
     "runtime/stores/page_gap_erasure.py", "runtime/stores/atomic_files.py", "runtime/stores/disk_space.py", "runtime/stores/location_warnings.py",
-    "runtime/transports/credentials.py", "runtime/transports/descriptor_budget.py", "runtime/transports/encryption/tls_session.py", "runtime/transports/encryption/blocking_tls.py", "runtime/transports/greeting_probe.py",
+    "runtime/transports/credentials.py", "runtime/transports/descriptor_budget.py", "runtime/transports/encryption/tls_session.py", "runtime/transports/blocking/secure_socket.py", "runtime/transports/greeting_probe.py",
     "runtime/transports/client_transport.py", "runtime/transports/connections/return_paths.py", "runtime/transports/encryption/tls_files.py", "runtime/transports/encryption/tls_renewal.py",  # real sockets and certificates
     "runtime/transports/connections/link_watch.py", "runtime/transports/connections/transfer_progress.py", "runtime/transports/lost_stores.py",  # the same
     "runtime/transports/connections/dialing.py", "runtime/transports/listening.py", "runtime/transports/loopback_names.py",  # real host names

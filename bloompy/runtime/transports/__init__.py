@@ -9,6 +9,7 @@ A frame is a block of bytes that one node sends to another as a unit. Where to b
 - `decode_limits.py` rejects frames that would be too expensive to decode.
 - `tcp.py`, `udp.py` and `memory.py` are the three transports.
 - `connections/` has the parts of TCP. `descriptor_budget.py` says how many connections a process can afford.
+- `blocking/` has the secure socket of the ports that carry chunks, map output and calls.
 - `client_transport.py` is TCP for a client without a port.
 - `transfer_watch.py` tells a client that a slow link still carries its request or the reply.
 - `credentials.py` has the secrets that a handshake checks, and `greeting.py` what peers tell each other in it.

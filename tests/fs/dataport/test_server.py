@@ -18,8 +18,11 @@ import anyio
 import pytest
 from anyio import to_thread
 
-from bloompy.errors import AuthenticationError
+from bloompy.errors import AuthenticationError, IncompatibleVersion
 from bloompy.runtime.transports.addresses import split_address
+from bloompy.runtime.transports.blocking.hello_handshake import shake_hands_as_caller, shake_hands_as_listener
+from bloompy.runtime.transports.blocking.secure_socket import SecureSocket
+from bloompy.runtime.transports.connections import authentication_handshake
 from bloompy.runtime.transports.connections.authentication_handshake import ClientHandshake, ServerHandshake
 from bloompy_fs.chunks.checksums import sums_of
 from bloompy_fs.chunks.file_format import BLOCK_BYTES, data_offset
@@ -196,7 +199,7 @@ async def until(is_so: Callable[[], object]) -> None:
 
 
 def record(stream: AuthenticatedStream, body: bytes, mark: bytes = b"c") -> bytes:
-    return struct.pack(">I", len(body)) + stream._seal_out.tag(mark, body) + body
+    return struct.pack(">I", len(body)) + stream._records._outgoing.tag(mark, body) + body
 
 
 def hear_all(stream: AuthenticatedStream) -> None:
@@ -227,15 +230,13 @@ HOSTILE: dict[str, Callable[[AuthenticatedStream], bytes]] = {
 async def test_what_is_not_sealed_or_no_operation_ends_its_connection_only(
     port: Port, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The client doesn't encrypt, as in release 0.7.0."""
-    monkeypatch.setattr(
-        "bloompy_fs.dataport.authentication.ClientHandshake", lambda *given, **_: ClientHandshake(*given, is_simulated=True)
-    )
+    """Both ends use tagged records, as for the secret of an account in a Python without pre-shared keys."""
+    monkeypatch.setattr(authentication_handshake, "encrypts_with_secret", lambda credentials: False)
     port.plane._timeout_s = 3600.0  # it is not time that ends them
     for name, hostile in HOSTILE.items():
         async with port.stream() as stream:
             with pytest.raises(ConnectionError):
-                await stream.used(lambda: stream._send(hostile(stream)) or hear_all(stream))  # noqa: B023
+                await stream.used(lambda: stream.sendall(hostile(stream)) or hear_all(stream))  # noqa: B023
         assert port.told == [], name
     for secret in (None, b"guessed"):
         with pytest.raises(AuthenticationError, match="secret"):
@@ -244,7 +245,7 @@ async def test_what_is_not_sealed_or_no_operation_ends_its_connection_only(
     assert await port.read(1) == DATA
     assert [file.name for file in tmp_path.iterdir()] == ["1"]
     async with port.stream() as stream:  # the same bytes, rightly sealed
-        await stream.used(stream._send, record(stream, BLOCK))
+        await stream.used(stream.sendall, record(stream, BLOCK))
         await until(lambda: ("stored", 7, 4) in port.told)
 
 
@@ -276,20 +277,16 @@ async def test_random_damage_after_the_greeting_is_never_a_fault_of_the_datanode
 
 
 async def test_both_ends_report_a_peer_with_another_protocol(port: Port, caplog: pytest.LogCaptureFixture) -> None:
-    def call() -> str:
-        stream, caller = AuthenticatedStream(60.0), ClientHandshake(SECRET, "data port 3")
-        stream.open(port.holder.address)
-        with stream.connection:
-            stream._send_part(caller.hello)
-            caller.answer(stream._receive_part())
-        return caller.listener_address
+    def call() -> None:
+        with socket.create_connection(split_address(port.holder.address)) as connection:
+            shake_hands_as_caller(SecureSocket(connection, "the DataNode"), ClientHandshake(SECRET, "data port 3"))
 
     def answer(listener: socket.socket) -> None:
-        with listener.accept()[0] as connection:
-            stream = AuthenticatedStream(60.0, connection)
-            stream._send_part(ServerHandshake(SECRET, "data port 3").welcome(stream._receive_part())[0])
+        with listener.accept()[0] as connection, pytest.raises(ConnectionError):
+            shake_hands_as_listener(SecureSocket(connection, "the client"), ServerHandshake(SECRET, "data port 3"), lambda name: None)
 
-    assert await to_thread.run_sync(call) == "data port 2"
+    with pytest.raises(IncompatibleVersion, match="it refuses: the client speaks another version of the data port"):
+        await to_thread.run_sync(call)
     await until(lambda: "the client speaks another version of the data port" in caplog.text)
     with listening("127.0.0.1") as listener:
         port.holder = Holder("old", f"127.0.0.1:{listener.getsockname()[1]}", "h")
@@ -427,7 +424,7 @@ def test_a_connection_that_is_being_shut_cannot_blame_the_next_datanode() -> Non
     class Downstream(DataConnection):
         def shut(self) -> None:
             with pytest.raises(ConnectionAbortedError):
-                upstream._send(b"the next DataNode has failed")
+                upstream.sendall(b"the next DataNode has failed")
 
     with socket.create_server(("127.0.0.1", 0)) as listener, socket.create_connection(listener.getsockname()) as writer:
         upstream = DataConnection(5.0, listener.accept()[0])

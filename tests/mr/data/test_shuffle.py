@@ -576,7 +576,7 @@ def test_runs_are_fetched_only_with_the_secret(output: Path, port: Any, monkeypa
     with monkeypatch.context() as patch:
         patch.setattr(server, "_answer", answer_and_lose_patience)
         first = fetcher.fetch(server.address, 1, 0, 0, 0)
-        assert fetcher._open[server.address].connection.recv(1) == b""
+        assert fetcher._open[server.address].secure.recv(1) == b""
     assert fetcher.fetch(server.address, 1, 0, 0, 0) == first != b""  # by another connection: the tracker has closed the first one
     for missing in ((1, 0), (0, 7)):
         with pytest.raises(FetchFailed, match="has no output"):
@@ -598,7 +598,7 @@ def test_announced_runs_are_those_that_are_fetched(output: Path, port: Any) -> N
     with pytest.raises(FetchFailed, match="has no output"):
         fetcher.fetch(*missing)
     assert [fetcher.fetch(*there) for _ in range(2)] == [run, run]
-    fetcher._open[server.address].connection._connection.shutdown(socket.SHUT_RDWR)
+    fetcher._open[server.address].secure.connection.shutdown(socket.SHUT_RDWR)
     fetcher.announce([missing])
     assert fetcher.fetch(*there) == run
 

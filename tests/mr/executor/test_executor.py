@@ -229,19 +229,19 @@ def lines() -> Iterator[tuple[ExecutorConnection, ExecutorConnection]]:
 
 @pytest.mark.parametrize("changed", [0, TAG_BYTES, TAG_BYTES + 8, -1, "repeated", "reflected"])
 def test_a_message_that_is_not_as_it_was_sent_is_rejected(changed: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The ends don't encrypt, as in release 0.7.0."""
+    """Both ends use tags, as for the secret of an account in a Python without pre-shared keys."""
     monkeypatch.setattr("bloompy.runtime.transports.connections.authentication_handshake.encrypts_with_secret", lambda credentials: False)
     with lines() as (near, far):
         near.send(content := pickle.dumps(1))
-        message = bytearray(far._connection.recv(8 + 2 * TAG_BYTES + len(content), socket.MSG_WAITALL))
+        message = bytearray(far._secure.connection.recv(8 + 2 * TAG_BYTES + len(content), socket.MSG_WAITALL))
         if changed == "repeated":
-            near._connection.sendall(message)
+            near._secure.connection.sendall(message)
             assert far.receive() == content
         elif changed == "reflected":
             near, far = far, near
         else:
             message[changed] ^= 1
-        near._connection.sendall(message)
+        near._secure.connection.sendall(message)
         with pytest.raises(AuthenticationError, match="does not carry the tag"):
             far.receive()
 

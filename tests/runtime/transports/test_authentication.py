@@ -10,8 +10,9 @@ from bloompy.runtime.transports.connections.authentication_handshake import Clie
 
 
 def session(caller_secret: bytes | None, listener_secret: bytes | None) -> tuple[FrameAuthenticator, FrameAuthenticator]:
-    """Return the two authenticators of a session with a caller that doesn't encrypt, as in release 0.7.0."""
-    caller, listener = ClientHandshake(caller_secret, "a:1", is_simulated=True), ServerHandshake(listener_secret, "b:2")
+    """Return the two authenticators of a session with tags, as in a simulation."""
+    caller = ClientHandshake(caller_secret, "a:1", is_simulated=True)
+    listener = ServerHandshake(listener_secret, "b:2", is_simulated=True)
     welcome, address = listener.welcome(caller.hello)
     assert address == "a:1"
     proof, sending = caller.answer(welcome)

@@ -13,8 +13,8 @@ import msgspec
 import pytest
 from anyio.from_thread import start_blocking_portal
 
+import bloompy_paxos
 from bloompy import Node
-from bloompy.base.version import version
 from bloompy.commands.serving.launchers import wait_for
 from bloompy.errors import AuthenticationError, BloomError
 from bloompy.runtime.stores import MemoryStore
@@ -22,13 +22,14 @@ from bloompy.runtime.transports import own_account
 from bloompy.runtime.transports.addresses import split_address
 from bloompy.runtime.transports.connections.authentication_handshake import ACCEPTED, ClientHandshake, Hello, ServerHandshake
 from bloompy.runtime.transports.connections.stream_framing import with_length_prefix
-from bloompy.runtime.transports.encryption import blocking_tls, secret_tls
-from bloompy.runtime.transports.encryption.secret_tls import SecretTlsSession
+from bloompy.runtime.transports.encryption import secret_tls
+from bloompy.runtime.transports.encryption.secret_tls import EncryptionDeclined, SecretTlsSession
 from bloompy.runtime.transports.encryption.tls_session import TlsSession
 from bloompy_fs.dataport.authentication import AuthenticatedStream
 from bloompy_fs.dataport.client import _receive_blocks
 from bloompy_mr.credentials import cluster_secret_of
-from bloompy_mr.data.shuffle_transfer import ShuffleFetcher, ShuffleServer, needs_encryption
+from bloompy_mr.data import shuffle_transfer
+from bloompy_mr.data.shuffle_transfer import ShuffleFetcher, ShuffleServer
 from bloompy_mr.errors import FetchFailed
 from bloompy_mr.executor.call_handout_server import CallServer
 from bloompy_mr.executor.call_state import CallState
@@ -48,11 +49,13 @@ MARK = b"the exam questions"
 
 def shake_hands(client, server):
     """Run the handshake in memory. A failure raises the error of the end that notices it first."""
-    in_flight = []
+    in_flight = b""
     for end in (client, server, client, server):
-        data = b"".join(in_flight)
-        in_flight.clear()
-        blocking_tls.decrypt(end, data, in_flight.append, "the server" if end is client else "the client")
+        try:
+            end.decrypt(in_flight)
+        except ssl.SSLError as error:
+            raise end.explain(error, "the server" if end is client else "the client") from None
+        in_flight = end.take_output()
     assert client.is_ready
     assert server.is_ready
 
@@ -155,7 +158,7 @@ def messages(secret, tmp_path):
             threading.Thread(target=ask, args=(client, address, outcome), daemon=True).start()
             wait_for(lambda: outcome.done() or client.counters.refused or server.counters.refused, "an answer or a failure", PATIENCE_S)
             if not outcome.done():
-                raise AuthenticationError("no connection")
+                raise client._transport.rejections.get(address) or AuthenticationError("no connection")
             return outcome.result()
 
     def ask(client, address, outcome):
@@ -292,19 +295,60 @@ def test_unencrypted_bytes_before_tls_count_for_nothing(turn, forged, tmp_path):
         assert MARK not in relay.passed
 
 
-def test_an_unencrypted_fetch_needs_the_whole_nonce(tmp_path):
-    """The server still answers release 0.7.0. Removing the mark doesn't make it send the output of an old job unencrypted, though."""
-    with map_output("s", tmp_path) as (address, _), Relay(address, alter=without_mark) as relay:
-        with pytest.raises(FetchFailed, match="closed without an answer"):
-            ShuffleFetcher(b"s", PATIENCE_S, must_encrypt=False).log(relay.address, 1, 0, 0)
+def decline_encryption(side, monkeypatch):
+    """Let the clients or the servers of all protocols prove the secret correctly, but go on in clear text."""
+    handshake = ClientHandshake if side == "client" else ServerHandshake
+    initialize = handshake.__init__
+    monkeypatch.setattr(handshake, "__init__", lambda *arguments, **options: initialize(*arguments, **options | {"is_simulated": True}))
+    if side == "client":
+        monkeypatch.setattr(shuffle_transfer, "receive_nonce", lambda secure, *_: secure.receive_exactly(16))
+    else:
+        monkeypatch.setattr(shuffle_transfer, "send_nonce", lambda secure, *_: secure.sendall(bytes(16)) or bytes(16))
+
+
+@pytest.mark.parametrize("side", ["client", "server"])
+@pytest.mark.parametrize("protocol", PROTOCOLS)
+def test_a_peer_that_has_the_secret_but_declines_encryption_is_refused(protocol, side, tmp_path, monkeypatch):
+    with protocol("s", tmp_path) as (address, get), Relay(address) as relay:
+        decline_encryption(side, monkeypatch)
+        with pytest.raises((AuthenticationError, FetchFailed)) as caught:
+            get(relay.address, "s")
+        if side == "server":
+            assert "declines encryption, which a secret requires" in str(caught.value)
+        else:
+            wait_for(lambda: b"declines encryption, which a secret requires" in relay.passed, "the server's refusal", PATIENCE_S)
         assert MARK not in relay.passed
 
 
-@pytest.mark.parametrize(
-    ("version", "is_needed"), [("0.2.0", False), ("0.7.0", False), ("0.8.0.dev4", True), ("0.10.0", True), (version(), True)]
-)
-def test_only_the_jobs_of_earlier_releases_may_shuffle_unencrypted(version, is_needed):
-    assert needs_encryption(version) == is_needed
+@pytest.mark.slow
+def test_a_client_of_a_service_does_not_blame_the_secret_if_the_server_declines_encryption(monkeypatch):
+    with bloompy_paxos.LocalCluster(1, secret="s") as cluster:
+        decline_encryption("server", monkeypatch)
+        with bloompy_paxos.Client(cluster.addresses, "s", timeout_s=PATIENCE_S) as store, pytest.raises(EncryptionDeclined):
+            store.get("key")
+
+
+@pytest.mark.parametrize(("caller_has_psk", "listener_has_psk"), [(True, False), (False, True), (False, False)])
+def test_the_secret_of_the_account_tags_the_frames_if_a_python_cannot_encrypt(caller_has_psk, listener_has_psk, monkeypatch):
+    monkeypatch.setattr(own_account, "KNOWS_OWNERS", False)
+    monkeypatch.setattr(ssl, "HAS_PSK", caller_has_psk)
+    caller = ClientHandshake(None, "a:1")
+    monkeypatch.setattr(ssl, "HAS_PSK", listener_has_psk)
+    listener = ServerHandshake(None, "b:2")
+    proof, sending = caller.answer(listener.welcome(caller.hello)[0])
+    receiving = listener.accept(proof)
+    assert receiving.open(sending.close(MARK)) == MARK
+    with pytest.raises(AuthenticationError, match="does not carry the tag"):
+        receiving.open(MARK)
+
+
+@pytest.mark.parametrize("protocol", [chunks, executor_calls])
+def test_a_blocking_socket_never_takes_unencrypted_bytes_for_decrypted_ones(protocol, tmp_path):
+    def append(direction, number, data):
+        return data + with_length_prefix(ACCEPTED) if (direction, number) == ("back", 0) else data
+
+    with protocol("s", tmp_path) as (address, get), Relay(address, alter=append) as relay, pytest.raises(AuthenticationError, match="TLS"):
+        get(relay.address, "s")
 
 
 def test_a_python_without_pre_shared_keys_starts_only_with_certificates(monkeypatch, server_tls):

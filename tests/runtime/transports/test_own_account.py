@@ -195,7 +195,7 @@ def test_the_data_port_and_its_clients_refuse_another_account(caplog):
 def test_the_file_keeps_another_account_out(monkeypatch):
     with Node(KeyValue(), LOCAL) as server:
         call_node(server.address)
-        with Node(Protocol(), secret=user_secret()) as client:  # This is how a peer of 0.7.0 gets in.
+        with Node(Protocol(), secret=user_secret()) as client:  # Whoever can read the file gets in.
             client.call_sync("put", (server.address, client.address, 2, "k2", "v"), reply="stored", timeout_s=PATIENCE_S)
         secrets = iter([b"of the server", b"of the client"] * 1000)
         monkeypatch.setattr(authentication_handshake, "user_secret", lambda: next(secrets))

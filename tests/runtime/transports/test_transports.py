@@ -19,6 +19,7 @@ import pytest
 from bloompy import Node
 from bloompy.base.limits import Limits
 from bloompy.errors import AuthenticationError, CallTimeout, TransportError, UsageError, WireError
+from bloompy.runtime.transports import own_account
 from bloompy.runtime.transports.addresses import split_address
 from bloompy.runtime.transports.connections.authentication_handshake import ACCEPTED, ClientHandshake, FrameAuthenticator
 from bloompy.runtime.transports.connections.connection_admission import AdmissionControl
@@ -27,6 +28,7 @@ from bloompy.runtime.transports.descriptor_budget import MAX_UNAUTHENTICATED, De
 from bloompy.runtime.transports.memory import MemoryNetwork
 from bloompy.runtime.transports.tls import TLS
 from bloompy.runtime.transports.udp import DATAGRAM_BYTES, UdpTransport
+from bloompy.runtime.transports.user_secret import user_secret
 from tests.runtime.programs import KeyValue, Protocol, put, start_and_stop
 from tests.runtime.waiting import PATIENCE_S, until
 
@@ -221,7 +223,7 @@ class Raw:
         self.writer.write(with_length_prefix(frame))
 
     async def prove(self, secret: bytes | None = None) -> FrameAuthenticator:
-        """Shake hands without TLS, as release 0.7.0 does."""
+        """Shake hands without TLS. A node accepts that only if it was given no secret."""
         caller = ClientHandshake(secret, "127.0.0.1:9", is_simulated=True)
         self.send(caller.hello)
         proof, seal = caller.answer(await self.frame())
@@ -287,15 +289,17 @@ async def test_bad_frames_are_refused_and_the_connection_lives(reason: str, pair
 
 
 @pytest.mark.parametrize("fault", ["oversized", "no proof", "no tag", "silent"])
-async def test_a_peer_that_breaks_the_protocol_loses_its_connection_only(fault: str) -> None:
+async def test_a_peer_that_breaks_the_protocol_loses_its_connection_only(fault: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The node uses the secret of its account, with which a peer may tag its frames instead of encrypting them."""
+    monkeypatch.setattr(own_account, "KNOWS_OWNERS", False)
     limits = Limits(frame_bytes=1000, handshake_s=0.1 if fault == "silent" else 10.0)
-    async with Node(KeyValue(), listen=LOCAL, secret="a", limits=limits) as server:
+    async with Node(KeyValue(), listen=LOCAL, limits=limits) as server:
         async with raw(server) as peer:
             if fault == "oversized":
-                await peer.prove(b"a")
+                await peer.prove(user_secret())
                 peer.writer.write((2000).to_bytes(4, "big"))
             elif fault == "no tag":
-                frame, seal = frame_of([["put", [[server.address, server.address, 1, "k", "v"]]]]), await peer.prove(b"a")
+                frame, seal = frame_of([["put", [[server.address, server.address, 1, "k", "v"]]]]), await peer.prove(user_secret())
                 peer.send(seal.close(frame))
                 await until(lambda: "k" in server.program.data)
                 peer.send(frame)
@@ -306,7 +310,7 @@ async def test_a_peer_that_breaks_the_protocol_loses_its_connection_only(fault: 
             await peer.ended()
         assert server.counters.refused == {{"oversized": "oversized", "silent": "slow"}.get(fault, "unauthenticated"): 1}
         if fault != "silent":
-            await works(server, secret="a")
+            await works(server)
 
 
 async def test_strangers_that_only_connect_do_not_keep_peers_out() -> None:

@@ -25,6 +25,15 @@ within `do_handshake`, in the same thread. If that ever changed, the callback wo
 """
 
 
+class EncryptionDeclined(AuthenticationError):
+    """A peer wants to go on in clear text, although the connection has a secret."""
+
+    @classmethod
+    def by(cls, peer: str) -> EncryptionDeclined:
+        """Return the error for a peer, such as "the caller". The remedy is in the message, because logs show no separate hint."""
+        return cls(f"{peer} declines encryption, which a secret requires; upgrade its bloompy, or check what lies between the two")
+
+
 def check_can_encrypt() -> None:
     """Raise AuthenticationError if this Python can't encrypt with a secret."""
     if not ssl.HAS_PSK:
