@@ -7,9 +7,11 @@ import os
 import subprocess
 import sys
 import time
+from itertools import product
 from pathlib import Path
 from typing import Any
 
+from benchmarks.baseline import PREVIOUS_VERSION, earlier_sources
 from bloompy import exec_source
 from bloompy.sim import Simulation
 from bloompy_paxos import replicated
@@ -22,14 +24,14 @@ class Wire(Bloom):
     reply = channel("@client, no, payer, payee")
 
 class Echo(Wire):
-    {batch}
+    __batch__ = {batch!r}
 
     @rule
     def serve(self):
         self.reply <~ (row(r) for r in self.request)
 
 class Bank(Wire):
-    {batch}
+    __batch__ = {batch!r}
     balance = table("name -> cents", default=1000, durable=True)
 
     @rule
@@ -40,13 +42,14 @@ class Bank(Wire):
                 self.reply <~ row(r)
 """
 REQUESTS = {"echo": 50_000, "bank": 4_000, "replicated bank": 2_000}
+BATCHES = ("message", "all")
 FRAME_ROWS = 200
 ROUNDS = 5
 
 
 def burst_s(case: str, batch: str) -> float:
     """Return the CPU time in which a simulated server answers all requests. No two of one frame share an account."""
-    programs = exec_source(PROGRAMS.format(batch=f"__batch__ = {batch!r}" if batch else ""))
+    programs = exec_source(PROGRAMS.format(batch=batch))
     server = programs["Echo"] if case == "echo" else programs["Bank"]
     sim = Simulation(trace=False)
     sim.add(replicated(server) if case == "replicated bank" else server, "server")
@@ -69,15 +72,12 @@ def _measure(sources: Path, case: str, batch: str) -> float:
 
 
 def compare() -> None:
-    """Print the time of a class without `__batch__`, divided by that of each setting in the previous release."""
-    from benchmarks.baseline import earlier_sources  # Imported late, because that release doesn't have it.
-
+    """Print the time of each case with each `__batch__`, divided by that in the previous release."""
     with earlier_sources() as earlier:
-        sides = [(Path(__file__).parents[1], ""), (earlier, "message"), (earlier, "all")]
-        for case in REQUESTS:
-            rounds = [[_measure(sources, case, batch) for sources, batch in sides] for _ in range(ROUNDS)]
-            today_s, message_s, all_s = map(min, zip(*rounds, strict=True))
-            print(f'{case}: {today_s / message_s:.2f} of "message", {today_s / all_s:.2f} of "all"')
+        for case, batch in product(REQUESTS, BATCHES):
+            rounds = [[_measure(sources, case, batch) for sources in (Path(__file__).parents[1], earlier)] for _ in range(ROUNDS)]
+            today_s, earlier_s = map(min, zip(*rounds, strict=True))
+            print(f"{case}, {batch!r}: {today_s / earlier_s:.2f} times {PREVIOUS_VERSION}")
 
 
 if __name__ == "__main__":

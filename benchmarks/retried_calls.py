@@ -23,8 +23,6 @@ class Wire(Bloom):
 class Bank(Wire):
     """Books each deposit once."""
 
-    __batch__ = "message"
-
     # The money of each client.
     balance = table("client -> cents")
     # The deposits so far.

@@ -18,6 +18,7 @@ from pathlib import Path
 
 import bloompy_fs
 import bloompy_paxos
+from benchmarks.baseline import earlier_sources
 from bloompy import Bloom, Node, channel, rule
 
 SECRET = "s" * 32
@@ -107,8 +108,6 @@ def _next_figures(side: subprocess.Popen[str]) -> dict[str, float]:
 
 def compare(kind: str) -> None:
     """Print the median ratio of each figure to that of the previous release."""
-    from benchmarks.baseline import earlier_sources  # Imported late, because that release doesn't have it.
-
     with earlier_sources() as earlier, ExitStack() as stack:
         sides = []
         for sources in (Path(__file__).parents[1], earlier):

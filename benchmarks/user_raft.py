@@ -16,8 +16,6 @@ ELECTION_S = 0.3
 class Raft(Bloom):
     """Elects a leader, which replicates the commands that it is given."""
 
-    __batch__ = "message"
-
     submit = interface.input("command")
     request_vote = channel("@to, sender, term, last_term, last_index")
     vote = channel("@to, sender, term")
