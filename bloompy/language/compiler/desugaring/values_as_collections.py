@@ -106,10 +106,11 @@ def _check_key(names: MethodNames, name: str, variable: str, item: ast.expr, use
 
 
 def _check_single_values(names: MethodNames, name: str, variable: str, item_type: object, uses: list[ast.AST]) -> None:
-    """Refuse `x[0]` and the like if the items of a list are numbers, and `x == (y,)` also if they are strings."""
+    """Refuse `x[0]` and the like if the items of a list are numbers, and `x == (y,)` also if they are strings or untyped."""
     for use in uses:
-        impossible_types = _SCALARS if isinstance(use, ast.Compare) else _NUMBERS
-        if item_type in impossible_types and not isinstance(use, ast.Attribute):
+        # An untyped column could hold a tuple. If it doesn't, `x[0]` fails loudly, but the comparison would silently be false.
+        refused_types = (Any, *_SCALARS) if isinstance(use, ast.Compare) else _NUMBERS
+        if item_type in refused_types and not isinstance(use, ast.Attribute):
             text = ast.unparse(use)
             message = f"{name} is a list rather than a temporary, so {variable} is the value itself, but {text} reads it as a row"
             refuse_at(names, use, message, f"write {variable} for the value")
