@@ -138,7 +138,7 @@ class Judge:
     def _try_together(self, mistakes: Sequence[Mistake], tests: list[Record], found: dict[Mistake, str]) -> None:
         """Run tests with all mistakes that aren't `found` yet, and add each one that makes a test fail."""
         while tests:
-            planted = [mistake for mistake in mistakes if mistake not in found and any(test.name in self._reaching[mistake] for test in tests)]
+            planted = [mistake for mistake in mistakes if mistake not in found]
             failed = self._trial(planted, tests, is_gate=False)
             if failed is None:
                 return

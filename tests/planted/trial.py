@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import marshal
 import os
 import signal
@@ -38,6 +39,10 @@ def first_failure(clone: Path, mistakes: Sequence[Mistake], tests: Sequence[Reco
         (folder / "running").write_text(AN_IMPORT, encoding="utf-8")
         files = dict.fromkeys(test.name.partition("::")[0] for test in tests)
         command = [sys.executable, "-m", "pytest", "-x", "-m", "", "--tb=no", "-p", "no:cacheprovider", "-p", __name__, f"--trial={folder}"]
+        # Trials with the same mistakes in the engine compile the same rules, which takes long.
+        in_engine = _in_rule_sources(mistakes)
+        rules = clone.parent / "rules" / hashlib.sha256(repr(in_engine).encode()).hexdigest() if in_engine else folder / "rules"
+        command += [f"--rules={rules}"]
         command += ["-p", "tests.gate", f"--gate={LIMITS}"] if is_gate else []
         environment = environment_for(clone) | {startup.PLANTED: str(folder / "sources"), "TMPDIR": name}
         if mistakes:
@@ -58,11 +63,16 @@ def _edited_sources(clone: Path, mistakes: Sequence[Mistake]) -> dict[str, str]:
     for file in {mistake.file for mistake in mistakes}:
         source = (clone / file).read_text(encoding="utf-8")
         sources[str(clone / file)] = with_mistakes(source, [mistake for mistake in mistakes if mistake.file == file])
-    if any(installed_sources.is_rule_source(mistake.file.removesuffix(".py").replace("/", ".")) for mistake in mistakes):
+    if _in_rule_sources(mistakes):
         # Rules that the right code has compiled would hide the mistake, so we change the hash under which they are cached.
         path = clone / Path(installed_sources.__file__).relative_to(installed_sources.ROOT)
         sources[str(path)] = sources.get(str(path), path.read_text(encoding="utf-8")) + "\nMAGIC_NUMBER += b'planted'\n"
     return sources
+
+
+def _in_rule_sources(mistakes: Sequence[Mistake]) -> list[Mistake]:
+    """Return those mistakes on which compiled rules can depend."""
+    return sorted(mistake for mistake in mistakes if installed_sources.is_rule_source(mistake.file.removesuffix(".py").replace("/", ".")))
 
 
 def _wait(process: subprocess.Popen[bytes], running: Path, walls_s: dict[str, float]) -> bool:
@@ -77,11 +87,12 @@ def _wait(process: subprocess.Popen[bytes], running: Path, walls_s: dict[str, fl
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--trial", type=Path, help="a folder whose file `tests` names the tests to run")
+    parser.addoption("--rules", help="a folder for the rules that are compiled with these mistakes")
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Let the processes of this trial share the rules that they compile. `conftest.py` has just turned that cache off."""
-    os.environ["BLOOMPY_CACHE_DIR"] = str(config.getoption("--trial") / "cache")
+    """Let the processes of the trials share the rules that they compile. `conftest.py` has just turned that cache off."""
+    os.environ["BLOOMPY_CACHE_DIR"] = config.getoption("--rules")
 
 
 @pytest.hookimpl(trylast=True)
