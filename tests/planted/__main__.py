@@ -9,6 +9,7 @@ Use the Python of `.ci/venv-clients`, which `.ci/run` creates. The measurement a
 
 from __future__ import annotations
 
+import math
 import random
 from pathlib import Path
 
@@ -55,16 +56,17 @@ def choose(cpu_s: int) -> None:
 
 @main.command()
 @click.argument("areas", nargs=-1)
-@click.option("--count", default=36, show_default=True, help="How many mistakes to plant in each area.")
+@click.option("--count", default=34, show_default=True, help="How many mistakes to plant in each area.")
 @click.option("--seed", default=1, show_default=True, help="Draws the mistakes. Use a new one once you have acted on the results.")
-def judge(areas: tuple[str, ...], count: int, seed: int) -> None:
+@click.option("--beyond-s", default=math.inf, help="Limits the tests beyond the gate to this many CPU seconds for each mistake.")
+def judge(areas: tuple[str, ...], count: int, seed: int, beyond_s: float) -> None:
     """Plant mistakes in some folders of the source, and list those that the gate misses."""
     measurement = _measurement()
     mistakes_by_area = {area: draw_mistakes(measurement, area, count, random.Random(f"{seed} {area}")) for area in areas or AREAS}
     if empty := [area for area, mistakes in mistakes_by_area.items() if not mistakes]:
         raise click.UsageError(f"no test reaches code in {empty[0]}. Name a folder of the source, such as {AREAS[0]}.")
     mistakes = [mistake for mistakes in mistakes_by_area.values() for mistake in mistakes]
-    verdicts = Judge(measurement, read_limits(LIMITS), FOLDER / "trials.jsonl").verdicts(mistakes)
+    verdicts = Judge(measurement, read_limits(LIMITS), FOLDER / "trials.jsonl").verdicts(mistakes, beyond_s)
     click.echo(report(mistakes_by_area, verdicts))
 
 

@@ -19,18 +19,36 @@ from tests.gate import function_of, limit_of
 from tests.planted.measurement import Record
 from tests.scheduling import LONG_S, unit_of
 
-BUDGET_S = 2400
+BUDGET_S = 2600
+"""What the slow tests of the gate may cost, on a machine where all slow tests take about 7,500 CPU seconds."""
 CHEAP_S = 0.5
 """The gate keeps a test whose cases together cost at most this much."""
 WHOLE_S = 2.0
 """The cases of a test that costs more than this are chosen one by one, and a campaign that does may run with fewer seeds."""
 ALWAYS = (
-    "tests/compat/test_kept_*",  # the samples of stored data
-    "tests/docs/test_pages.py::*",  # the samples of the manual
+    # The samples of stored data, and the names that they contain.
+    "tests/compat/test_kept_*",
+    "tests/compat/test_input_logs.py::*",
+    "tests/compat/test_parquet_outputs.py::*",
+    "tests/compat/test_stopped_stores.py::*",
+    "tests/compat/test_stored_names.py::*",
+    "tests/compat/test_written_module_paths.py::*",
+    # The previous release: its programs, each of its protocols, and one rolling upgrade.
+    "tests/compat/test_earlier_docs.py::*",
+    "tests/compat/test_new_names.py::*",
+    "tests/compat/test_secured_connections.py::*",
+    "tests/compat/test_rolling_upgrade.py::test_a_rolling_upgrade_loses_nothing",
+    # The samples of the manual.
+    "tests/docs/test_bugs.py::test_the_search_finds_*",
+    "tests/docs/test_docstrings.py::*",
+    "tests/docs/test_pages.py::*",
+    "tests/inspection/notebook/test_notebooks.py::*",
+    # These check something other than the lines of the source, so the measurement doesn't show their worth.
+    "tests/campaigns/*",
     "tests/docs/test_site.py::*",
-    "tests/campaigns/*",  # These and the next check what no line of the source shows.
     "tests/layers/*",
     "tests/planted/*",
+    "tests/playground/test_in_browser.py::test_a_visitor_*",
 )
 """The tests that stay in the gate whatever they cost."""
 

@@ -7,6 +7,7 @@ Thousands of tests reach a line of the engine, so we can't run them all for each
 3. Each mistake that the second round has found meets many more tests of the gate.
 
 So the counts can only err against the gate: a mistake that they deny it may still be found by one of its tests that didn't run.
+If you limit the second round to save time, however, they may also overlook a mistake that only the full run finds.
 """
 
 from __future__ import annotations
@@ -14,10 +15,12 @@ from __future__ import annotations
 import enum
 import hashlib
 import json
+import math
 import threading
 from collections import Counter, defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from itertools import accumulate
 from pathlib import Path
 from typing import NamedTuple
 
@@ -62,14 +65,15 @@ class Judge:
         log.touch()
         self._results: dict[str, str | None] = dict(map(json.loads, log.read_text(encoding="utf-8").splitlines()))
 
-    def verdicts(self, mistakes: Sequence[Mistake]) -> dict[Mistake, Verdict]:
+    def verdicts(self, mistakes: Sequence[Mistake], beyond_s: float = math.inf) -> dict[Mistake, Verdict]:
+        """Judge the mistakes. Each survivor may add tests that cost up to `beyond_s` to the second round."""
         self._find_reaching_tests(mistakes)
         with ThreadPoolExecutor(cores()) as pool:
             in_gate = dict(zip(mistakes, pool.map(lambda mistake: self._try_gate(mistake, FIRST_ROUND_S), mistakes), strict=True))
             survivors = [mistake for mistake in mistakes if in_gate[mistake] is None]
             click.echo(f"{len(survivors)} of {len(mistakes)} mistakes have survived the first round.")
             beyond = dict[Mistake, str]()
-            list(pool.map(lambda tests: self._try_together(survivors, tests, beyond), self._shares_beyond_the_gate(survivors)))
+            list(pool.map(lambda tests: self._try_together(survivors, tests, beyond), self._beyond_the_gate(survivors, beyond_s)))
             in_gate.update(zip(beyond, pool.map(lambda mistake: self._try_gate(mistake, FIRST_ROUND_S + THIRD_ROUND_S), beyond), strict=True))
         self._check_innocence([test for test in in_gate.values() if test not in (None, AN_IMPORT)])
         verdicts = dict.fromkeys(mistakes, Verdict(Finder.NOTHING))
@@ -88,7 +92,8 @@ class Judge:
 
     def _try_gate(self, mistake: Mistake, budgets_s: Sequence[float]) -> str | None:
         """Return a test of the gate that finds a mistake, or None. Each budget pays for one batch of the tests that are left."""
-        waiting = self._promising_first(mistake)
+        in_gate = (name for name in self._reaching[mistake] if limit_of(name, self._limits) != 0)
+        waiting = self._promising_first(mistake, in_gate, self._cost_in_gate_s)
         for budget_s in budgets_s:
             batch = defaultdict[str, list[Record]](list)
             left = []
@@ -106,15 +111,15 @@ class Judge:
         click.echo(f"{mistake} survives, with {len(waiting)} tests of the gate left")
         return None
 
-    def _promising_first(self, mistake: Mistake) -> list[Record]:
-        """Return the gate's tests that reach a mistake. Cheap ones come first, if they run much of its file or have a similar path."""
+    def _promising_first(self, mistake: Mistake, names: Iterable[str], cost_s: Callable[[Record], float]) -> list[Record]:
+        """Sort tests that reach a mistake. Cheap ones come first, if they run much of its file or have a similar path."""
         words = set(mistake.file.removesuffix(".py").replace("_", "/").split("/"))
 
         def promise(test: Record) -> float:
             shared_words = words & set(file_of(test).removesuffix(".py").replace("_", "/").split("/"))
-            return 3 ** len(shared_words) * self._reaching[mistake][test.name] ** 2 / (self._cost_in_gate_s(test) + 0.1)
+            return 3 ** len(shared_words) * self._reaching[mistake][test.name] ** 2 / (cost_s(test) + 0.1)
 
-        tests = [self._by_name[name] for name in self._reaching[mistake] if limit_of(name, self._limits) != 0]
+        tests = [self._by_name[name] for name in names]
         # The cases of one test are alike, so each is worth less than the one before.
         cases = Counter[str]()
         promises = {}
@@ -126,9 +131,17 @@ class Judge:
     def _cost_in_gate_s(self, test: Record) -> float:
         return (test.cpu_s + test.wall_s / 4) * test.share_of(limit_of(test.name, self._limits))
 
-    def _shares_beyond_the_gate(self, mistakes: Sequence[Mistake]) -> list[list[Record]]:
+    def _beyond_the_gate(self, mistakes: Sequence[Mistake], each_s: float) -> list[list[Record]]:
         """Return the tests that reach a mistake, and that the gate leaves out or shortens, with one list for each folder."""
-        names = {name for mistake in mistakes for name in self._reaching[mistake] if limit_of(name, self._limits) is not None}
+        reaching = {mistake: {name for name in self._reaching[mistake] if limit_of(name, self._limits) is not None} for mistake in mistakes}
+        names = set[str]()
+        for mistake in mistakes:
+            tests = self._promising_first(mistake, sorted(reaching[mistake]), lambda test: test.cpu_s)
+            totals_s = accumulate(test.cpu_s for test in tests)
+            names.update(test.name for test, total_s in zip(tests, totals_s, strict=True) if total_s <= each_s)
+        cpu_s = sum(self._by_name[name].cpu_s for name in names)
+        complete = sum(reaching[mistake] <= names for mistake in mistakes)
+        click.echo(f"The second round has {len(names)} tests of {cpu_s:.0f} CPU seconds, among them all that reach {complete} of the survivors.")
         by_folder = defaultdict[str, list[Record]](list)
         for test in self._measurement.tests:
             if test.name in names:
