@@ -11,6 +11,8 @@ from benchmarks import boom_evaluation, boom_experiment
 from benchmarks.measure import ROOT
 from tests.campaigns.seeds import Seeds
 
+pytestmark = pytest.mark.slow
+
 PAGE = ROOT / "docs" / "small-stack.md"
 REFRESH = "run: python -m benchmarks.boom_experiment --small-stack --svg docs/late.svg --page docs/small-stack.md"
 
@@ -20,7 +22,6 @@ def run_command(monkeypatch: pytest.MonkeyPatch, *words: object) -> None:
     boom_experiment.main()
 
 
-@pytest.mark.slow
 def test_the_page_has_the_sizes_of_the_modules() -> None:
     assert boom_evaluation.size_table() in PAGE.read_text(encoding="utf-8"), REFRESH
 
@@ -50,7 +51,6 @@ def test_wrong_options_are_refused_before_the_run(
     assert not printed.out
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=1)
 def test_the_page_has_the_tables_and_the_plot_of_its_command(seeds: Seeds, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The whole command takes over a minute, so the first case simulates only three machines."""

@@ -22,6 +22,7 @@ def data(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return everyday.write_files(tmp_path_factory.mktemp("everyday"), everyday.FEW_ORDERS)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", everyday.QUERIES)
 def test_the_answers_agree(name: str, data: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(data)

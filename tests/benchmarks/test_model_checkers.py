@@ -23,6 +23,8 @@ from tests.testing.model_checker.models.reliable_broadcast import BestEffort, re
 from tests.testing.model_checker.models.replicated_register import Stale, register
 from tests.testing.model_checker.models.token_ring import SkipsFirst, token_ring
 
+pytestmark = pytest.mark.slow
+
 COMMIT, PAXOS = model_checkers.SMALL
 SMALL_FEATURES = {problem.model: problem for problem in model_checkers.SMALL_FEATURES}
 REDUCED = [problem.reduced for problem in SMALL_FEATURES.values() if problem.reduced is not None]
@@ -56,14 +58,12 @@ def test_a_process_that_fails_has_no_figures(tmp_path: Path) -> None:
         run_process([sys.executable, "-c", "raise SystemExit('no memory')"], tmp_path)
 
 
-@pytest.mark.slow
 def test_the_measuring_process_stays_small() -> None:
     """Its memory is a lower bound for the peak of every contestant."""
     code = "import sys, benchmarks.model_checkers; print(sorted({'bloompy', 'numpy'} & set(sys.modules)))"
     assert subprocess.run([sys.executable, "-c", code], cwd=ROOT, check=True, capture_output=True, text=True).stdout == "[]\n"
 
 
-@pytest.mark.slow
 @pytest.mark.filterwarnings("error")
 @pytest.mark.parametrize("problem", [*SMALL_FEATURES.values(), *REDUCED], ids=lambda problem: problem.title)
 def test_a_small_model_passes_with_its_count_of_states(problem: Problem) -> None:
@@ -72,7 +72,6 @@ def test_a_small_model_passes_with_its_count_of_states(problem: Problem) -> None
     assert exploration.states == problem.states
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("build", "broken"),
     [

@@ -14,6 +14,8 @@ from tests.boom.unseen_logs import UNSEEN, ResumesItsBallot
 from tests.boom.wrong_logs import MISTAKES, variant, wrong_log
 from tests.campaigns.seeds import Seeds
 
+pytestmark = pytest.mark.slow
+
 LOGS = {
     "BoomPaxos": lambda folder: BoomPaxos,
     "MultiPaxos": lambda folder: MultiPaxos,
@@ -30,26 +32,22 @@ UNUSUAL = [
 ]
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=2)
 @pytest.mark.parametrize("name", ["BoomPaxos", "MultiPaxos", "Raft"])
 def test_our_logs_keep_the_clauses(name: str, seeds: Seeds, tmp_path: Path) -> None:
     check_log(LOGS[name](tmp_path), seed=seeds.first, runs=seeds.size)
 
 
-@pytest.mark.slow
 def test_the_log_of_a_single_node_keeps_them() -> None:
     check_log(LocalLog, sizes=[1], runs=5)
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=1)
 def test_unusual_logs_are_not_blamed(seeds: Seeds, tmp_path: Path) -> None:
     for name, options in seeds.cases(UNUSUAL):
         check_log(LOGS[name](tmp_path), seed=seeds.first, runs=4, **options)
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=2)
 def test_the_defaults_find_each_mistake(seeds: Seeds, tmp_path: Path) -> None:
     for mistake in seeds.cases(list(MISTAKES)):
@@ -59,7 +57,6 @@ def test_the_defaults_find_each_mistake(seeds: Seeds, tmp_path: Path) -> None:
         assert caught.value.clause in clauses, mistake
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=1)
 def test_the_defaults_find_logs_that_they_were_not_tuned_on(seeds: Seeds) -> None:
     # The check misses this one. It needs a leader that crashes between a proposal and its own vote.
@@ -72,7 +69,6 @@ def test_each_stated_clause_has_a_mistake() -> None:
     assert set(re.findall(r"- \*\*(.+)\*\*", Log.__doc__)) == {clause for _, clauses, *_ in MISTAKES.values() for clause in clauses}
 
 
-@pytest.mark.slow
 def test_a_report_says_how_to_repeat_its_run(tmp_path: Path) -> None:
     log = wrong_log(tmp_path, "local_reads")
     with pytest.raises(BrokenClause, match='breaks the clause "fresh reads"') as first:

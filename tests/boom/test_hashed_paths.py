@@ -19,6 +19,8 @@ from bloompy_mr.errors import JobFailed
 from bloompy_mr.io.output_commit import workplace_of
 from docs.examples.hashed_paths import IN_JOB_WORKPLACE, HashedNameNode
 
+pytestmark = pytest.mark.slow
+
 CALM = {"heartbeat_s": 3.0, "retention_s": 30.0, "sweep_s": 3.0}
 home_of = HashedNameNode("any", partitions=3).partition_of
 
@@ -42,7 +44,6 @@ def error_of(operation, *arguments, **options):
     return ""
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("partitions", [1, 3])
 def test_files_are_spread_but_listed_as_one_directory(plain_sim, monkeypatch, partitions):
     monkeypatch.setattr(namespace, "PAGE_LIMIT", 3)
@@ -63,7 +64,6 @@ def test_files_are_spread_but_listed_as_one_directory(plain_sim, monkeypatch, pa
         assert fs.stat("/d").children == len(files + directories)
 
 
-@pytest.mark.slow
 def test_what_cannot_be_atomic_is_refused_and_changes_nothing(plain_sim):
     file = path_in(1, "/d/file")
     with hashed_cluster(plain_sim) as (_, fs):
@@ -79,7 +79,6 @@ def test_what_cannot_be_atomic_is_refused_and_changes_nothing(plain_sim):
         assert error_of(fs.mv, file, path_in(1, "/d/other")) == ""
 
 
-@pytest.mark.slow
 def test_repeating_an_interrupted_mkdir_completes_it(plain_sim):
     directory = path_in(0, "/d")
     file = path_in(2, f"{directory}/")
@@ -96,7 +95,6 @@ def test_repeating_an_interrupted_mkdir_completes_it(plain_sim):
         assert [status.path for status in fs.ls(directory)] == [file]
 
 
-@pytest.mark.slow
 def test_a_job_reads_its_input_but_its_output_is_refused_and_leaves_nothing(plain_sim, tmp_path):
     job = bloompy_mr.Job(map=lambda offset, line: [(line, 1)], reduce=lambda line, ones: [(line, sum(ones))], reduces=1)
     only_maps = bloompy_mr.Job(map=job.map, reduces=0)
@@ -120,7 +118,6 @@ def test_the_example_recognizes_the_workplace_of_any_output(output):
     assert not IN_JOB_WORKPLACE.search(f"{output}/job-1")
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=1)
 def test_replicated_partitions_agree_with_a_model_through_power_cuts(seeds):
     for seed in seeds:
@@ -150,7 +147,6 @@ async def cut_power(node, after_s):
     node.restart()
 
 
-@pytest.mark.slow
 def test_concurrent_clients_on_real_sockets_see_one_directory():
     def fill(cluster, name):
         with cluster.client(replication=1) as fs:

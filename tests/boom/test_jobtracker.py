@@ -44,6 +44,8 @@ from tests.stack.job_workloads import (
 )
 from tests.stack.searches import Search
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize(("name", "most"), [("BoomJobTracker", 81), ("LatePolicy", 27)])
 def test_the_size_with_all_that_a_class_inherits(name, most):
@@ -90,7 +92,6 @@ class Driven:
         return self.send("report", tracker, 1, taskid, n, self.seq, state, phase, 1.0, (("tasks", 1),), "broken" * (state == "FAILED"))
 
 
-@pytest.mark.slow
 def test_each_copy_of_a_submission_gets_the_first_reply():
     driven = Driven()
     replies = [driven.submit(0), driven.submit(1)]
@@ -153,7 +154,6 @@ def test_an_unreported_attempt_is_launched_again_and_then_fails():
     assert [attempt.tracker for attempt in driven.program.live] == ["t2"]
 
 
-@pytest.mark.slow
 def test_an_invariant_reads_what_tracing_has_counted():
     class Traced(Jobs, stages=[traced]):
         fired = scratch("rule, statement -> rows")
@@ -177,7 +177,6 @@ def test_an_invariant_reads_what_tracing_has_counted():
 # --- policies ---------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.slow
 def test_late_helps_with_a_slow_tracker_in_either_order(plain_sim, tmp_path):
     def wait(offset, line):
         time.sleep(0.5)
@@ -197,7 +196,6 @@ def test_late_helps_with_a_slow_tracker_in_either_order(plain_sim, tmp_path):
         assert list(jobtracker_metrics(cluster.jobtracker))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("maps", "map_s"), [(20, 20), (20, 30), (20, 50), (20, 100), (30, 30), (45, 20), (45, 30), (45, 50), (45, 100)])
 def test_late_speeds_up_each_shape_of_job_if_one_machine_in_ten_is_slow(maps, map_s):
     cluster = SimulatedCluster(trackers=10, slow=1, slowdown=6, heartbeat_s=10, tick_s=2)
@@ -206,7 +204,6 @@ def test_late_speeds_up_each_shape_of_job_if_one_machine_in_ten_is_slow(maps, ma
     assert late.took_s < 0.9 * plain.took_s
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("maps", "second_attempts"), [(4, 0), (5, 1)])
 def test_late_needs_five_tasks_to_find_a_slow_one(maps, second_attempts):
     cluster = SimulatedCluster(trackers=maps, map_slots=1, slow=1, slowdown=6, heartbeat_s=10, tick_s=2)
@@ -214,7 +211,6 @@ def test_late_needs_five_tasks_to_find_a_slow_one(maps, second_attempts):
     assert sum(attempt.speculative for attempt in result.attempts) == second_attempts
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("maps", "reduces"), [(5, 0), (12, 0), (20, 0), (1, 10)])
 def test_late_reruns_the_last_stragglers_after_all_other_tasks_have_finished(maps, reduces):
     job = SimulatedJob(maps=maps, map_s=30, reduces=reduces, reduce_s=30)
@@ -266,7 +262,6 @@ SEARCHES = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=2)
 @pytest.mark.parametrize("name", SEARCHES)
 def test_a_job_ends_rightly_under_faults(name, seeds):
@@ -286,7 +281,6 @@ class Sales(Flow):
         self.per_shop <= ((s.shop, agg.count()) for s in self.sale)
 
 
-@pytest.mark.slow
 def test_each_call_of_a_client_works_or_names_the_full_server(tmp_path, monkeypatch, caplog):
     def fail(offset, line):
         print("about to fail")

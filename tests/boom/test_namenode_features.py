@@ -15,6 +15,8 @@ from tests.boom.namenode_shapes import DATA, OnBoomPaxos, OnMultiPaxos, Split, f
 from tests.misleading import misleading_rules_accepted
 from tests.pooled_simulations import simulation
 
+pytestmark = pytest.mark.slow
+
 
 class Tags(BoomNameNode):
     tag = per_file("fid: int, word: str")
@@ -58,7 +60,6 @@ class Audit(BoomNameNode):
         self.audit <+ (row(r, outcome) for r in self.checked_request if self.is_write(r.op) for outcome in self.outcome(r))
 
 
-@pytest.mark.slow
 def test_features_combine_and_reach_a_replica_by_snapshot():
     class Ours(Tags, Quota, OnMultiPaxos, Trash, Audit):
         pass
@@ -90,7 +91,6 @@ def test_features_combine_and_reach_a_replica_by_snapshot():
         assert (len(node.tag), len(node.limit)) == (0, 0)
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=1)
 def test_the_order_of_the_bases_does_not_matter(seeds):
     for bases in seeds.cases(list(permutations([Tags, BoomReplicas, BoomPartitions]))):
@@ -102,7 +102,6 @@ def test_the_order_of_the_bases_does_not_matter(seeds):
             assert not cluster.namenodes[cluster.leader(0)].tag
 
 
-@pytest.mark.slow
 def test_tracing_and_invariants_watch_the_namenode_and_its_log():
     class Monitored(BoomPartitions, OnBoomPaxos, stages=[traced]):
         fired = scratch("rule, statement -> rows")
@@ -128,7 +127,6 @@ def test_tracing_and_invariants_watch_the_namenode_and_its_log():
         fs.mkdir("/" + 50 * "x")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("path", "differing"), [("/scratch", "stamp"), ("/soft", "file|answered")])
 def test_a_simulation_fails_if_replicas_differ(path, differing):
     with misleading_rules_accepted():

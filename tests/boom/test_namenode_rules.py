@@ -177,6 +177,7 @@ def test_any_request_gets_one_answer_and_a_refused_one_changes_no_file(seeds):
 # --- with clients and DataNodes ----------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_an_upload_is_hidden_until_it_is_whole():
     sim = simulation()
     with files_on(sim) as (_, fs):

@@ -12,6 +12,8 @@ from bloompy_fs.extending import ANYONE, FILE, per_file, read, write
 from tests.boom.namenode_shapes import DATA, OnBoomPaxos, files_on
 from tests.pooled_simulations import simulation
 
+pytestmark = pytest.mark.slow
+
 
 class Plain(BoomNameNode):
     pass
@@ -52,7 +54,6 @@ def test_a_write_that_ignores_allowed_is_refused():
                 self.tag <+ ((self.found[r.path].fid, r.word) for r in self.to_tag)
 
 
-@pytest.mark.slow
 def test_a_table_in_memory_is_refused_once_its_class_has_replicas():
     with warnings.catch_warnings(action="error"):
         class Locks(BoomNameNode):
@@ -76,7 +77,6 @@ def test_a_table_in_memory_is_refused_once_its_class_has_replicas():
         pass
 
 
-@pytest.mark.slow
 def test_a_placement_that_reads_heartbeats_is_refused():
     with pytest.raises(MisleadingRule, match="(?s)depends on the table datanode .* `writer_host`"):
         class ByHeartbeats(OnBoomPaxos):
@@ -89,7 +89,6 @@ def test_a_placement_that_reads_heartbeats_is_refused():
                 return -sum(h.free for h in self.last_heartbeat(node))
 
 
-@pytest.mark.slow
 def test_constants_and_tables_for_reads_are_accepted():
     with warnings.catch_warnings(action="error"):
         class Careful(OnBoomPaxos):
@@ -112,7 +111,6 @@ def test_constants_and_tables_for_reads_are_accepted():
                         self.refuse(r, "EPERM")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("bases", "gets_host"),
     [((ByHost,), True), ((ByName,), False), ((ByHost, ByName), True), ((ByName, ByHost), False), ((Plain, ByName), False),

@@ -16,6 +16,7 @@ def test_a_mixin_alone_is_refused():
         shaped_class(BoomReplicas, replicated=True, partitioned=False)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("body", "mixin"), [({"log": module(BoomPaxos)}, "BoomReplicas"), ({"mounts": param(("/a",))}, "BoomPartitions")])
 def test_a_setting_without_its_mixin_is_refused(body, mixin):
     with pytest.raises(ParameterError, match=f"add {mixin} to its base classes"):

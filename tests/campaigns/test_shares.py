@@ -47,6 +47,7 @@ def test_each_share_has_work_and_they_differ_by_at_most_one_unit(count):
     assert max(work_s.values()) - min(work_s.values()) <= max(saved_times_s().values())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("words", ["--all", "1/2", *(f"--share {text}" for text in ("", "2", "0/2", "3/2", "1/0", "1/33", "a/b", "1/2 x"))])
 def test_wrong_arguments_get_an_error_before_any_step(words, tmp_path):
     done = run_steps(tmp_path, "echo begun", *words.split())

@@ -28,6 +28,7 @@ def files_in(directory):
     return {path: path.read_bytes() for path in directory.rglob("*") if path.is_file()}
 
 
+@pytest.mark.slow
 def test_certificates_say_what_was_asked_for_and_are_private(run, tmp_path):
     run("cert server h1 10.0.0.1 ::1 --authority ca --out h1")
     run("cert user ann --group staff --group dev --authority ca --out users/ann")
@@ -51,6 +52,7 @@ def test_a_rejected_command_says_why_and_changes_nothing(run, tmp_path, words, s
     assert files_in(tmp_path) == before
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("option", ["--secret-file", "--secret s --second-secret-file", "--secret s --web 127.0.0.1:0 --web-secret-file"])
 @pytest.mark.parametrize("content", [b"", b" \r\n", b"\xef\xbb\xbf\n"])
 def test_an_empty_secret_file_is_an_error(run, tmp_path, option, content):

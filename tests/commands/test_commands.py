@@ -186,6 +186,7 @@ class Loud(Bloom):
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "arguments",
     ["check {} --json", "plot {}", "explain {} --json", "count {} --json", "why {} b 1 --insert a 1 --json", "why {} b 1 --json"],
@@ -210,6 +211,7 @@ def test_prints_of_a_target_go_to_standard_error(
 # --- names that are nearly right --------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("typed", "meant"),
     [

@@ -151,6 +151,7 @@ def test_reports_show_the_blocks(report):
     assert any(indent("\n".join(lines), " " * width) in text for width in range(12))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "condition",
     [
@@ -166,6 +167,7 @@ def test_why_not_shows_a_condition_as_python(condition):
     assert program.why_not("out", 42).attempts[0].steps[-1].text == f"if {condition}"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("lines", "steps"),
     [

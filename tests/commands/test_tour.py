@@ -120,6 +120,7 @@ def test_where_nothing_is_done_nothing_is_praised() -> None:
     assert "the lamp is charged for and sent" in output
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("mistake", "told"),
     [

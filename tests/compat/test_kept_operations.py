@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import pytest
+
 from bloompy_fs.common.operation_catalog import catalog_of
 from tests.fs.extending.examples import Note, Notes
+
+pytestmark = pytest.mark.slow
 
 CATALOG = catalog_of(Notes)
 STORED_NOTE = b"\x91\x91\x82\xa5stars\x05\xa4text\xa3new"

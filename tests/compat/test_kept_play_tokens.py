@@ -26,6 +26,7 @@ def freeing(model, assumes_inputs=False):
     is_freed(model)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("token", "assumes_inputs"), OMISSIONS_OF_0_6_0)
 def test_a_run_of_0_6_0_still_fails_without_an_unmarked_input(token, assumes_inputs):
     outcome = replay(random_faults(freeing), token, assumes_inputs=assumes_inputs)

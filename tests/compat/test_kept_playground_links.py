@@ -10,6 +10,8 @@ from docs.playground.runner.file_run import FileRun
 from docs.playground.runner.messages import Request
 from docs.playground.toolchain import HERE, has_node
 
+pytestmark = pytest.mark.slow
+
 KEPT = sorted(Path(__file__).with_name("playground_links").glob("*.txt"))
 
 

@@ -20,6 +20,8 @@ from bloompy_mr.node import jobtracker_node
 from tests.compat.kept_places import STORES, unpacked
 from tests.mr.common import SECRET, until
 
+pytestmark = pytest.mark.slow
+
 KIND = "small-jobs"
 
 
@@ -43,7 +45,6 @@ def test_a_small_jobtracker_has_its_jobs(tmp_path: Path) -> None:
             assert set(node.program.waiting) == {(3, 0, "map")}
 
 
-@pytest.mark.slow
 def test_it_refuses_the_stores_of_all_earlier_full_servers(tmp_path: Path) -> None:
     for store in kept_stores("jobtracker", tmp_path):
         with pytest.raises(StoreError, match="a store of the full server"), node_with(store):

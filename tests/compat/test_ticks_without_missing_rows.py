@@ -29,6 +29,7 @@ def test_the_checksum_is_that_of_0_7_0():
     assert rules_checksum(Bank) == 1389311400
 
 
+@pytest.mark.slow
 def test_a_class_that_cannot_lack_a_row_needs_no_feature_of_the_log():
     class Counted(ExtensibleStore):
         @rule

@@ -16,6 +16,8 @@ from bloompy.testing.model_checker import Model, View
 from docs.bugs import read
 from tests.campaigns.seeds import Seeds
 
+pytestmark = pytest.mark.slow
+
 
 class Writer(read.Writer):
     """A writer that tells its client when a majority has stored a version."""
@@ -92,7 +94,6 @@ def register(reader: type[read.Reader], reads: int = 1) -> Model:
     return model
 
 
-@pytest.mark.slow
 def test_the_repaired_register_is_linearizable_although_requests_arrive_twice() -> None:
     # Two reads have too many states for a test. The second property covers what a later read could see.
     model = register(RepairedOnRequest)
@@ -112,7 +113,6 @@ def test_the_search_finds_a_read_that_returns_before_a_majority_has_its_version(
         model.explore().raise_if_failed()
 
 
-@pytest.mark.slow
 def test_the_history_shows_the_read_that_goes_back_in_time() -> None:
     with pytest.raises(CounterexampleFound, match="linearizable"):
         register(WithoutInvariant, reads=2).explore().raise_if_failed()
@@ -123,7 +123,6 @@ def read_with_the_repair(sim: Simulation) -> None:
     assert 5 in sim["reader"].seen
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=20)
 def test_the_repaired_register_stands_duplicates_in_a_simulation(seeds: Seeds) -> None:
     faults = Faults(delay=0.5, delay_s=(0, 1), duplicate=0.3)

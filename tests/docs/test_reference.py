@@ -96,6 +96,7 @@ def test_the_site_shows_names_that_are_imported_on_demand() -> None:
     assert [f"{one.__name__}.{name}" for one in modules for name in getattr(one, "__all__", ()) if name not in vars(one)] == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "least"), [("testing.md", 150), ("fs.md", 50)])
 def test_the_tables_of_a_long_page_link_to_every_name_on_it(name: str, least: int) -> None:
     load()
@@ -134,6 +135,7 @@ def test_the_listed_members_belong_to_classes_of_the_reference() -> None:
     assert [f"{cls}.{name}" for cls, names in listed_members().items() for name in names if not hasattr(value_of(cls), name)] == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("variable", "cls"),
     [("sim", "bloompy.sim.Simulation"), ("model", "bloompy.testing.model_checker.Model"), ("node", "bloompy.sim.SimNode"), ("node", "bloompy.Node")],
@@ -163,6 +165,7 @@ def test_every_error_code_stands_once_in_the_reference() -> None:
     assert {code: [prefix for prefix in asked if code.startswith(prefix)] for code in CODES if sum(map(code.startswith, asked)) != 1} == {}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("error", CODES.values(), ids=CODES)
 def test_an_error_says_what_it_means_and_what_to_do(error: type[BloomError]) -> None:
     assert error.__doc__

@@ -15,6 +15,8 @@ import pytest
 from docs.making.members import listed_members
 from tests.inspection.ui.browser import browser
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).parents[2]
 WINDOW = {"width": 1280, "height": 900}
 
@@ -105,7 +107,6 @@ def check_reference(folder: Path) -> None:
     assert "bloompy.sim.Simulation.close_loops" not in anchors
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(900)
 def test_the_site_builds_and_clips_no_sample_or_table(tmp_path: Path) -> None:
     pytest.importorskip("sphinx", reason="sphinx is not installed: pip install -e '.[docs]'")

@@ -8,6 +8,8 @@ from click.testing import CliRunner
 from bloompy.commands.commands import main
 from tests.docs.pages import ROOT
 
+pytestmark = pytest.mark.slow
+
 FILES_OF = {
     "the rules of the small modules": [
         "bloompy_*/rules/boom/*.py",
@@ -40,7 +42,6 @@ def rules_of(program):
     return int(rules.replace(",", ""))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("system", "small", "full"),
     [

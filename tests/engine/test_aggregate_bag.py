@@ -41,6 +41,7 @@ def pair(number: int) -> tuple[int, int]:
 NAMES = ["count", "count_distinct", "min", "max", "choose", "collect", "collect_set"]
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=1)
 @pytest.mark.parametrize(
     ("kind", "name"), [*product((int, float), ("sum", "avg")), *product((int, float, str), NAMES), *product((pair,), ("argmin", "argmax"))]

@@ -141,6 +141,7 @@ def test_rows_that_are_left_to_python(name, rows, why):
     assert why in filled(name, {"a": rows})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "rows"),
     [
@@ -214,6 +215,7 @@ def test_few_rows_are_left_to_python_until_they_are_many():
         assert len(growing.path) == edges * (edges + 1) // 2
 
 
+@pytest.mark.slow
 def test_a_large_change_of_a_later_tick_is_followed_on_columns():
     both = [program("closure from the right")() for _ in range(2)]
     edges = pairs(list(range(120)), 240, 5)

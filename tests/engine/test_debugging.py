@@ -93,6 +93,7 @@ def test_a_breakpoint_inside_a_rule_stops_there_with_the_variables_of_the_rule(p
     assert stops == [(LINES["if x.v < 5"], ("a", 2)), (LINES["if x.v < 5"], ("b", 9))]
 
 
+@pytest.mark.slow
 def test_coverage_reports_the_lines_of_rules_that_never_fired(path):
     measured = coverage.Coverage(data_file=None, include=[str(path)])
     measured.start()
@@ -137,6 +138,7 @@ p.tick()
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("text", "keys"), [("if x.v < 5", {"a", "b"}), ("self.small <=", {"a"}), ("return 10", {"a"})])
 def test_a_breakpoint_stops_in_a_block_and_in_an_inlined_helper(tmp_path, text, keys):
     path = tmp_path / "blocks.py"

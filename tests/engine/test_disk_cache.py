@@ -111,6 +111,7 @@ def file(key: bytes = b"k" * 32) -> DiskCacheEntry:
     return DiskCacheEntry(Path(str(sys.pycache_prefix), "folder", "a.bloom"), key, ())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("damage", [lambda data: b"", lambda data: data[:-7], lambda data: data[:70] + b"?" + data[71:], lambda data: b"x" * 500])
 def test_a_damaged_file_and_that_of_another_program_hold_nothing(writing: None, damage: Callable[[bytes], bytes]) -> None:
     file().save(["kept"] * 9)
@@ -177,6 +178,7 @@ def test_the_reader_gets_its_own_parts_of_the_program(writing: None) -> None:
     assert [*map(id, program_cache_entry(program, "").load())] == [*map(id, parts)]
 
 
+@pytest.mark.slow
 def test_another_program_engine_or_python_reads_nothing(writing: None, monkeypatch: pytest.MonkeyPatch) -> None:
     program = ReplicatedKeyValueStore.program_ir
     program_cache_entry(program, "").save("kept")
@@ -211,6 +213,7 @@ def test_a_file_drops_the_values_that_nobody_has_needed_for_longest(writing: Non
     assert sorted(file().load()) == [0, 3, 4, 5]
 
 
+@pytest.mark.slow
 def test_after_an_edit_only_the_changed_rule_is_compiled(writing: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     source = tmp_path / "steps.py"
     source.write_text(STEPS)
@@ -226,6 +229,7 @@ def test_after_an_edit_only_the_changed_rule_is_compiled(writing: None, tmp_path
     assert (list(after(edited, "asked.insert(1)").total), compiled) == ([(12,)], {"total"})
 
 
+@pytest.mark.slow
 def test_a_subclass_takes_the_functions_in_the_file_of_its_base_class(writing: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     source = tmp_path / "steps.py"
     source.write_text(STEPS)

@@ -179,6 +179,7 @@ CHANGES = {
 """Conditions, each with a change after which the first row of `b` fails it."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("condition", CHANGES)
 def test_a_request_sees_every_change_of_what_its_condition_uses(condition):
     """No name of a transient rule is watched, and `BANNED` would be too large for that."""
@@ -238,6 +239,7 @@ def plans(clauses, **options):
     return {plan.driver: flat(plan.steps) for rule in names_of(clauses, **options)["P"]().explain("go").rules for plan in rule.drivers}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("clauses", "driver", "beginning"),
     [

@@ -11,6 +11,8 @@ import pytest
 from bloompy import Bloom
 from tests.engine.text_programs import after, written
 
+pytestmark = pytest.mark.slow
+
 ROWS = 10_000
 ROW_BYTES = 64
 """A tuple of three; its values are made before the measurement."""
@@ -58,14 +60,12 @@ def test_a_row_of_a_table_with_one_index(per_place: int, expected: float) -> Non
     assert ROW_BYTES < allocated(lambda: after(fill(), "asked.insert(0)", "")) < 1.5 * expected
 
 
-@pytest.mark.slow
 def test_a_row_with_the_row_of_a_view_of_it_and_what_is_left_when_rows_go() -> None:
     fill = filled(VIEWED, 10)
     assert allocated(fill) < 1.5 * 234
     assert allocated(lambda: after(fill(), f"stock.delete(*range({ROWS}))")) < 120  # dicts keep their room
 
 
-@pytest.mark.slow
 def test_ticks_that_change_a_row_hold_no_memory() -> None:
     program = filled(VIEWED, 10)()
 

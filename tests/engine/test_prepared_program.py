@@ -134,6 +134,7 @@ def test_what_is_shared_goes_with_the_program_and_the_program_with_its_class() -
     assert (used in prepared_program._PREPARED, known()) == (False, None)
 
 
+@pytest.mark.slow
 def test_functions_are_shared_by_instances_of_like_sizes_only(made: list[str]) -> None:
     class Joined(Bloom):
         asked, found = interface.input("k"), interface.output("k, w")

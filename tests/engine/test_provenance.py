@@ -191,6 +191,7 @@ def routes():
 # --- why
 
 
+@pytest.mark.slow
 def test_ticks_can_be_asked_about_at_any_time(routes):
     [row] = [row for row in routes.best if row[:2] == ("a", "b")]
     assert routes.why(row).root == routes.why("best", ("a", "b")).root  # a row knows its collection
@@ -296,6 +297,7 @@ def test_values_are_shown_and_never_obeyed():
     assert "b(x=<Odd: RuntimeError in repr>)" in str(program.why("b", (values[2],)))
 
 
+@pytest.mark.slow
 def test_long_answers_are_cut(routes):
     found = routes.why("best", ("a", "c"), limit=2)
     assert len(found.derivations) == 2

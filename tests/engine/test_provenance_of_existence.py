@@ -159,6 +159,7 @@ def test_equal_values_that_a_rule_can_tell_apart_are_both_tried():
         assert "b(k=2, v=1.0)" in str(program.why("out", row))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", [form for form in FORMS if form.startswith("for ") and "any" not in form])
 def test_small_tables_get_every_way(form):
     """The oracle is the same comprehension in Python, with a name for each row."""

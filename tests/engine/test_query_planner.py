@@ -79,6 +79,7 @@ a, b, c, out = table("k: str -> v: int"), table("x: str, y: int"), table("k: str
 self.out <= ((p.v, q.y) for p in self.a for q in self.b if """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "driver", "expected"),
     [
@@ -180,6 +181,7 @@ def test_a_sample_of_a_packed_table_has_rows_whose_keys_have_no_order():
     assert sum(kind == "other" for _, kind in sample) == 50
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("program", [Star, Pair])
 def test_a_join_takes_as_many_instructions_in_every_order(program):
     counts = [one.total() for one in in_orders(program, questions, (0, 1, 5))]
@@ -304,11 +306,13 @@ def known():
     return {expression: infer_type(tests[line].parts[0], scope) for expression, line in zip((*SAFE, *FALLIBLE), sorted(tests), strict=True)}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("expression", SAFE)
 def test_expressions_that_cannot_raise(expression):
     assert (known()[expression].safe, set(known()[expression].types)) == (True, SAFE[expression])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("expression", FALLIBLE)
 def test_expressions_that_can(expression):
     assert not known()[expression].safe

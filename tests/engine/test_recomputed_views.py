@@ -65,6 +65,7 @@ def test_any_asks_whether_a_row_is_true(evaluator: str) -> None:
     assert set(after(program, "flag.insert((1,))").some) == {(7,)}
 
 
+@pytest.mark.slow
 def test_nothing_is_looked_for_where_a_relation_is_empty() -> None:
     pytest.importorskip("numpy")  # it has to be there already: 500 rows are too few to import it for
     program = written("""

@@ -71,6 +71,7 @@ def calls_for(change: str) -> list[str]:
     return CALLS
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("change", "label", "calls"),
     [

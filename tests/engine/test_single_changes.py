@@ -7,6 +7,8 @@ import pytest
 
 from bloompy import Bloom, agg, rule, scratch, table
 
+pytestmark = pytest.mark.slow
+
 
 class Views(Bloom):
     offer = table("no: int -> shop: int, price: int")

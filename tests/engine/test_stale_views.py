@@ -201,6 +201,7 @@ PLACES = {
 SLIPS = [KeyError, IndexError, AttributeError, NameError]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("error", SLIPS)
 @pytest.mark.parametrize("place", PLACES)
 def test_a_bug_of_the_fast_path_warns_and_loses_nothing(place: str, error: type[Exception], monkeypatch: pytest.MonkeyPatch) -> None:
@@ -217,6 +218,7 @@ def test_a_bug_of_the_fast_path_warns_and_loses_nothing(place: str, error: type[
     assert evaluator_of(program).stale_view_retries == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("error", "fast"), [(AssertionError, True), (AssertionError, False), *((error, False) for error in SLIPS)])
 @pytest.mark.parametrize("place", PLACES)
 def test_a_bug_of_the_engine_fails_the_tick(place: str, error: type[Exception], fast: bool, monkeypatch: pytest.MonkeyPatch) -> None:

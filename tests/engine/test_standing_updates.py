@@ -7,6 +7,8 @@ import pytest
 from bloompy.errors import KeyConflict
 from tests.engine.text_programs import after, written
 
+pytestmark = pytest.mark.slow
+
 STATEMENTS = {
     "insert": "self.target <+ self.wanted",
     "upsert": "self.target <+- self.wanted",
@@ -40,7 +42,6 @@ def history(program, edits):
     return states
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("statement", "value"), list(product(STATEMENTS, ["int", "lmax"])))
 def test_any_two_edits_have_the_effect_that_the_naive_evaluator_computes(statement, value):
     program = written(

@@ -6,6 +6,8 @@ import pytest
 
 from bloompy import Bloom, agg, rule, scratch, table
 
+pytestmark = pytest.mark.slow
+
 
 class Sizes(Bloom):
     file = table("fid: int -> parent: int, size", packed=True)

@@ -196,6 +196,7 @@ def test_rows_of_this_tick_recur(at_once: None) -> None:
         program.tick()
 
 
+@pytest.mark.slow
 def test_the_changes_of_some_collections_are_those_of_the_whole_tick(at_once: None) -> None:
     group = SimulatedGroup(sim=Simulation(3))
     for number in range(3):
@@ -222,6 +223,7 @@ class Dividing(Bloom):
         self.history <+ self.kept
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 def test_a_tick_reports_the_same_changes_however_late_they_are_read(seed: int, at_once: None) -> None:
     """The leader of a group reads the changes of several ticks after the last one, to hide those ticks from readers."""

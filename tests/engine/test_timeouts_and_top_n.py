@@ -99,6 +99,7 @@ def test_a_tick_costs_the_same_whatever_the_size(make, change, now, more):
     assert lines[0] <= lines[1] <= lines[0] + more
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("condition", ["x.due <= b.time", "b.time - x.due > 3", "not x.due + 2 > b.time - 1", "b.time + 5 < x.due"])
 def test_the_time_of_a_timer_finds_the_rows_that_a_scan_would(condition):
     cls = written(f"""
@@ -115,6 +116,7 @@ def test_the_time_of_a_timer_finds_the_rows_that_a_scan_would(condition):
     assert ("await x of item" in str(fast.explain())) == (condition != "b.time + 5 < x.due")
 
 
+@pytest.mark.slow
 def test_deadlines_that_are_put_off_again_and_again_take_no_room():
     held: dict[int, float] = {}
     deadlines = Deadlines(held, lambda time: time)

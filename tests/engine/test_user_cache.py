@@ -134,6 +134,7 @@ def give_away(path: Path) -> None:
     os.chown(path, 12345, -1)
 
 
+@pytest.mark.slow
 @needs_modes
 @pytest.mark.parametrize("part", ["file", "folder"])
 @pytest.mark.parametrize("change", [lambda path: path.chmod(0o720), lambda path: path.chmod(0o702), replace_by_link, replace_by_pipe, give_away])

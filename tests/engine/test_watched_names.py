@@ -8,6 +8,8 @@ from bloompy import std
 from bloompy.program import machine_of
 from bloompy_fs.partitioned import PartitionedNameNode
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize("program_class", [std.VersionedStore, std.HashRing], ids=lambda program_class: program_class.__name__)
 def test_only_the_functions_of_std_are_watched(program_class):

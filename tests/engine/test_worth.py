@@ -21,6 +21,8 @@ from bloompy.program import machine_of
 from bloompy_paxos.kvs import ReplicatedKeyValueStore
 from tests.engine.test_pages import Names
 
+pytestmark = pytest.mark.slow
+
 
 class Best(Bloom):
     """The ten items of the least values, where any item that comes or goes moves the ranks of all behind it."""
@@ -69,7 +71,6 @@ def test_an_optimiser_changes_a_program_that_somebody_needs(optimiser):
     assert optimiser(lowered, layouts_of(lowered, machine.environment.parameters)) != lowered
 
 
-@pytest.mark.slow
 def test_ticks_take_no_more_instructions_than_before() -> None:
     leader, batches, _ = recorded(1, 50)
     counts = {"commit": counted(leader, batches), **Files(50).counts()}

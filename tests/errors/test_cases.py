@@ -25,6 +25,7 @@ def test_a_rule(case: str) -> None:
 CLASSES = stories(HERE / "classes.txt")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("title", CLASSES)
 def test_a_class(title: str) -> None:
     lines = CLASSES[title]

@@ -38,6 +38,7 @@ LOST = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("body", LOST)
 def test_a_declaration_that_would_be_lost_is_an_error_that_names_both_places(body):
     text = HEAD + CLASS + "".join(f"    {line}\n" for line in body.splitlines())

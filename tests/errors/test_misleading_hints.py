@@ -10,6 +10,8 @@ import pytest
 from bloompy import exec_source
 from bloompy.errors import MisleadingRule
 
+pytestmark = pytest.mark.slow
+
 HEAD = """
 import dataclasses, time
 from bloompy import *
@@ -235,7 +237,6 @@ CASES = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:.* both see the old")
 @pytest.mark.parametrize("title", CASES)
 def test_each_meaning_in_the_hint_works(title):

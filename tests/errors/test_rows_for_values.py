@@ -12,6 +12,8 @@ import pytest
 from bloompy import exec_source
 from bloompy.errors import MisleadingRule, RowForValue
 
+pytestmark = pytest.mark.slow
+
 KNOWN = """\
 import enum
 from bloompy import *
@@ -78,7 +80,6 @@ NEVER = [
 ]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("rule", "meant"), NEVER)
 def test_where_it_can_never_be_right_the_error_says_what_to_write(rule, meant):
     with pytest.raises(RowForValue, match=f"is a row( of \\w+)?, not the value {re.escape(meant)}") as caught:

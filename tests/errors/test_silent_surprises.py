@@ -11,6 +11,8 @@ from bloompy.errors import ParameterError
 from bloompy.sim import Simulation
 from tests.misleading import misleading_rules_accepted
 
+pytestmark = pytest.mark.slow
+
 PROGRAM = """
 from bloompy import *
 from bloompy.std import BestEffortDelivery, FifoDelivery, ReliableDelivery
@@ -68,7 +70,6 @@ def program_of(declarations, statements):
     return exec_source(PROGRAM.format(declarations=declarations, statements=statements))["Program"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("declarations", "statements", "expected"), CASES, ids=range(len(CASES)))
 def test_the_report_at_the_definition(declarations, statements, expected):
     with warnings.catch_warnings(record=True, action="always") as caught, misleading_rules_accepted() as errors:
@@ -95,7 +96,6 @@ def test_nodes_that_differ_in_a_param_of_a_rule_between_them(part, scales, expec
             sim.add(program, address, scale=scale)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("evaluator", ["codegen", "naive"])
 @pytest.mark.parametrize("limit", ["MANY_ROUNDS", "MANY_ROWS"])
 def test_a_very_long_recursion_is_logged_once_and_goes_on(evaluator, limit, monkeypatch, caplog):

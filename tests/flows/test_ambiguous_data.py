@@ -13,6 +13,8 @@ from bloompy.errors import BloomError
 from tests.flows.harness import imported
 from tests.flows.inprocess import InProcess
 
+pytestmark = pytest.mark.slow
+
 PROGRAM = """
 import csv, functools, itertools, random
 from bloompy import agg, interface, rule, scratch
@@ -82,7 +84,6 @@ def is_like(found, expected):
     return expected in found if isinstance(expected, str) else found == expected
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("records", "options", "expected"), [
     ("a,9 b,10 Total,19", {}, "sales.csv has a line of totals"),
     ("Total,19 a,9 b,10", {}, "line of totals"),
@@ -105,7 +106,6 @@ def test_lines_of_totals(outcome, records, options, expected):
     assert is_like(outcome(table(records), **options), expected)
 
 
-@pytest.mark.slow
 def test_a_line_of_totals_in_any_of_many_files(outcome):
     Path("sales").mkdir()
     for day in range(30):
@@ -113,7 +113,6 @@ def test_a_line_of_totals_in_any_of_many_files(outcome):
     assert "last.csv has a line of totals" in outcome(table("a,9 b,10 Total,19"), name="sales/last.csv")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("query", [
     "agg.max(s.price) for s in self.sales",
     "agg.min((s.price, s.item)) for s in self.sales",
@@ -129,7 +128,6 @@ def test_numbers_are_not_ordered_as_texts(outcome, query):
     assert isinstance(outcome(table("a,9 b,10 c,x9"), UNTYPED, query), list)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("name", "text", "expected"), [
     ("sales.csv", table("a,9"), "compares a text with an int"),
     ("sales.jsonl", '{"item": "a", "price": "9"}\n', "compares a text with an int"),
@@ -140,7 +138,6 @@ def test_texts_are_not_compared_with_numbers(outcome, name, text, expected):
     assert is_like(outcome(text, UNTYPED, "s.item for s in self.sales if s.price == 9", name), expected)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("name", "text"), [("sales.csv", table("a,9")), ("sales.jsonl", '{"item": "a", "price": 9}\n')])
 def test_some_file_must_have_an_optional_column(outcome, name, text):
     declaration = '"item, price: int, coupon: str | None"'
@@ -148,7 +145,6 @@ def test_some_file_must_have_an_optional_column(outcome, name, text):
     assert outcome(text, f'{declaration}, may_lack="coupon"', name=name) == [9]
 
 
-@pytest.mark.slow
 def test_a_join_must_say_whether_none_matches_none(outcome):
     declaration, pairs = '"item: str | None, price: int"', "agg.count() for s in self.sales for t in self.sales"
     assert "None equals None" in outcome(table(",1 ,2 a,7"), declaration, f"{pairs} if s.item == t.item")
@@ -156,13 +152,11 @@ def test_a_join_must_say_whether_none_matches_none(outcome):
     assert outcome(table(",1 ,2 a,7"), declaration, f"{pairs} if (s.item,) == (t.item,)") == [5]
 
 
-@pytest.mark.slow
 def test_a_field_of_json_may_first_appear_late(outcome):
     text = '{"item": "a", "price": 1}\n' * 4000 + '{"item": "a", "price": 1, "coupon": "x"}\n'
     assert outcome(text, '"item, price: int, coupon: str | None"', f"{SUM} if s.coupon", "sales.jsonl") == [1]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("options", ["", ", multiline=True", ", doublequote=False"])
 def test_text_after_a_closing_quote(outcome, options):
     items = "s.item for s in self.sales"
@@ -173,7 +167,6 @@ def test_text_after_a_closing_quote(outcome, options):
     assert outcome('item,price,title\na,1,"Lucky" Luke\n', TYPED + options, items) == ["a"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("half", [chr(0xD83D), chr(0xDE00), "\ude00\ud83d", "\\\ud83d"], ids=ascii)
 def test_half_a_character_matters_only_in_a_field_that_is_read(outcome, half):
     query = "s.item for s in self.sales"
@@ -181,7 +174,6 @@ def test_half_a_character_matters_only_in_a_field_that_is_read(outcome, half):
     assert "half a character" in outcome(json.dumps({"item": half, "price": 1}), query=query, name="sales.jsonl")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("outcome", ["rows"], indirect=True)
 @pytest.mark.parametrize(("function", "expected"), [
     ("is_new", "keeps state in SEEN"),

@@ -65,6 +65,7 @@ def invoke(*arguments: str, status: int = 0) -> Any:
     return result
 
 
+@pytest.mark.slow
 def test_outputs_go_to_files_or_are_printed(tmp_path: Path):
     printed = invoke("late.py:Times", "visits=visits/a.csv", "least=1000", "--quiet").output
     assert printed.splitlines()[:3] == ["times: 10 rows", "  time   n  user", "  7200   0  cid"]

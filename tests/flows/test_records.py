@@ -266,6 +266,7 @@ def test_an_error_names_the_rule_that_somebody_wrote_there(way: Any, tmp_path: P
     assert not more
 
 
+@pytest.mark.slow
 def test_steps_that_are_kept_mean_what_their_class_says(tmp_path: Path) -> None:
     """The same rules and files, once as sets and once with records: neither takes the steps of the other."""
     (tmp_path / "log.csv").write_text("url,n\n" + "/a,1\n/a,1\n/b,2\n" * 50)
@@ -276,6 +277,7 @@ def test_steps_that_are_kept_mean_what_their_class_says(tmp_path: Path) -> None:
         assert len(flow.kept) == expected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way", [lambda one, _: one.tick(), lambda one, _: one.run(), lambda one, path: one.run(small=0, on=InProcess(path))], ids=["tick", "here", "job"])
 def test_records_keep_the_order_of_files_in_which_some_lines_have_quotes(way: Any, tmp_path: Path) -> None:
     """Readers take the others apart first, which is quicker."""

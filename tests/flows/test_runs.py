@@ -107,6 +107,7 @@ class Both(HappyEndings):
         self.shouted <= ((v.user, p.url) for v in self.visits for p in self.pages if p.url == canonical(v.url))
 
 
+@pytest.mark.slow
 def test_rules_of_two_modules_call_functions_of_the_same_name(tmp_path: Path) -> None:
     found = compare(tmp_path, lambda: Both(visits=[("ann", "/b", 1)], pages=[("/b", 0.5), ("/B", 0.9)]))
     assert (found.happy.rows(), found.shouted.rows()) == ({("ann", ((1, 0.5, "/b"),))}, {("ann", "/B")})
@@ -327,6 +328,7 @@ class Lenient(Flow):
         self.found <= ((v.name, u.n) for v in self.visits for u in self.users if u.name == v.name)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("small", [0, 300, 1 << 20])
 def test_bad_records_are_allowed_and_counted_wherever_they_are_read(tmp_path: Path, small: int) -> None:
     (tmp_path / "users.csv").write_text("name,n\n" + "".join(f"u{i},{i if i != 3 else 'x'}\n" for i in range(40)))
@@ -476,6 +478,7 @@ def test_recursion_over_large_inputs_is_refused_with_a_way_out(tmp_path: Path, m
     assert "run(ticks=…)" in str(found.value.hint)
 
 
+@pytest.mark.slow
 def test_packed_files_count_as_long_as_what_is_in_them(tmp_path: Path) -> None:
     with gzip.open(tmp_path / "data.jsonl.gz", "wt") as out:
         out.write('{"a": 1, "b": 2}\n' * 5_000)

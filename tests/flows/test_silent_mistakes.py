@@ -44,6 +44,7 @@ def data(directory, text):
     return saved(directory / "a.csv", f"text,n,price,x,day,time\n{text},1,1,1,2024-01-01,2024-01-01\n")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("test", "words"), [
     ("g.text == g.n", "g.text == g.n compares a text with an int"),
     ("g.text != self.limit", "a text with an int"),

@@ -75,6 +75,7 @@ class TestPut(AbstractPutTests, Fixtures):
     pass
 
 
+@pytest.mark.slow
 def test_a_file_is_known_by_what_fsspec_calls_it(fs: BloompyFileSystem) -> None:
     fs.pipe_file("/known/a.txt", b"some words")
     [found] = fs.ls("/known")
@@ -164,6 +165,7 @@ def test_a_file_that_is_closed_while_an_exception_is_handled_is_whole(fs: Bloomp
     assert fs.cat("/handled") == b"ZeroDivisionError()"
 
 
+@pytest.mark.slow
 def test_names_are_moved_and_removed_in_one_step(fs: BloompyFileSystem) -> None:
     fs.pipe({"/names/a": b"a", "/names/b": b"b", "/names/c/d": b"d"})
     fs.mv("/names/a", "/names/b")  # in the place of a file
@@ -220,6 +222,7 @@ def test_other_processes_open_it_again_and_end_nothing_of_this_one(fs: BloompyFi
     assert fs.cat("/forked/b") == b"more words"
 
 
+@pytest.mark.slow
 def test_pandas_and_pyarrow_read_and_write_it(fs: BloompyFileSystem, url: str) -> None:
     import pandas
     from pyarrow import dataset

@@ -10,6 +10,8 @@ import pytest
 from bloompy_fs import Client, FsError, LocalCluster
 from bloompy_fs.filesystem import BloompyFileSystem
 
+pytestmark = pytest.mark.slow
+
 FILES = ("/a/top", "/a/other", "/a/sub/deep", "/a/sub/sub/deeper", "/b/top")
 """Each file contains the path that it has at first."""
 
@@ -32,7 +34,6 @@ TOP_LEVEL = {"/a/top": "/c/top", "/a/other": "/c/other"}
 WHOLE_TREE = TOP_LEVEL | {"/a/sub/deep": "/c/sub/deep", "/a/sub/sub/deeper": "/c/sub/sub/deeper"}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("sources", "targets", "options", "expected"),
     [
@@ -58,7 +59,6 @@ def test_each_file_moves_or_stays(spec: BloompyFileSystem, sources: Any, targets
     assert moved(spec) == expected
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("sources", "targets", "error"),
     [
@@ -75,7 +75,6 @@ def test_an_impossible_move_changes_nothing(spec: BloompyFileSystem, sources: An
     assert moved(spec) == {}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("maxdepth", [None, 5])
 def test_a_whole_tree_leaves_no_directory_behind(spec: BloompyFileSystem, maxdepth: int | None) -> None:
     spec.makedirs("/a/empty/inner")
@@ -90,13 +89,11 @@ def test_a_directory_at_the_depth_limit_stays(spec: BloompyFileSystem) -> None:
     assert spec.ls("/c", detail=False) == ["/c/other", "/c/top"]
 
 
-@pytest.mark.slow
 def test_a_source_may_have_several_targets(spec: BloompyFileSystem) -> None:
     spec.mv(["/b/top", "/b/top"], ["/b/first", "/b/second"])
     assert spec.cat("/b/*") == {"/b/first": b"/b/top", "/b/second": b"/b/top"}
 
 
-@pytest.mark.slow
 def test_files_that_cannot_be_renamed_to_another_partition_are_copied(spec: BloompyFileSystem, monkeypatch: pytest.MonkeyPatch) -> None:
     def refuse(client: Client, path: str, target: str, **options: Any) -> None:
         raise FsError(errno.EXDEV, "the target is in another partition", path)
@@ -108,7 +105,6 @@ def test_files_that_cannot_be_renamed_to_another_partition_are_copied(spec: Bloo
     assert moved(spec) == WHOLE_TREE
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("options", [{}, {"recursive": True}, {"recursive": True, "maxdepth": 1}, {"maxdepth": 1}])
 def test_a_missing_source_moves_nothing(spec: BloompyFileSystem, options: dict[str, Any]) -> None:
     for sources, targets in [("/a/tpo", "/c/"), (["/a/top", "/a/tpo"], "/c/"), (["/a/*", "/a/tpo"], "/c/"), (["/a/top", "/a/tpo"], ["/c", "/d"])]:

@@ -58,6 +58,7 @@ def test_a_server_that_has_failed_does_not_keep_its_cluster_from_stopping_the_ot
     assert not cluster.directory.exists()
 
 
+@pytest.mark.slow
 def test_a_server_that_is_not_running_cannot_be_stopped(cluster):
     with pytest.raises(KeyError) as caught:
         cluster.stop_datanode("datanode9")

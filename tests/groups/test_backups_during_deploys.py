@@ -17,6 +17,8 @@ from tests.groups import served_programs as programs
 from tests.groups.served_groups import ITEMS, PROGRAMS, Group, refused
 from tests.paxos.backups.disasters import done, run
 
+pytestmark = pytest.mark.slow
+
 
 class Cents(programs.Store):
     """Only the members get the right `factor`, so a command cannot run the migration in their place."""
@@ -112,7 +114,6 @@ def stores_of(case: Case, folder: Path) -> Path:
     return folder / "old"
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=len(FIRST_CASES))
 def test_each_row_gets_its_migration_once(seeds: Seeds, tmp_path_factory: pytest.TempPathFactory) -> None:
     for case in seeds.cases([*FIRST_CASES, *Random(0).sample(ALL_CASES, len(ALL_CASES))]):
@@ -144,7 +145,6 @@ def half_deployed(folder: Path, earlier: type[Bloom], later: type[Bloom]) -> Gro
     return group
 
 
-@pytest.mark.slow
 def test_a_migration_between_tables_is_finished_and_then_partitions_can_change(tmp_path: Path) -> None:
     with half_deployed(tmp_path / "old", Split, programs.SplitMigrating) as group:
         group.items()
@@ -156,7 +156,6 @@ def test_a_migration_between_tables_is_finished_and_then_partitions_can_change(t
             assert group.items() == IN_CENTS
 
 
-@pytest.mark.slow
 def test_a_copied_table_that_the_first_partition_still_lacks_keeps_its_rows(tmp_path: Path) -> None:
     with half_deployed(tmp_path / "old", Split, SplitConfigured) as group:
         group.nodes[group.members[1]].program.setting.insert(("strict",))
@@ -166,7 +165,6 @@ def test_a_copied_table_that_the_first_partition_still_lacks_keeps_its_rows(tmp_
         assert [len(node.program.setting) for node in group.nodes.values()] == [1, 1, 1]
 
 
-@pytest.mark.slow
 def test_an_earlier_class_cannot_drop_what_a_migration_has_filled(tmp_path: Path) -> None:
     with half_deployed(tmp_path / "old", Both, programs.BothAuditing) as group:
         group.items()

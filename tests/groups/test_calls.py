@@ -71,6 +71,7 @@ def test_each_call_counts_once_under_faults(seeds):
         sim.close()
 
 
+@pytest.mark.slow
 def test_a_lost_reply_comes_again_after_a_restart_of_all_replicas():
     sim, group, client = with_client()
     result(sim, add(client))
@@ -93,12 +94,14 @@ def test_a_restarted_client_is_another_caller():
     assert result(sim, add(client)).times == 2
 
 
+@pytest.mark.slow
 def test_a_member_can_call_its_own_group():
     sim, group = started(Counters)
     for times, member in enumerate(group.members * 2, 1):
         assert result(sim, member.call("add", ("g", "g", "k", 0), reply="added")).times == times
 
 
+@pytest.mark.slow
 def test_a_forgotten_call_fails_and_does_not_run_again(monkeypatch):
     monkeypatch.setattr(call_records, "MAX_CALLERS", 4)
     sim, group, client = with_client()
@@ -160,6 +163,7 @@ def test_a_request_that_does_not_fit_fails_alone():
     assert result(sim, good).times == 1
 
 
+@pytest.mark.slow
 def test_a_sealed_group_says_so_at_once_and_still_answers_questions():
     sim, group, client = with_client(allow="undeliverable")
     result(sim, add(client))
@@ -174,6 +178,7 @@ def test_a_sealed_group_says_so_at_once_and_still_answers_questions():
     assert result(sim, add(client)).times == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("down", [2, 3])
 def test_a_call_without_a_majority_says_so(down):
     sim, group, client = with_client()
@@ -192,6 +197,7 @@ def test_a_healthy_group_that_sends_no_reply_is_not_blamed():
     assert type(caught.value) is CallTimeout
 
 
+@pytest.mark.slow
 def test_inserts_fail_when_the_queue_is_full_and_the_earlier_ones_still_count(monkeypatch):
     monkeypatch.setattr(inputs, "MAX_QUEUED_BYTES", 10_000)
     sim, group = started(Counters, trace=False)
@@ -221,6 +227,7 @@ class Graph(Bloom, stages=[asked("path", "source")]):
         self.path <= ((p.source, x.target) for p in self.path for x in self.link(source=p.target))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("collection", ["link", "path"])
 def test_a_follower_that_lags_answers_only_when_it_has_caught_up(collection):
     sim, group = started(replicated(Graph))

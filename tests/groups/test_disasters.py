@@ -18,6 +18,8 @@ from tests.groups.served_groups import ITEMS, PROGRAMS, UNRECORDED, Group, refus
 from tests.paxos.backups.disasters import all_bytes, done, run
 from tests.runtime.certificates.issuing import Certificates
 
+pytestmark = pytest.mark.slow
+
 
 def leaders_of(address, *options):
     return [member for member, status in status_of(address, *options).items() if status["leads"]]
@@ -26,7 +28,6 @@ def leaders_of(address, *options):
 # --- a lost majority
 
 
-@pytest.mark.slow
 def test_one_survivor_of_each_partition_makes_a_new_group_after_kill_9(tmp_path: Path) -> None:
     with LocalGroup(f"{PROGRAMS}:Both", tmp_path / "old") as local:
         old = Group(tmp_path / "old")
@@ -49,7 +50,6 @@ def test_one_survivor_of_each_partition_makes_a_new_group_after_kill_9(tmp_path:
         assert new.items() == ITEMS
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("origin", ["restored", "founded anew"])
 def test_a_replica_of_another_history_neither_votes_nor_stays(tmp_path: Path, origin: str) -> None:
     with Group.new(tmp_path / "old", replicas=3) as old:
@@ -78,7 +78,6 @@ def test_a_replica_of_another_history_neither_votes_nor_stays(tmp_path: Path, or
         assert new.items(["key0"]) == {"key0": 100}
 
 
-@pytest.mark.slow
 def test_stop_waits_for_inserted_rows_or_says_how_many_are_left(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with Group.new(tmp_path, replicas=3) as group:
         first, second, third = group.members
@@ -97,7 +96,6 @@ def test_stop_waits_for_inserted_rows_or_says_how_many_are_left(tmp_path: Path, 
 # --- a clock that was wrong
 
 
-@pytest.mark.slow
 def test_status_shows_that_time_is_ahead_until_a_restore_resets_it(tmp_path: Path) -> None:
     with Group.new(tmp_path / "old") as group:
         group.start(programs.Replicated, params={"clock": lambda: time.time() + 1e6})
@@ -113,7 +111,6 @@ def test_status_shows_that_time_is_ahead_until_a_restore_resets_it(tmp_path: Pat
 # --- bad requests
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("key", "has_tls"), [("sleep", False), ("sleep", True), ("block", False)])
 def test_a_tick_that_outlasts_the_election_timeout_is_committed_once(tmp_path: Path, key: str, has_tls: bool) -> None:
     tls = Certificates(tmp_path).server() if has_tls else None

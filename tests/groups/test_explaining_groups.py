@@ -65,6 +65,7 @@ def test_a_question_that_does_not_tell_the_partition_goes_to_all():
         sim.why_not("shop", "stock", (..., 6), tick=1)
 
 
+@pytest.mark.slow
 def test_why_goes_across_a_change_of_the_leader():
     sim = simulation()
     shop, buyer = ordered(sim, "replicated")

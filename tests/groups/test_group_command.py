@@ -22,6 +22,8 @@ from tests.groups.served_groups import ITEMS, PROGRAMS, UNRECORDED, Group, clien
 from tests.paxos.backups.disasters import all_bytes, done, run
 from tests.runtime.certificates.issuing import Certificates
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def replicas(tmp_path: Path) -> Iterator[Group]:
@@ -50,7 +52,6 @@ def items_in(path: Path, program: Any) -> dict[str, Any]:
 # --- members ----------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.slow
 def test_status_shows_who_leads_and_who_is_down(replicas: Group) -> None:
     first, second, third = replicas.members
     replicas.stop(third)
@@ -63,7 +64,6 @@ def test_status_shows_who_leads_and_who_is_down(replicas: Group) -> None:
     assert "no member of the group answers" in refused("group", "status", "--group", replicas.address)
 
 
-@pytest.mark.slow
 def test_a_new_replica_takes_the_place_of_a_lost_one(replicas: Group, monkeypatch: pytest.MonkeyPatch) -> None:
     first, second, third = replicas.members
     [new] = free_addresses(1, but=replicas.members)
@@ -92,7 +92,6 @@ def test_a_new_replica_takes_the_place_of_a_lost_one(replicas: Group, monkeypatc
     replicas.wait_until_copied({**ITEMS, "key0": 100})
 
 
-@pytest.mark.slow
 def test_the_leader_can_be_removed_until_one_member_is_left(replicas: Group) -> None:
     for _ in range(2):
         wait_for(lambda: any(member["leads"] for member in status_of(replicas.address).values()), "a leader")
@@ -105,7 +104,6 @@ def test_the_leader_can_be_removed_until_one_member_is_left(replicas: Group) -> 
     assert replicas.items() == ITEMS
 
 
-@pytest.mark.slow
 def test_a_member_of_another_group_cannot_be_added(tmp_path: Path) -> None:
     with Group.new(tmp_path / "ours") as ours, Group.new(tmp_path / "theirs") as theirs:
         ours.start(programs.Replicated)
@@ -113,7 +111,6 @@ def test_a_member_of_another_group_cannot_be_added(tmp_path: Path) -> None:
         assert "another group address" in refused("group", "add", theirs.address, "--group", ours.address)
 
 
-@pytest.mark.slow
 def test_a_group_of_one_grows_and_warns_when_its_address_is_stale(tmp_path: Path) -> None:
     with Group.new(tmp_path) as group:
         [new] = free_addresses(1, but=group.members)
@@ -129,7 +126,6 @@ def test_a_group_of_one_grows_and_warns_when_its_address_is_stale(tmp_path: Path
 # --- other versions ---------------------------------------------------------------------------------------------
 
 
-@pytest.mark.slow
 def test_a_sealed_group_goes_on_with_other_params_and_then_with_a_migration(replicas: Group) -> None:
     done("group", "seal", "--group", replicas.address)
     assert all("sealed" in member["role"] for member in status_of(replicas.address).values())
@@ -148,7 +144,6 @@ def test_a_sealed_group_goes_on_with_other_params_and_then_with_a_migration(repl
     assert replicas.items() == {key: 100 * value for key, value in expected.items()} | {"key1": 5}
 
 
-@pytest.mark.slow
 def test_seal_names_a_member_that_is_down(replicas: Group) -> None:
     down = replicas.members[2]
     replicas.stop(down)
@@ -162,7 +157,6 @@ def test_seal_names_a_member_that_is_down(replicas: Group) -> None:
     replicas.wait_until_copied()
 
 
-@pytest.mark.slow
 def test_other_rules_and_params_need_no_seal_and_change_no_row(replicas: Group) -> None:
     for done_count, member in enumerate(replicas.members, 1):
         replicas.stop(member)
@@ -177,7 +171,6 @@ def test_other_rules_and_params_need_no_seal_and_change_no_row(replicas: Group) 
 # --- backups and other numbers of partitions --------------------------------------------------------------------
 
 
-@pytest.mark.slow
 def test_a_backup_becomes_a_group_with_other_partitions(replicas: Group, tmp_path: Path) -> None:
     at = ("--group", replicas.address)
     assert "declares visitor" in refused("group", "backup", f"{PROGRAMS}:ReplicatedUnrelated", tmp_path / "monday", *at)
@@ -200,7 +193,6 @@ def test_a_backup_becomes_a_group_with_other_partitions(replicas: Group, tmp_pat
         assert items_in(tmp_path / f"from-{day}", programs.Split) == ITEMS | changed
 
 
-@pytest.mark.slow
 def test_one_store_becomes_three_then_two_then_one(single: Path, tmp_path: Path) -> None:
     source = single
     for partitions in (3, 2, 1):
@@ -216,7 +208,6 @@ def test_one_store_becomes_three_then_two_then_one(single: Path, tmp_path: Path)
         assert dict(map(tuple, node.program.item)) == ITEMS
 
 
-@pytest.mark.slow
 def test_replicas_must_be_sealed_before_they_are_repartitioned(replicas: Group, tmp_path: Path) -> None:
     command = ("group", "repartition", f"{PROGRAMS}:Both", replicas.directory.path, "--partitions", 2, "--into", tmp_path / "new")
     assert "in use" in refused(*command)
@@ -237,14 +228,12 @@ def test_a_replica_that_never_met_its_group_is_not_an_empty_partition(tmp_path: 
     assert "not sealed" in refused("group", "repartition", f"{PROGRAMS}:Both", tmp_path / "old", "--into", tmp_path / "new")
 
 
-@pytest.mark.slow
 def test_repartition_keeps_the_rows_of_a_renamed_table(single: Path, tmp_path: Path) -> None:
     done("group", "repartition", f"{PROGRAMS}:Split", single, "--partitions", 3, "--into", tmp_path / "old")
     done("group", "repartition", f"{PROGRAMS}:SplitMigrating", tmp_path / "old", "--into", tmp_path / "new")
     assert items_in(tmp_path / "new", programs.SplitMigrating) == {key: 100 * value for key, value in ITEMS.items()}
 
 
-@pytest.mark.slow
 def test_a_migration_also_runs_at_a_partition_without_rows(tmp_path: Path) -> None:
     with Group.new(tmp_path, partitions=2) as group:
         group.start(programs.Split)
@@ -254,7 +243,6 @@ def test_a_migration_also_runs_at_a_partition_without_rows(tmp_path: Path) -> No
         assert group.items() == dict.fromkeys(ITEMS) | {"key1": 100}
 
 
-@pytest.mark.slow
 def test_repartition_needs_each_partition_of_one_group(single: Path, tmp_path: Path) -> None:
     command = ("group", "repartition", f"{PROGRAMS}:Split")
     for name in ("a", "b"):
@@ -266,7 +254,6 @@ def test_repartition_needs_each_partition_of_one_group(single: Path, tmp_path: P
     assert not (tmp_path / "new").exists()
 
 
-@pytest.mark.slow
 def test_an_interrupted_repartition_cannot_be_started_but_can_be_repeated(single: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     into = tmp_path / "new"
     command = ("group", "repartition", f"{PROGRAMS}:Split", single, "--partitions", 3, "--into", into)
@@ -293,7 +280,6 @@ def test_an_interrupted_repartition_cannot_be_started_but_can_be_repeated(single
 # --- credentials ------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.slow
 def test_the_commands_need_the_secret(tmp_path: Path) -> None:
     with Group.new(tmp_path, secret="right") as group:
         group.start(programs.Replicated)
@@ -303,7 +289,6 @@ def test_the_commands_need_the_secret(tmp_path: Path) -> None:
         assert status_of(tmp_path, "--secret", "right")[group.address]["role"] == "leader"
 
 
-@pytest.mark.slow
 def test_over_tls_a_user_reaches_the_program_but_not_the_log(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     certificates = Certificates(tmp_path)
     server = certificates.server()

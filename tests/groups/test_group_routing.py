@@ -51,6 +51,7 @@ def test_a_sender_finds_the_leader_and_then_sends_no_extra_messages():
     assert {count.times for count in group.count} == {1}
 
 
+@pytest.mark.slow
 def test_a_sender_that_knows_nothing_survives_a_dead_first_member():
     sim, group = with_another_leader()
     group.members[0].crash()
@@ -97,6 +98,7 @@ def test_a_sender_leaves_a_member_that_is_cut_off_from_the_majority(pause_s):
     assert len(group.count) == len(keys) + 2
 
 
+@pytest.mark.slow
 def test_a_sender_gives_up_on_a_group_that_is_down_and_finds_it_again():
     sim, group = started(Tallies, trace=False)
     client = sim.add(Asker, "client")

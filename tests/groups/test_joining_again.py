@@ -14,6 +14,8 @@ from tests.groups import served_programs as programs
 from tests.groups.served_groups import ITEMS, Group, refused, status_of
 from tests.paxos.backups.disasters import done
 
+pytestmark = pytest.mark.slow
+
 
 def take_disk(group: Group, member: str, into: Path) -> Path:
     """Stop a member, and move its store into a new directory. Return the path of the old store."""
@@ -33,7 +35,6 @@ def wait_until_all_have_met(group: Group, count: int) -> None:
     wait_for(lambda: all(len(node._driver.gate.started()) == count for node in group.nodes.values()), "the first input of each member")
 
 
-@pytest.mark.slow
 def test_a_member_of_a_partition_gets_a_new_disk_twice(tmp_path: Path) -> None:
     with Group.new(tmp_path / "group", partitions=2, replicas=3) as group:
         *_, lost, second, third = group.members
@@ -76,7 +77,6 @@ def test_a_member_of_a_partition_gets_a_new_disk_twice(tmp_path: Path) -> None:
             group.stop(lost)
 
 
-@pytest.mark.slow
 def test_the_only_first_member_joins_again_and_founds_no_group_of_its_own(tmp_path: Path) -> None:
     with Group.new(tmp_path / "group") as group:
         lost = group.address

@@ -35,6 +35,7 @@ def test_inserts_own_messages_and_a_frame_get_a_tick_for_each_row(shape):
     assert journal.count.n == 8
 
 
+@pytest.mark.slow
 @alone_and_replicated
 def test_a_change_of_a_table_keeps_its_place_among_the_inputs(shape):
     sim, journal = started(Journal, shape)
@@ -55,6 +56,7 @@ def test_only_the_bad_row_is_a_dead_letter(shape):
     assert [letter.row for letter in journal.dead_letter] == [(0,)]
 
 
+@pytest.mark.slow
 @alone_and_replicated
 def test_timers_that_are_due_together_get_a_tick_each(shape):
     sim, journal = started(TimedJournal, shape)
@@ -62,6 +64,7 @@ def test_timers_that_are_due_together_get_a_tick_each(shape):
     assert entries(journal) == in_order(*"abab")
 
 
+@pytest.mark.slow
 @alone_and_replicated
 def test_rows_that_expire_together_get_a_tick_each(shape):
     sim, journal = started(LeaseJournal, shape)
@@ -82,6 +85,7 @@ def test_the_first_input_sees_the_deferred_changes_of_the_start(program, shape):
     assert entries(journal) == [(10, "x"), (11, "y")]
 
 
+@pytest.mark.slow
 def test_an_idle_group_tries_each_timer_alone():
     class Lonely(Bloom):
         __batch__ = "message"

@@ -65,6 +65,7 @@ def test_a_new_leader_whose_clock_is_ahead(caplog, ahead_s, warns):
     assert ("leases may have ended early" in caplog.text) == warns
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("work_s", "warns"), [(20, True), (1, False)])
 def test_a_leader_that_is_deposed_after_a_long_tick(caplog, monkeypatch, work_s, warns):
     sim, group = started(replicated(Prices))

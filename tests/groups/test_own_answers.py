@@ -151,6 +151,7 @@ def test_equal_requests_share_a_late_reply_only_if_they_ask_for_that(shape):
     assert site.outcomes(*[site.pay(1, timeout_s=3.5, share_reply=True) for _ in range(5)]) == [100] * 5
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("shape", "share_reply"), [(SHAPES["one node"], None), (replicated, None), (replicated, True)])
 def test_equal_calls_at_once_each_take_effect(shape, share_reply):
     class Counting(Wire):
@@ -222,6 +223,7 @@ def test_the_reply_to_a_retry_does_not_answer_the_next_call(shape):
     assert site.outcomes(site.pay(2)) == [50]
 
 
+@pytest.mark.slow
 @in_each_shape
 def test_a_lost_request_does_not_hold_up_the_next_call_to_a_prompt_program(shape):
     site = Site(shape(Prompt))
@@ -306,6 +308,7 @@ def test_a_node_that_is_far_behind_gives_no_call_the_reply_to_an_earlier_one():
     assert came == [CallTimeout, AmbiguousReply, 25]
 
 
+@pytest.mark.slow
 def test_a_group_refuses_a_reply_that_may_belong_to_a_much_older_call(monkeypatch):
     monkeypatch.setattr(call_lines, "MAX_IDLE_LINES", 0)  # The client forgets the first call.
     site = Site(replicated(Late))

@@ -80,6 +80,7 @@ PINNED = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("values", "owner"), PINNED, ids=range(len(PINNED)))
 def test_owners_never_change(values, owner):
     assert [partition_of(value, MANY) for value in values] == [owner] * len(values)

@@ -302,6 +302,7 @@ def keep(self):
 BOTH_WORK = 'this works: by="visit.page" or by="visit.user"'
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "message", "hint"),
     [

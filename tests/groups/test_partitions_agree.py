@@ -27,6 +27,8 @@ from tests.misleading import misleading_rules_accepted
 from tests.random.campaign import case
 from tests.random.compare import _class_or_error
 
+pytestmark = pytest.mark.slow
+
 ME = "n1"
 LAYOUT = (("a",), ("b",), ("c",))
 
@@ -147,7 +149,6 @@ def compare(seeds, with_classes=False):
     return counts
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=120)
 def test_random_programs(seeds):
     counts = compare(seeds)
@@ -158,7 +159,6 @@ def test_random_programs(seeds):
         assert counts["ticks"] > 8 * counts["ways"]
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=16)
 def test_random_programs_with_classes(seeds):
     counts = compare(seeds, with_classes=True)
@@ -168,7 +168,6 @@ def test_random_programs_with_classes(seeds):
         assert counts["ticks"] > 8 * counts["ways"]
 
 
-@pytest.mark.slow
 def test_the_comparison_notices_equal_instances_with_different_owners(monkeypatch):
     # `repr` would not do as the mistake: whether equal instances have different texts depends on the hash seed.
     monkeypatch.setattr(partition_hash, "_stand_in", id)
@@ -225,7 +224,6 @@ def _first_item(item, terms, term, path):
     return term
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("mistake", PLANTED)
 def test_the_comparison_notices_a_wrong_analysis(mistake, monkeypatch):
     owner, name, spoil = PLANTED[mistake]

@@ -12,6 +12,8 @@ from bloompy_paxos.replication.fencing import WHILE_MUTED
 from tests.groups.replaced_disks import Site, replica_of
 from tests.groups.replicated_programs import Asker
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def site(monkeypatch):
@@ -100,7 +102,6 @@ def lose_a_disk(site, random):
     site.write_everywhere()
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=3, regressions=[113])
 def test_disks_are_replaced_under_faults(site, seeds):
     for seed in seeds:
@@ -155,7 +156,6 @@ def fill_a_disk(site, random):
     site.write_everywhere()
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=2)
 @pytest.mark.parametrize("mishap", [wipe_during_a_power_cut, fill_a_disk])
 def test_a_minority_of_bad_disks_loses_no_write(site, mishap, seeds):
@@ -168,7 +168,6 @@ def test_a_minority_of_bad_disks_loses_no_write(site, mishap, seeds):
         site.sim.close()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("have_met", [True, False])
 def test_a_new_store_does_not_vote_before_its_address_is_removed(site, have_met):
     first, lost, last = site.begin_and_meet() if have_met else site.begin(setup=lambda group: group.members[1].crash())
@@ -189,7 +188,6 @@ def test_a_new_store_does_not_vote_before_its_address_is_removed(site, have_met)
     assert last.up
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("keep", [2, 1_000])
 def test_a_replica_that_has_missed_the_change_learns_it_from_the_new_store(site, keep):
     lost, laggard, *others = site.begin_and_meet(replicas=5, keep=keep)
@@ -204,7 +202,6 @@ def test_a_replica_that_has_missed_the_change_learns_it_from_the_new_store(site,
     site.write_everywhere()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("keep", [2, 1_000])
 def test_a_candidate_that_lags_does_not_count_the_old_disk_for_the_new_member(site, keep):
     """The old disk promises a ballot of the laggard. An informed member promises it too, and brings the laggard past the change."""
@@ -244,7 +241,6 @@ def test_a_new_store_sends_no_promise_and_no_vote_before_its_admission(site, mon
     assert channels <= WHILE_MUTED
 
 
-@pytest.mark.slow
 def test_a_store_that_is_lost_while_the_log_adds_it_is_not_replaced_in_passing(site):
     """The leader has proposed the addition, but it is not decided when the next store applies."""
     members = site.begin_and_meet()
@@ -268,7 +264,6 @@ def test_a_store_that_is_lost_while_the_log_adds_it_is_not_replaced_in_passing(s
     assert not site.knows_store(lost)
 
 
-@pytest.mark.slow
 def test_a_leader_forgets_the_promise_of_the_former_store(site):
     members = site.begin_and_meet()
     leader = site.group.leader
@@ -279,7 +274,6 @@ def test_a_leader_forgets_the_promise_of_the_former_store(site):
     assert replica_of(leader).port.value("leading", None) == ballot
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("times", [1, 2])
 def test_a_former_disk_stops_with_the_remedy(site, times):
     lost, *_ = site.begin_and_meet()
@@ -292,7 +286,6 @@ def test_a_former_disk_stops_with_the_remedy(site, times):
     assert f"bloompy group remove {lost.address} --group g" in lost.ended_by.hint
 
 
-@pytest.mark.slow
 def test_a_removed_member_can_come_back_with_its_own_store(site):
     first, second, _ = site.begin_and_meet()
     site.change("remove", second)

@@ -59,6 +59,7 @@ def test_each_insert_takes_effect_once_although_messages_repeat_and_leaders_die(
         sim.close()
 
 
+@pytest.mark.slow
 def test_inserts_and_calls_work_at_a_follower():
     sim, group = started(Tallies)
     follower = followers(group)[0]
@@ -84,6 +85,7 @@ def test_what_was_answered_survives_a_power_loss_of_all_replicas(keep):
     assert at_each(group, "count") == [{("k", 3)}] * 3
 
 
+@pytest.mark.slow
 def test_a_replica_with_a_full_disk_answers_nothing_and_catches_up_later():
     sim, group = started(replicated(Tally, keep=0))
     leader = group.leader
@@ -159,6 +161,7 @@ def test_a_replica_that_cannot_fsync_does_not_pile_up_the_entries_of_the_others(
     assert 0 < waiting[15] == waiting[-1]
 
 
+@pytest.mark.slow
 def test_a_follower_repeats_a_large_input_seldom(monkeypatch):
     sim, group = started(Tallies, trace=False)
     follower = followers(group)[0]
@@ -270,6 +273,7 @@ class Listener(Bloom):
         self.heard <+- ((t.text, self.heard[t.text].times + 1) for t in self.tell)
 
 
+@pytest.mark.slow
 def test_only_the_leader_sends_and_a_new_leader_sends_standing_rows_again():
     sim, group = started(replicated(Announcer))
     listener = sim.add(Listener, "listener")
@@ -282,6 +286,7 @@ def test_only_the_leader_sends_and_a_new_leader_sends_standing_rows_again():
     assert set(listener.heard) == {("a", 2)}
 
 
+@pytest.mark.slow
 def test_a_new_leader_sends_the_standing_rows_of_a_snapshot_that_it_gets(snapshots):
     sim, group = started(replicated(Announcer, keep=0))
     listener = sim.add(Listener, "listener")
@@ -300,6 +305,7 @@ def test_a_new_leader_sends_the_standing_rows_of_a_snapshot_that_it_gets(snapsho
     assert set(listener.heard) == {("a", 1)}
 
 
+@pytest.mark.slow
 def test_a_client_gets_one_reply_to_one_request():
     sim, _ = started(Tallies)
     client = sim.add(Asker, "client")
@@ -403,6 +409,7 @@ def test_a_snapshot_holds_pending_changes_and_messages_to_the_program_itself(sna
     assert member.laps.count > 300
 
 
+@pytest.mark.slow
 def test_a_checkpoint_writes_only_the_soft_rows_that_were_renewed(monkeypatch):
     class Logins(Bloom):
         login = table("no: int", ttl_s=3_600)
@@ -550,6 +557,7 @@ class Divider(Bloom):
         self.result <+ ((d.number, 6 // d.number) for d in self.divide)
 
 
+@pytest.mark.slow
 def test_a_message_that_fails_is_a_dead_letter_at_every_replica():
     sim, group = started(replicated(Divider), dead_letters="allow")
     follower = followers(group)[0]
@@ -597,6 +605,7 @@ def test_a_program_that_is_never_done_does_not_block_the_log():
     assert group.laps.count > laps  # It goes on without any input.
 
 
+@pytest.mark.slow
 def test_a_simulation_reports_a_function_with_a_memory():
     numbers = itertools.count()
 
@@ -619,6 +628,7 @@ def test_a_simulation_reports_a_function_with_a_memory():
 # --- what is not committed
 
 
+@pytest.mark.slow
 def test_nobody_sees_a_tick_that_is_never_committed():
     inserted = []
     sim, group = started(replicated(Announcer), setup=lambda node: node.news.on_insert(inserted.append))

@@ -74,6 +74,7 @@ def program_with(expression):
     return exec_source(SOURCE.replace("CALL", call).replace("EXPRESSION", body), name="<a program>")["P"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("expression", "words"),
     [
@@ -112,6 +113,7 @@ def test_allow_excuses_only_the_functions_that_it_names():
     assert issubclass(replicated(program, allow=["stamp", "cached"]), program)
 
 
+@pytest.mark.slow
 def test_no_program_of_std_raises_a_false_alarm():
     programs = [value for name in std.__all__ if isinstance(value := getattr(std, name), type) and issubclass(value, Bloom)]
     assert len(programs) >= 49

@@ -107,6 +107,7 @@ def test_a_server_over_tls_keeps_its_rows_after_kill_9(tmp_path: Path) -> None:
             assert process.wait(60) == (0 if number == signal.SIGINT else -number)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("words", "message"),
     [

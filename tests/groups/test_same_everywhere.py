@@ -197,6 +197,7 @@ def test_settle_does_not_wait_for_the_heartbeats_of_replicas():
     assert set(shop.stock) == {(FIRST, 1)}
 
 
+@pytest.mark.slow
 def test_a_sender_can_crash_while_it_resends_to_a_new_leader():
     def run(*faults):
         sim = simulation(schedule=Schedule(faults), trace=False)

@@ -164,6 +164,7 @@ def test_a_migration_that_fails_only_at_the_takeover_changes_nothing():
     assert set(group.sale) == {(0, 0), (1, 100), (2, 200)}
 
 
+@pytest.mark.slow
 def test_a_follower_whose_view_fails_keeps_its_tables():
     class Sharing(Shop):
         share = scratch("no -> part")

@@ -122,6 +122,7 @@ def test_the_old_version_after_the_group_has_gone_on_to_other_tables(replicas: G
     assert replicas.items() == in_cents
 
 
+@pytest.mark.slow
 def test_a_partition_of_another_group_or_with_a_migration_that_fails(partitions: Group) -> None:
     partitions.start(programs.Split)
     [owner] = [member for member, node in partitions.nodes.items() if "key0" in node.program.item]
@@ -203,6 +204,7 @@ def test_a_local_group_that_has_lost_a_store(partitions: Group) -> None:
     assert not (path / "partition2.db").exists()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "text",
     [None, "", '{"address": "127.0.0.1:1/127', "[]", "{}", '{"address": 5, "has_stores": true}', '{"address": "a b", "has_stores": true}',

@@ -8,6 +8,8 @@ from bloompy.schema import Schema
 from tests.engine.text_programs import written
 from tests.growth.measuring import cost_of, excess
 
+pytestmark = pytest.mark.slow
+
 PROGRAM = """
 link = table("src: int, dst: int")
 sees = {kind}("src -> all: lset, odd: lset")
@@ -44,7 +46,6 @@ AS_A_WHOLE = {
 FORMS = BY_DIFFERENCES | AS_A_WHOLE
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=3)
 @pytest.mark.parametrize("kind", ["scratch", "table"])
 @pytest.mark.parametrize("form", FORMS)
@@ -74,7 +75,6 @@ def on_a_chain(form, nodes):
     return program.tick
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("form", BY_DIFFERENCES)
 def test_no_round_copies_the_sets(form, monkeypatch):
     """A copy takes no steps, so this test adds up the sizes of all merged sets. The result has about 60² / 2 elements."""
@@ -92,6 +92,5 @@ def test_no_round_copies_the_sets(form, monkeypatch):
     assert 60**2 / 3 < sum(sizes) < 60**2
 
 
-@pytest.mark.slow
 def test_whole_sets_of_earlier_rounds_are_not_kept():
     assert excess(lambda nodes: cost_of(on_a_chain("its size", nodes)), 10, degree=2) == {}

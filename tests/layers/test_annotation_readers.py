@@ -3,6 +3,10 @@
 import re
 from pathlib import Path
 
+import pytest
+
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).parents[2]
 READING = re.compile(r'\.__annotations__(?! = )|getattr\(.*"__annotations__"')
 

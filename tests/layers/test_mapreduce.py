@@ -6,6 +6,8 @@ import re
 from functools import cache
 from pathlib import Path
 
+import pytest
+
 import bloompy_mr
 
 HERE = Path(bloompy_mr.__file__).parent
@@ -29,6 +31,7 @@ def loaded() -> list[tuple[str, str]]:
     return found
 
 
+@pytest.mark.slow
 def test_imports_go_down() -> None:
     assert [pair for pair in loaded() if floor(pair[1]) > floor(pair[0])] == []
 

@@ -8,6 +8,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).parents[2]
 
 NOT_PORTABLE = [
@@ -50,7 +52,6 @@ def uses(patterns: list[str]) -> Iterator[str]:
                     yield f"{path.relative_to(ROOT).as_posix()}: {match[0]}"
 
 
-@pytest.mark.slow
 def test_other_code_uses_os_compat() -> None:
     all_uses = list(uses(NOT_PORTABLE))
     assert [use for use in all_uses if not use.startswith(tuple(EXCEPTIONS))] == []

@@ -10,6 +10,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).parents[2]
 
 
@@ -37,7 +39,6 @@ def test_lazy_names_are_imported_without_sources(tmp_path: Path) -> None:
     assert python(code, tmp_path) == "True BLM000 False\n"
 
 
-@pytest.mark.slow
 def test_a_report_without_sources_leaves_out_our_own_frames(tmp_path: Path) -> None:
     compile_without_sources(list(ROOT.glob("bloompy/**/*.py")), tmp_path)
     code = """

@@ -111,6 +111,7 @@ def await_loss(cluster: LocalCluster, tracker: TaskTracker) -> None:
     until(lambda: tracker.address not in {listed.name for listed in cluster.client.trackers()})
 
 
+@pytest.mark.slow
 def test_nothing_is_left_of_a_job_that_was_killed(cluster: LocalCluster, text: Path, tmp_path: Path) -> None:
     """Of five reduces one takes its time; the parts of the others are written when the job ends."""
     output, mark, client = tmp_path / "results" / "out", str(tmp_path / "mark"), cluster.client
@@ -133,6 +134,7 @@ def test_nothing_is_left_of_a_job_that_was_killed(cluster: LocalCluster, text: P
     until(lambda: not any(attempt[0] == jobid for tracker in cluster.trackers for attempt in tracker.pool.processes))
 
 
+@pytest.mark.slow
 def test_what_a_cluster_that_was_killed_left_goes_and_what_others_have_stays(
     cluster: LocalCluster, text: Path, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:

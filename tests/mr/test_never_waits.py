@@ -104,6 +104,7 @@ def test_the_death_of_a_clients_thread_fails_the_calls_of_its_executor():
         assert_clear(in_thread(lambda: executor.submit(abs, 1)), ClientClosed, cause=SystemExit)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("step", ["_next_batch", "_submit", "_watch"])
 def test_the_death_of_an_executors_thread_reaches_all_waiting_and_later_calls(step, cluster, monkeypatch):
     with Client(cluster.address, secret=SECRET) as client, client.executor() as executor:

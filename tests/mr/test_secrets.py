@@ -24,6 +24,7 @@ OLD, NEW = b"the old secret", b"the new secret"
 STAGES = [[OLD], [OLD, NEW], [NEW, OLD], [NEW]]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("one", "other"), list(product(STAGES, STAGES)))
 def test_one_common_secret_is_enough(one: list[bytes], other: list[bytes], tmp_path: Path) -> None:
     near, far, common = cluster_secret_of(one), cluster_secret_of(other), bool({*one} & {*other})

@@ -298,6 +298,7 @@ def test_only_servers_are_trackers(secured: LocalCluster, certificates: Certific
         TaskTracker(secured.address)
 
 
+@pytest.mark.slow
 def test_a_job_in_the_name_of_another_user_is_dropped(certificates: Certificates) -> None:
     file = jobfile.make(wordcount.make(), (Split("/in", 0, 1),), "/out", b"", user="ann", groups=None)
     with jobtracker_node(JobTracker(submitters=("ann",)), "127.0.0.1:0", tls=certificates.server()) as node:

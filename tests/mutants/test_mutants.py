@@ -140,6 +140,7 @@ def test_the_table_says_how_to_update_the_known_misses(monkeypatch: pytest.Monke
     assert (to_add, to_remove) == (f'    {missed.title!r}: "",  # NOT FOUND after 7 runs', f"    {caught.title!r}")
 
 
+@pytest.mark.slow
 def test_the_command_prints_the_table_and_its_figures(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["timers: a timer may expire early", "timers: (right)", "--runs", "5", "--verbose"]) == 0
     printed = capsys.readouterr().out

@@ -131,6 +131,7 @@ def test_nothing_is_revoked_by_mistake(what):
     assert not Path("ca/revoked.txt").exists()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("line", ["ann", "serial xyz", "user", "user ann # has left", "user a\0"])
 def test_a_line_that_would_keep_nobody_out_is_an_error(line):
     Path("h/revoked.txt").write_text(f"# a comment\n{line}\n")

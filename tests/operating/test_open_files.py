@@ -192,6 +192,7 @@ click.command("serve")(serving_options(lambda serving: print(resource.getrlimit(
     assert subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True).stdout == "(200, 200)\n"
 
 
+@pytest.mark.slow
 @pytest.mark.anyio
 async def test_clients_leave_a_tenth_more_connections_for_servers() -> None:
     async with Node(Shop(), "127.0.0.1:0", limits=Limits(connections=20)) as node, AsyncExitStack() as stack:

@@ -18,6 +18,8 @@ from bloompy_paxos.extensions import combined, deployed
 from bloompy_paxos.state_tables import state_tables
 from tests.pooled_simulations import close_simulations, simulation
 
+pytestmark = pytest.mark.slow
+
 
 class Journal(ReplicatedKeyValueStore, state="written"):
     """Adds a table and a query, and rejects a value that the store accepts."""
@@ -60,7 +62,6 @@ def restart(group, replica, program):
     greet(group)
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=4)
 def test_all_replicas_switch_at_the_same_entry(seeds):
     for seed in seeds:
@@ -86,7 +87,6 @@ def test_all_replicas_switch_at_the_same_entry(seeds):
         close_simulations()
 
 
-@pytest.mark.slow
 def test_a_mixed_group_serves_only_what_all_members_know():
     group = SimulatedGroup(sim=Simulation(allow="separate classes"))
     leader = group.elect()
@@ -111,7 +111,6 @@ class AcceptsAll:
         return True
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("bases", "body"),
     [
@@ -150,7 +149,6 @@ class Doubling(Counter):
         self.increment <= (agg.sum(2 * c.command[1]) for c in self.command)
 
 
-@pytest.mark.slow
 def test_a_state_machine_of_the_users_never_runs_without_its_rules():
     group = SimulatedGroup(Counter, sim=Simulation(allow="separate classes"))
     for program in (Counter, Doubling):
@@ -161,7 +159,6 @@ def test_a_state_machine_of_the_users_never_runs_without_its_rules():
     assert [replica.total.n for replica in group.replicas] == [7, 7, 7]
 
 
-@pytest.mark.slow
 def test_a_class_that_only_joins_others_may_change_its_name():
     assert deployed(Both)(members=("a",), log_features=("own",)).log_features == ("own", "class:Shouting", "class:Journal", "verdicts")
     assert missing_classes(["pipelines", "class:Journal", "class:Shouting"], Journal) == ["Shouting"]
@@ -177,7 +174,6 @@ class Audited(NameNode, local="greeted"):
         self.audit <+ (row(a) for a in self.allowed if a.index)
 
 
-@pytest.mark.slow
 def test_a_shape_replicates_the_added_tables_and_tools_can_generate_it_again():
     served = deployed(combined(Audited, ReplicatedNameNode))
     assert {*state_tables(served)} - {*state_tables(ReplicatedNameNode)} == {"audit"}
@@ -186,7 +182,6 @@ def test_a_shape_replicates_the_added_tables_and_tools_can_generate_it_again():
     assert unpack_program(pack_program(ProgramRecipe(served, {}))).cls is served
 
 
-@pytest.mark.slow
 def test_only_a_table_that_the_log_changes_is_refused():
     with pytest.raises(MisleadingRule, match="fill the table audit from the log") as caught:
 

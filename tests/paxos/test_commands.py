@@ -69,6 +69,7 @@ def test_what_is_put_is_printed_until_it_is_deleted(run: Run, cluster: LocalClus
     assert (run("get", "t").output, run("get", "b").output) == ("(1, 'one')\n", "bytes\n")
 
 
+@pytest.mark.slow
 def test_addresses_do_as_well_with_the_secret(run: Run, cluster: LocalCluster) -> None:
     where = ",".join(cluster.addresses)
     assert run("--at", where, "--secret", cluster.secret, "put", "x", "1").exit_code == 0
@@ -79,6 +80,7 @@ def test_addresses_do_as_well_with_the_secret(run: Run, cluster: LocalCluster) -
     assert refused.stderr.count("hint: use the secret of the replicas") == 1
 
 
+@pytest.mark.slow
 @steady_leaders()
 @patient_statuses()
 def test_status_says_who_leads_and_how_far_all_are(run: Run, cluster: LocalCluster) -> None:
@@ -153,6 +155,7 @@ def test_the_file_of_a_group_is_for_its_owner_only(tmp_path: Path) -> None:
     assert find("a:1, b:2,") == GroupAddresses(("a:1", "b:2"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "status", "match"),
     [

@@ -30,6 +30,7 @@ def exactly(value):
     return repr(value)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("evaluator", ["codegen", "naive"])
 @pytest.mark.parametrize("has_other_changes", [False, True])
 def test_a_store_on_one_node(evaluator, has_other_changes):

@@ -49,6 +49,7 @@ def test_only_a_peer_that_the_fence_admits_is_recorded() -> None:
         check_hooks(order)
 
 
+@pytest.mark.slow
 def test_a_restarted_node_keeps_its_fence(tmp_path) -> None:
     members = free_addresses(1)
     node = replica_server(tmp_path, members[0], members)

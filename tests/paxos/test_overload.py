@@ -15,6 +15,8 @@ from bloompy_paxos.errors import NoAnswer
 from bloompy_paxos.protocol import Service
 from tests.pooled_simulations import simulation
 
+pytestmark = pytest.mark.slow
+
 
 def run_with_client(work, replicas=1, timeout_s=10.0, **params):
     async def main():
@@ -69,7 +71,6 @@ def test_requests_that_wait_long_leave_the_window(small_window):
     run_with_client(work)
 
 
-@pytest.mark.slow
 def test_requests_still_succeed_in_a_lasting_overload(small_window):
     async def work(store, server):
         puts = []
@@ -82,7 +83,6 @@ def test_requests_still_succeed_in_a_lasting_overload(small_window):
     assert sum(not isinstance(outcome, NoAnswer) for outcome in run_with_client(work, timeout_s=0.1)[300:]) >= 50
 
 
-@pytest.mark.slow
 def test_a_client_resends_what_a_full_queue_has_dropped(monkeypatch):
     monkeypatch.setattr(session, "WINDOW", 1_000)
     monkeypatch.setattr(request_queue, "_QUEUE_BYTES", 30_000)
@@ -96,7 +96,6 @@ def test_a_client_resends_what_a_full_queue_has_dropped(monkeypatch):
     run_with_client(work)
 
 
-@pytest.mark.slow
 def test_a_client_without_a_window_fills_no_more_than_the_queue(monkeypatch):
     monkeypatch.setattr(request_queue, "LONGEST_WAIT_S", 0.5)
     sim = simulation(latency_s=0.02, limits=Limits(mailbox_rows=3_000))

@@ -49,6 +49,7 @@ def test_modules_count_but_private_and_unshared_params_do_not():
     assert differing(outer(1, added=param(0)), outer(2)) == ["inner.value"]
 
 
+@pytest.mark.slow
 def test_many_params_fit_into_a_greeting():
     names = [f"limit{number}" for number in range(40)]
     cls = type("Many", (Bloom,), {name: param(0) for name in names})

@@ -215,6 +215,7 @@ async def begun(directory: Path) -> str:
         return address
 
 
+@pytest.mark.slow
 async def test_a_directory_belongs_to_one_address(tmp_path: Path, nobody: str) -> None:
     replica_server(tmp_path, "127.0.0.1:4001", ["127.0.0.1:4001"])  # never entered: it leaves nothing
     with pytest.raises(AuthenticationError, match="anybody could send to it"):
@@ -234,6 +235,7 @@ async def test_a_directory_belongs_to_one_address(tmp_path: Path, nobody: str) -
         replica_server(tmp_path, "127.0.0.1:4002", ["127.0.0.1:4002"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("damage", [Path.unlink, lambda store: os.truncate(store, 0)], ids=["removed", "emptied"])
 async def test_a_replica_that_lost_its_store_is_not_taken_for_a_new_one(tmp_path: Path, damage: Callable[[Path], None]) -> None:
     address = await begun(tmp_path)
@@ -244,6 +246,7 @@ async def test_a_replica_that_lost_its_store_is_not_taken_for_a_new_one(tmp_path
     assert not has_data(tmp_path / "replica.db")
 
 
+@pytest.mark.slow
 async def test_a_replica_with_a_damaged_store_is_not_told_to_put_back_a_copy(tmp_path: Path) -> None:
     address = await begun(tmp_path)
     os.truncate(tmp_path / "replica.db", 5_000)

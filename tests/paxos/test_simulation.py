@@ -31,6 +31,7 @@ def test_clients_go_on_without_the_leader() -> None:
     assert len(group.picture().text().splitlines()) == 1  # only names: nothing happened since the last one
 
 
+@pytest.mark.slow
 def test_who_is_cut_off_gets_no_answer_but_old_ones() -> None:
     group = pooled_group()
     group.put("ann", "x", 1)
@@ -153,6 +154,7 @@ def test_ten_idle_minutes_pass_without_an_election_at_the_settings_of_servers() 
     assert [node.log.promised[()].ballot for node in group.replicas] == [ballot] * 3
 
 
+@pytest.mark.slow
 def test_a_leader_stays_whose_promises_took_long(sim: Simulation) -> None:
     """On a busy machine, replicas take long for rules that they need for the first time."""
     group = SimulatedGroup(sim=sim, pulse_s=0.1, election_s=0.4)

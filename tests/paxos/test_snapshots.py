@@ -175,6 +175,7 @@ def test_a_rewritten_program_may_be_a_module(evaluator: str) -> None:
 # --- what the rules do ------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("evaluator", ["codegen", "naive"])
 def test_a_snapshot_has_all_of_the_state_and_replaces_another_state(evaluator: str) -> None:
     first, second = make(evaluator=evaluator), make((1,), evaluator=evaluator, debug=True)

@@ -85,9 +85,10 @@ class Judge:
         needed = numpy.array([self._measurement.number_of(mistake.file, mistake.needed_line) for mistake in mistakes])
         files = numpy.searchsorted(starts, needed, side="right") - 1
         for test in self._measurement.tests:
-            lines = test.lines()
+            is_reached = test.is_reached()
+            lines = numpy.flatnonzero(is_reached)
             lines_by_file = numpy.diff(numpy.searchsorted(lines, starts), append=len(lines))
-            for number in numpy.flatnonzero(numpy.isin(needed, lines)):
+            for number in numpy.flatnonzero(is_reached[needed]):
                 self._reaching[mistakes[number]][test.name] = int(lines_by_file[files[number]])
 
     def _try_gate(self, mistake: Mistake, budgets_s: Sequence[float]) -> str | None:

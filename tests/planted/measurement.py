@@ -8,6 +8,7 @@ import shutil
 import subprocess
 import sys
 import zlib
+from functools import cached_property, reduce
 from pathlib import Path
 from typing import Self
 
@@ -37,9 +38,13 @@ class Record(msgspec.Struct):
     regressions: int
     marks: bytes
 
+    def is_reached(self) -> numpy.ndarray:
+        """Return for each line whether the test has reached it."""
+        return numpy.frombuffer(zlib.decompress(self.marks), bool)
+
     def lines(self) -> numpy.ndarray:
         """Return the numbers of all lines that the test has reached."""
-        return numpy.flatnonzero(numpy.frombuffer(zlib.decompress(self.marks), numpy.uint8)).astype(numpy.int32)
+        return numpy.flatnonzero(self.is_reached()).astype(numpy.int32)
 
     def share_of(self, limit: int | None) -> float:
         """Return about how much of its cost the test has with a limit of the gate."""
@@ -61,6 +66,11 @@ class Measurement:
         decoder = msgspec.json.Decoder(Record)
         tests = [record for path in sorted(folder.glob("records-*")) for record in decoder.decode_lines(path.read_bytes())]
         return cls((folder / "clone").resolve(), marshal.loads((folder / "offsets").read_bytes()), tests)
+
+    @cached_property
+    def marks(self) -> numpy.ndarray:
+        """Whether any test reaches each line."""
+        return reduce(numpy.logical_or, map(Record.is_reached, self.tests))
 
     def number_of(self, file: str, line: int) -> int:
         return self.offsets[str(self.clone / file)] + line

@@ -7,7 +7,6 @@ import random
 from collections.abc import Iterable, Iterator
 
 import attrs
-import numpy
 
 from tests.planted.measurement import Measurement
 
@@ -70,15 +69,12 @@ def _plain_functions(block: list[ast.stmt]) -> Iterator[ast.stmt]:
 
 def draw_mistakes(measurement: Measurement, area: str, count: int, chance: random.Random) -> list[Mistake]:
     """Draw mistakes in a folder of the source, among those that any test reaches."""
-    is_reached = numpy.zeros(max(measurement.offsets.values()) + 10_000, bool)
-    for test in measurement.tests:
-        is_reached[test.lines()] = True
     files = {path.relative_to(measurement.clone).as_posix(): path for path in sorted((measurement.clone / area).rglob("*.py"))}
     possible = [
         mistake
         for file, path in files.items() if str(path) in measurement.offsets
         for mistake in mistakes_in(file, path.read_text(encoding="utf-8"))
-        if is_reached[measurement.number_of(file, mistake.needed_line)]
+        if measurement.marks[measurement.number_of(file, mistake.needed_line)]
     ]  # fmt: skip
     chance.shuffle(possible)
     drawn = list[Mistake]()

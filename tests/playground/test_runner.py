@@ -87,6 +87,7 @@ def test_a_pass_names_all_faults_with_their_nouns(counts: dict[str, int], told: 
     assert passed_text(TrialPassed(5, Counter(counts)), Path("order.py")).startswith(f"✓ It holds in all 5 runs, with {told}.\n")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("source", "told"),
     [

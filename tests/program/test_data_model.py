@@ -316,6 +316,7 @@ def verdicts():
     return all_verdicts()
 
 
+@pytest.mark.slow
 def test_each_cell_agrees_with_plain_python_or_says_what_to_write(verdicts):
     assert not {cell: by_place for cell, by_place in verdicts.items() if not set(by_place.values()) <= {"right", "refused"}}
 
@@ -335,6 +336,7 @@ def test_a_collection_refuses_to_be_compared_with_a_number(verdicts):
     assert {verdict for name in COLLECTIONS for verdict in verdicts[f"p.{name}", "x == 3"].values()} == {"refused"}
 
 
+@pytest.mark.slow
 def test_whatever_shows_a_lattice_still_gets_its_row():
     row = (CONTAINERS["voters"],)
     with places() as programs:

@@ -51,6 +51,7 @@ B = mixin("B(Bloom)")
 BOTH = "class Both(A, B): pass\n"
 
 
+@pytest.mark.slow
 def test_both_classes_must_write():
     for (first, first_use), (second, second_use) in product((WRITES | READS).items(), repeat=2):
         source = mixin("A(Bloom)", use=first_use) + mixin("B(Bloom)", use=second_use) + BOTH

@@ -19,6 +19,8 @@ from bloompy.testing.model_checker import Model
 from bloompy_paxos import replicated
 from tests.random.handlers import CHANNELS, Program, Request, State, random_burst
 
+pytestmark = pytest.mark.slow
+
 
 class Sender(Bloom):
     """Sends the requests of a model."""
@@ -65,7 +67,6 @@ def is_some_order(state: State, program: Program, burst: list[Request]) -> bool:
     return state.outcome() in {possible.outcome() for possible in program.served_in_any_order(burst)}
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=40)
 @pytest.mark.parametrize("shape", ["node", "replicated", "partitioned", "both"])
 def test_a_simulated_burst_has_the_result_of_some_order(shape, seeds):
@@ -83,7 +84,6 @@ def test_a_simulated_burst_has_the_result_of_some_order(shape, seeds):
             assert is_some_order(state, program, burst), (seed, burst, state, program.source())
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=150)
 def test_a_node_shares_a_tick_only_where_no_rule_can_notice(seeds):
     """The rows of one channel from one sender arrive in order, so only one result is right."""
@@ -100,7 +100,6 @@ def test_a_node_shares_a_tick_only_where_no_rule_can_notice(seeds):
     assert not seeds.are_fixed or shared >= 20
 
 
-@pytest.mark.slow
 def test_the_programs_do_go_wrong_if_all_requests_share_a_tick():
     wrong = 0
     for seed in range(20):
@@ -132,7 +131,6 @@ def test_a_burst_at_a_real_node_has_the_result_of_some_order(seeds):
         assert state_of(server.program).tables() in tables, (seed, burst, program.source())
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=12)
 def test_a_model_has_the_results_of_all_orders_and_no_others(seeds):
     for seed in seeds:

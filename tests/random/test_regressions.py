@@ -11,6 +11,8 @@ from tests.random.compare import compare
 from tests.random.source import HEADER
 from tests.random.streams import Input
 
+pytestmark = pytest.mark.slow
+
 STORIES = """
 # a conflict at one key rolls the keys before it back
 t = table("a -> b")

@@ -7,6 +7,8 @@ from bloompy import Bloom, Node, channel, rule
 from bloompy.errors import RequestFailed
 from bloompy.runtime.calls.call_notices import CallNotices
 
+pytestmark = pytest.mark.slow
+
 
 class Divider(Bloom):
     ask = channel("@server, client, id, by")
@@ -21,7 +23,6 @@ class OneByOne(Divider):
     __batch__ = "message"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("program_class", [Divider, OneByOne])
 @pytest.mark.parametrize(("by", "report"), [(0, "report_dead_letter"), (1, "report_unsendable")])
 def test_the_letter_precedes_the_notice(program_class, by, report, monkeypatch):

@@ -117,6 +117,7 @@ def divisions(*zeros: int) -> list[tuple[str, str, int, int]]:
     return [("me", "c", number, 0 if number in zeros else 1) for number in range(7)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("program", "collection", "rows", "bad", "error", "kept", "left"),
     [

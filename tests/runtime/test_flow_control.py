@@ -46,6 +46,7 @@ def keys_that_arrive(program, bytes_per_s, puts):
     return "".join(row.key for row in sorted(receiver.got))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("program", "bytes_per_s", "expected"),
     [(Careful, 100_000, "xyx"), (Outer, 100_000, "xyx"), (Plain, 100_000, "xxyxx"), (Careful, float("inf"), "xxyxx")],

@@ -6,6 +6,8 @@ from bloompy import Bloom, Node, param, rule, scratch, table
 from bloompy.runtime import Limits
 from tests.runtime.waiting import until_sync
 
+pytestmark = pytest.mark.slow
+
 
 class Offers(Bloom):
     tag = param(None)

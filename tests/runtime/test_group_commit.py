@@ -300,6 +300,7 @@ def test_an_error_of_the_store_ends_the_node(store: Counting, end: Callable[[Rig
     assert store.syncs == 0
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=3)
 @pytest.mark.parametrize("kind", [MemoryStore, EmbeddedStore])
 def test_a_crash_leaves_both_kinds_as_of_the_last_synchronisation(tmp_path: Path, kind: Any, seeds: Seeds) -> None:

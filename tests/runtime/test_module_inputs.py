@@ -48,6 +48,7 @@ def diary_with(journal_class):
     return Diary
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("place", ["node", "simulation", pytest.param("replicas", marks=pytest.mark.slow)])
 @pytest.mark.parametrize(
     ("journal_class", "way", "numbers"), [(Journal, "in_turn", 2), (PlainJournal, "in_turn", 2), (BatchedJournal, "together", 1)]

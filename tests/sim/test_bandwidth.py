@@ -61,6 +61,7 @@ def test_calm_removes_the_limit_and_loses_no_queued_frame() -> None:
     assert texts(sim) == ["small", LARGE]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 def test_a_schedule_repeats_a_run_with_a_slow_link(seed: int) -> None:
     def run(sim: Simulation) -> tuple[list[str], float]:

@@ -95,6 +95,7 @@ def test_why_not_finds_the_lost_message_and_the_condition_of_the_sender():
     assert rows_if_delivered(cluster, *cluster.frames.values()) == [("paid", ("ann", "bob", 1))]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("payer", ["a", "client"])
 @pytest.mark.parametrize("at", [0.2, 0.55])
 def test_a_resumed_incident_delivers_the_same_row(payer, at, tmp_path):

@@ -69,6 +69,7 @@ def test_clocks_jump_both_ways_within_the_limits_and_the_schedule_repeats_that(s
     assert directions == {True, False} or not seeds.are_fixed
 
 
+@pytest.mark.slow
 def test_no_clock_jumps_at_a_spared_node_or_after_the_faults_have_ended():
     jump_count = 0
 

@@ -139,6 +139,7 @@ def test_an_early_message_does_not_tell_of_what_an_earlier_tick_could_still_lose
     assert set(sim["b"].heard) == {(1, "y")}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("point", "number", "heard"), [("before_sync", 2, 2), ("send", 2, 1), ("in_sync", 2, 2)])
 def test_a_crash_between_an_early_message_and_the_synchronisation_takes_its_tick_back(point: str, number: int, heard: int) -> None:
     sim = ballots(Decision("crash", ("a", point, number), [0.01, "power"]))

@@ -180,6 +180,7 @@ class Pairing(Bloom):
         self.pair <~ ((g.to, a.n, b.n) for g in self.go for a in self.left for b in self.right)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("idle_ticks", [0, WARM + 2])
 def test_a_reused_evaluator_plans_for_the_tables_of_its_new_run(idle_ticks: int) -> None:
     def sent(left_rows: int, right_rows: int, pool: EvaluatorPool | None) -> list[tuple[object, ...]]:

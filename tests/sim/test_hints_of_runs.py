@@ -98,6 +98,7 @@ def drive(spare):
     return node
 
 
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize("use", [lambda node: node.beat.insert("b"), lambda node: list(node.seen), lambda node: node.crash()])
 def test_only_a_random_crash_has_the_hint_about_spare(use):

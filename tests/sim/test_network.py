@@ -55,6 +55,7 @@ def test_decisions_lose_repeat_delay_and_damage_single_frames() -> None:
     assert len(sim.schedule) == 4
 
 
+@pytest.mark.slow
 def test_damage_is_found_out_wherever_it_is() -> None:
     for position in range(0, 60, 3):
         sim = pinging("ab", ("corrupt", ("a", "b", 1), position))
@@ -192,6 +193,7 @@ def test_links_groups_and_spared_nodes_are_given_by_nodes_or_addresses() -> None
     assert (Faults(spare="alpha").spare, Faults(spare=[a, "b"]).spare) == ({"alpha"}, {"a", "b"})  # type: ignore[list-item]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("use", "why"),
     [

@@ -45,6 +45,7 @@ def test_a_restart_keeps_durable_tables_and_no_others() -> None:
     assert (restarted(sim), len(a.seen), a.incarnation) == (["x"], 0, 2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("point", "how", "kept", "acked"),
     [
@@ -119,6 +120,7 @@ def test_a_disk_that_fails_or_is_full_stops_the_node_and_nothing_of_it_is_sent()
     assert restarted(sim) == ["z"]
 
 
+@pytest.mark.slow
 def test_bit_rot_is_found_out_wherever_it_is() -> None:
     for position in range(0, 200, 17):
         sim = journal()

@@ -8,6 +8,8 @@ from benchmarks import retried_calls
 from bloompy import Bloom, interface, rule, scratch, table
 from bloompy.sim import EvaluatorPool, Simulation
 
+pytestmark = pytest.mark.slow
+
 
 def bank_with(prefix):
     class Bank(Bloom):

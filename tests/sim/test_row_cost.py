@@ -48,6 +48,7 @@ def ask_directly(sim):
     return sim["server"].call_sync("local_question", ("word",), reply="local_answer")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("ask", [ask_by_message, ask_directly])
 @pytest.mark.parametrize(("words", "row_cost_s"), [(100, 0.001), (1_000, 0.001), (1_000, 0.0)])
 def test_an_answer_waits_for_the_rows_that_its_rule_reads(ask, words, row_cost_s):

@@ -98,6 +98,7 @@ def test_a_simulation_compares_the_roles_and_finds_their_rows(first, second):
     assert [(fact.node, fact.row) for fact in witnesses_of(sim, caught.value)] == [("a", (1,)), ("b", (2,))]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("first", "second"), PAIRS)
 def test_a_model_compares_the_roles_and_explains_their_rows(first, second):
     report = str(model_of((first, 1), (second, 2)).explore().counterexample.report())
@@ -105,6 +106,7 @@ def test_a_model_compares_the_roles_and_explains_their_rows(first, second):
     assert "Party.keep" in report
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("first", "second"), PAIRS)
 def test_roles_that_agree_pass_without_a_warning(first, second):
     sim = Simulation()
@@ -114,6 +116,7 @@ def test_roles_that_agree_pass_without_a_warning(first, second):
     assert not [*blind_spots(first, second), *blind_spots(second, first)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("what", [1, 2])
 def test_symmetry_keeps_the_verdict(what):
     model = model_of((Chair, 1), (Holder, what), (Holder, what))
@@ -157,6 +160,7 @@ def test_a_group_counts_as_a_node_of_its_role(grouped):
         decide(sim, Holder, "b", 2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("search", [random_faults, lineage_driven])
 def test_searches_compare_the_roles(search):
     @search

@@ -45,6 +45,7 @@ def test_settle_waits_for_all_but_timers() -> None:
     assert sim.now == 5.0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("use", "why"),
     [
@@ -355,6 +356,7 @@ def test_without_decisions_nothing_goes_wrong() -> None:
     assert len(calm.schedule) == 0
 
 
+@pytest.mark.slow
 def test_runs_are_the_same_on_every_python_and_for_every_hash_seed() -> None:
     # They change with what is drawn and how a trace is written, and then on all Pythons. Each run of the tests has another hash seed.
     assert [campaign(seed).trace.digest[:12] for seed in range(6)] == [

@@ -58,6 +58,7 @@ def gaps_s(node, since_s=0.0):
 # -- by hand
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("share", "stall_s"), [(0.1, 3.0), (0.5, 1.0)])
 def test_a_starved_node_runs_for_its_share_of_the_time(share, stall_s):
     sim = simulation(trace=False)
@@ -72,6 +73,7 @@ def test_a_starved_node_runs_for_its_share_of_the_time(share, stall_s):
     assert gaps_s(a, since_s=60.5) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fault", "is_exposed"),
     [(lambda a: a.starve(), True), (lambda a: a.slow_disk(), True), (lambda a: a.pause(5), False)],
@@ -90,6 +92,7 @@ def test_timers_may_come_before_waiting_messages_except_after_a_pause(fault, is_
         assert len(gaps_s(a)) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("faults", [["starve"], ["slow_disk"], ["starve", "slow_disk"]], ids="+".join)
 def test_no_message_is_lost_or_overtaken(faults):
     sim = simulation()
@@ -118,6 +121,7 @@ def test_messages_and_replies_wait_for_a_slow_fsync_and_only_for_that():
     assert sim.now == 5
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("begin", "undo"),
     [(lambda a: a.starve(stall_s=2), lambda a: a.starve(share=1)), (lambda a: a.slow_disk(), lambda a: a.slow_disk(fsync_s=0))],
@@ -149,6 +153,7 @@ def test_calm_ends_a_stall_at_once():
     assert b.got
 
 
+@pytest.mark.slow
 def test_the_members_of_a_group_get_stalls_of_their_own():
     sim = simulation()
     group = sim.add(replicated(Journal), "journal", peer="journal")
@@ -308,6 +313,7 @@ def test_a_campaign_finds_a_node_that_blames_its_peer_and_shrinks_the_faults(fau
     assert not has_own_faults(outcome.sim)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(4))
 def test_a_future_pause_of_a_replay_does_not_change_the_stalls_before_it(seed):
     def calls(*decisions):

@@ -178,6 +178,7 @@ def model_of(seat, **options):
     return model
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seat", ERRORS)
 def test_a_model_fails_by_default_and_can_drop_the_request(seat, monkeypatch):
     ends = model_of(seat, dead_letters="drop", allow="refusing invariants").explore().ended()

@@ -136,6 +136,7 @@ def states_that_always_sees(sim):
     return states
 
 
+@pytest.mark.slow
 def test_always_sees_the_same_rows_whether_or_not_ticks_share_an_fsync():
     sharing = Simulation()
     assert states_that_always_sees(sharing) == states_that_always_sees(Simulation(limits=Limits(sync_ticks=1)))
@@ -161,6 +162,7 @@ BOB_WAITS = Decision("busy", ("bob", "desk", 1), 0.05)
 BOB_MISSES_A_TICK = Decision("split", ("bob", "desk", 1), 1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("gap_s", "decisions", "expected"),
     [
@@ -196,6 +198,7 @@ def test_a_partition_loses_a_waiting_frame():
 # -- campaigns
 
 
+@pytest.mark.slow
 def test_a_campaign_without_faults_lets_two_requests_share_a_tick():
     schedule = campaign(ask_for_leave, faults=Faults()).failure.outcome.schedule
     assert schedule.words() == ["the 1st frame from ann to desk finds desk busy for up to 0.05 s, and shares a tick with any new input"]

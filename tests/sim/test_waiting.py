@@ -75,6 +75,7 @@ def test_join_waits_for_each_kind_of_client_and_for_its_last_rows(noisy):
     assert "4 ok" in repr(clients.history())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("crash_s", [0.5, 2])
 @pytest.mark.parametrize("chosen", [lambda ann: (), lambda ann: [ann], lambda ann: ["ann"], lambda ann: [ann.main]])
 def test_join_waits_for_the_main_of_the_next_start(noisy, chosen, crash_s):

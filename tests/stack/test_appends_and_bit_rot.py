@@ -14,6 +14,8 @@ from bloompy_fs.chunks.file_format import ChunkReader
 from tests.pooled_simulations import POOL
 from tests.stack.file_workloads import QUICK_REPAIR, flip_a_bit
 
+pytestmark = pytest.mark.slow
+
 OLD = Random(0).randbytes(100 * PIECE_BYTES)
 
 
@@ -39,7 +41,6 @@ def restart_and_check_log(fs: Client, datanode: SimNode) -> None:
     assert fs.read("/log") == OLD + b"new"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("number", [0, 1, 2])
 def test_an_append_misses_the_only_good_replica(sim, number):
     """The good replica has each place in the chain in turn."""
@@ -54,7 +55,6 @@ def test_an_append_misses_the_only_good_replica(sim, number):
         restart_and_check_log(fs, good)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("rotten", [0, 1])
 def test_an_open_file_loses_its_good_replica_before_the_last_bytes(sim, rotten):
     with LocalCluster(2, sim=sim, **QUICK_REPAIR) as cluster, cluster.client(replication=2) as fs:
@@ -69,7 +69,6 @@ def test_an_open_file_loses_its_good_replica_before_the_last_bytes(sim, rotten):
         restart_and_check_log(fs, good)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("rotten", ["original", "copy"])
 def test_a_lone_replica_was_copied_since_the_last_append(sim, rotten):
     with LocalCluster(1, sim=sim, **QUICK_REPAIR) as cluster, cluster.client(replication=2) as fs:
@@ -94,7 +93,6 @@ def test_a_log_without_a_good_replica_goes_on_in_a_new_chunk(sim):
         cluster.wait_for(lambda: fs.health().lost == 1, "the report of the damage")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("datanodes", [1, 3])
 def test_small_appends_verify_only_the_last_piece(sim, monkeypatch, datanodes):
     verified_sizes = []

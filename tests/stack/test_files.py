@@ -17,6 +17,8 @@ from tests.fs.subclasses.extensions import Graveyard, LabelledDataNode, Tiers
 from tests.fs.subclasses.helpers import bury, epitaph_of
 from tests.fs.test_contract import by_client
 
+pytestmark = pytest.mark.slow
+
 DATA = Random(0).randbytes(700_000)
 
 
@@ -29,7 +31,6 @@ def node_of(cluster, name):
     return cluster.datanodes[name].served.identity.node
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("partitions", [1, 2])
 def test_the_blocking_client_keeps_the_contract(maybe_sim, partitions):
     with LocalCluster(1, partitions=partitions, sim=maybe_sim, **PATIENT) as cluster, cluster.client(replication=1) as fs:
@@ -38,7 +39,6 @@ def test_the_blocking_client_keeps_the_contract(maybe_sim, partitions):
             assert carry_out(step.operation, *step.words) == step.outcome, step
 
 
-@pytest.mark.slow
 def test_a_cluster_and_a_client_work_without_with(maybe_sim, tmp_path):
     cluster = LocalCluster(1, sim=maybe_sim).start()
     try:
@@ -74,7 +74,6 @@ def test_the_async_client_writes_files_at_once(maybe_sim):
         assert runner.run(write_and_read()) == contents
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("text", ["first", "fsspec may have cached the file system of the first simulation"])
 def test_fsspec_finds_the_cluster(maybe_sim, text):
     with LocalCluster(1, sim=maybe_sim) as cluster:
@@ -86,7 +85,6 @@ def test_fsspec_finds_the_cluster(maybe_sim, text):
         fsspec.open(url, secret=cluster.secret).fs.client.close()
 
 
-@pytest.mark.slow
 def test_a_lost_replica_returns(maybe_sim):
     with LocalCluster(2, sim=maybe_sim) as cluster, cluster.client(replication=2) as fs:
         fs.put(DATA, "/a")
@@ -98,7 +96,6 @@ def test_a_lost_replica_returns(maybe_sim):
         assert fs.read("/a") == DATA
 
 
-@pytest.mark.slow
 def test_files_outlive_their_leader_and_its_replacement(maybe_sim):
     with LocalCluster(1, namenodes=3, sim=maybe_sim) as cluster, cluster.client(replication=1) as fs:
         fs.put(b"before", "/a")
@@ -114,7 +111,6 @@ def test_files_outlive_their_leader_and_its_replacement(maybe_sim):
             assert new_client.read("/a") == b"before and after"
 
 
-@pytest.mark.slow
 def test_a_rolling_restart_brings_a_class(maybe_sim):
     with LocalCluster(1, namenodes=3, sim=maybe_sim) as cluster, cluster.client(replication=1) as fs:
         fs.put(b"text", "/a")
@@ -127,7 +123,6 @@ def test_a_rolling_restart_brings_a_class(maybe_sim):
         assert fs.read("/a") == b"text"
 
 
-@pytest.mark.slow
 def test_a_namenode_keeps_its_class_until_it_is_retired(maybe_sim):
     with LocalCluster(0, program=Graveyard, epitaph="rest in peace", sim=maybe_sim) as cluster, cluster.client() as fs:
         bury(fs, "/a")
@@ -141,7 +136,6 @@ def test_a_namenode_keeps_its_class_until_it_is_retired(maybe_sim):
         assert epitaph_of(fs, "/a") is None
 
 
-@pytest.mark.slow
 def test_a_datanode_keeps_its_class_until_it_is_retired(maybe_sim):
     programs = {"program": Tiers, "datanode_program": LabelledDataNode}
     with LocalCluster(1, sim=maybe_sim, **programs, **PATIENT) as cluster, cluster.client(replication=1) as fs:

@@ -22,6 +22,8 @@ from bloompy_mr.examples import wordcount
 from tests.mr.common import counts_of, lines_of
 from tests.mr.extending.features import Account, Accounting, Bill
 
+pytestmark = pytest.mark.slow
+
 TEXT = "a rose is a rose\n" * 12
 COUNTS = Counter(TEXT.split())
 
@@ -41,7 +43,6 @@ class Words(Flow):
         self.counts <= ((word, agg.count()) for line in self.texts for word in line.text.split())
 
 
-@pytest.mark.slow
 def test_a_job_and_a_flow_use_the_file_system(maybe_sim):
     storage = bloompy_fs.LocalCluster(1, sim=maybe_sim)
     with storage, storage.client(chunk_size=100, replication=1) as fs, LocalCluster(fs_secret=storage.secret, sim=maybe_sim) as cluster:
@@ -54,7 +55,6 @@ def test_a_job_and_a_flow_use_the_file_system(maybe_sim):
         assert {row.word: row.n for row in flow.counts} == COUNTS
 
 
-@pytest.mark.slow
 def test_a_tasktracker_is_killed_and_started_again(maybe_sim):
     gate = Path("gate").absolute()
 
@@ -79,7 +79,6 @@ def test_a_tasktracker_is_killed_and_started_again(maybe_sim):
     assert counts_of(Path("out")) == COUNTS
 
 
-@pytest.mark.slow
 def test_a_cluster_with_a_program_and_its_clients_need_no_with(maybe_sim):
     account = Account("research")
     cluster = LocalCluster(program=Accounting, policy="fair", sim=maybe_sim).start()
@@ -128,7 +127,6 @@ class Untidy:
         yield word.text, sum(length is Length.LONG for length in lengths)
 
 
-@pytest.mark.slow
 def test_each_task_has_a_process_of_its_own(maybe_sim, capsys):
     def own_state():
         return os.getcwd(), list(sys.path), logging.root.level, list(logging.root.handlers), Untidy.map, Untidy.last_line, input_file()

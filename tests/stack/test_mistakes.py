@@ -8,6 +8,8 @@ import pytest
 
 from tests.stack.mistakes import MISTAKES, ROOT
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize("mistake", MISTAKES, ids=attrgetter("name"))
 def test_each_edit_applies(mistake):
@@ -16,7 +18,6 @@ def test_each_edit_applies(mistake):
     compile(source, mistake.file, "exec")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("mistake", [mistake for mistake in MISTAKES if mistake.quick_workload], ids=attrgetter("name"))
 def test_a_campaign_finds_the_mistake(mistake):
     assert mistake.search(mistake.quick_workload)

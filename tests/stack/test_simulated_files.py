@@ -38,6 +38,7 @@ def test_why_explains_a_replica_after_a_power_cut(sim):
         assert "local(" in str(sim.why(namenode, "hb_chunk", replica, unfold=True))
 
 
+@pytest.mark.slow
 def test_a_datanode_starts_with_a_chunk_whose_header_is_torn(sim):
     with LocalCluster(1, sim=sim) as cluster, cluster.client(replication=1) as fs:
         fs.put(b"text", "/a")
@@ -56,6 +57,7 @@ def test_a_lost_question_or_a_slow_answer_does_not_make_a_namenode_silent(sim):
         assert status.role == "alone"
 
 
+@pytest.mark.slow
 def test_a_slow_datanode_delays_a_write(sim):
     def time_of_put(path):
         began = sim.now
@@ -74,6 +76,7 @@ def test_a_cluster_refuses_what_cannot_be_simulated(option):
         LocalCluster(sim=Simulation(), **option)
 
 
+@pytest.mark.slow
 def test_a_client_refuses_what_cannot_be_simulated(sim):
     with LocalCluster(0, sim=sim) as cluster, cluster.client() as fs, LocalCluster(0) as real_cluster:
         with pytest.raises(UsageError, match="versions=True. cannot be simulated"):

@@ -97,6 +97,7 @@ def test_a_replica_that_stops_for_its_lost_store_is_just_down(sim):
         assert all(other.served.about.health().healthy for other in cluster.servers.values() if other is not replica)
 
 
+@pytest.mark.slow
 def test_the_cluster_itself_starts_no_replica_in_an_empty_directory(sim):
     with LocalCluster(1, sim=sim) as cluster:
         address = cluster.leader()
@@ -106,6 +107,7 @@ def test_the_cluster_itself_starts_no_replica_in_an_empty_directory(sim):
             cluster.start(address)
 
 
+@pytest.mark.slow
 def test_a_server_sees_that_its_disk_is_nearly_full(sim):
     with LocalCluster(1, sim=sim) as cluster, cluster.client() as store:
         replica = sim["replica1"]
@@ -121,6 +123,7 @@ def test_a_server_sees_that_its_disk_is_nearly_full(sim):
             replica.disk.free_bytes = -1
 
 
+@pytest.mark.slow
 def test_a_server_that_dies_of_an_error_fails_the_run():
     with pytest.raises(ZeroDivisionError), LocalCluster(1, sim=simulation()) as cluster:
         cluster.servers[cluster.leader()].served.abort(ZeroDivisionError())

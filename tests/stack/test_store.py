@@ -12,6 +12,8 @@ from bloompy_paxos import AsyncClient, Client, ExtensibleStore, LocalCluster
 from bloompy_paxos.common.program_checks import WrongProgram
 from bloompy_paxos.errors import NoAnswer, WrongSecret
 
+pytestmark = pytest.mark.slow
+
 
 class Copying(ExtensibleStore):
     def fits(self, kind, command):
@@ -22,7 +24,6 @@ class Copying(ExtensibleStore):
         self.to_put <= (("y", self.stored["x"].value) for c in self.command if c.command == ("copy",))
 
 
-@pytest.mark.slow
 def test_values_survive_a_failover_and_a_new_member(maybe_sim):
     with LocalCluster(3, sim=maybe_sim) as cluster, cluster.client() as store:
         store.put("x", 1)
@@ -35,7 +36,6 @@ def test_values_survive_a_failover_and_a_new_member(maybe_sim):
         assert dict(store.items()) == {"x": 1, "y": 2}
 
 
-@pytest.mark.slow
 def test_a_restart_brings_a_class_that_the_store_then_needs(maybe_sim):
     with LocalCluster(2, sim=maybe_sim) as cluster, cluster.client() as store:
         store.put("x", 1)
@@ -52,7 +52,6 @@ def test_a_restart_brings_a_class_that_the_store_then_needs(maybe_sim):
         assert store.get("y") == 1
 
 
-@pytest.mark.slow
 def test_a_cluster_and_its_clients_need_no_with(maybe_sim):
     cluster = LocalCluster(1, sim=maybe_sim).start()
     store = Client(cluster.addresses, cluster.secret)
@@ -68,7 +67,6 @@ def test_a_cluster_and_its_clients_need_no_with(maybe_sim):
             call()
 
 
-@pytest.mark.slow
 def test_an_async_client_writes_many_keys_at_once(maybe_sim):
     async def write():
         async with AsyncClient(cluster.addresses, cluster.secret) as store:

@@ -152,6 +152,7 @@ def test_an_invariant_of_the_subclass_that_misses_servers_is_doubtful():
         sim.run(for_s=0.01)
 
 
+@pytest.mark.slow
 def test_only_a_majority_of_each_cluster_restarts(sim):
     with LocalCluster(1, sim=sim) as small, LocalCluster(3, sim=sim) as large:
         for server in sim:
@@ -160,6 +161,7 @@ def test_only_a_majority_of_each_cluster_restarts(sim):
         assert [sum(server.up for server in cluster.servers.values()) for cluster in (small, large)] == [1, 2]
 
 
+@pytest.mark.slow
 def test_two_clusters_of_one_class_have_their_own_data(sim):
     with LocalCluster(1, sim=sim) as first, LocalCluster(1, sim=sim) as second:
         stores = [first.client(), second.client()]
@@ -193,6 +195,7 @@ def test_another_thread_is_refused_before_its_call_has_an_effect(sim):
         assert store.get("x") == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("presses", "is_event_finished"), [(1, True), (2, False)])
 def test_only_a_second_ctrl_c_interrupts_an_event(sim, request, presses, is_event_finished):
     finished = []
@@ -213,6 +216,7 @@ def test_only_a_second_ctrl_c_interrupts_an_event(sim, request, presses, is_even
         assert store.get("y") == 2
 
 
+@pytest.mark.slow
 def test_a_page_steps_the_cluster_while_the_script_waits(sim, monkeypatch):
     def order(place, **params):
         return answer(page._site, {"place": place, "order": params})

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -21,6 +22,7 @@ def test_the_analysis_says_where_order_matters() -> None:
     assert not_monotone(DisorderlyCart) == ["receipt"]
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.sampled_from(["a", "b"]), st.integers(-2, 2))))
 def test_a_cart_never_holds_less_than_nothing(actions: list[tuple[str, int]]) -> None:
     items = changed((), tuple((no, item, change) for no, (item, change) in enumerate(actions)))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -9,6 +10,8 @@ from bloompy import lattice
 from bloompy.lattices import Map
 from bloompy.std import concurrent, happened_before
 from bloompy.std.clocks import covers, merged
+
+pytestmark = pytest.mark.slow
 
 CLOCKS = st.dictionaries(st.sampled_from("abc"), st.integers(1, 4)).map(Map)
 

@@ -16,6 +16,8 @@ from tests.runtime.waiting import until
 from tests.std.scenarios import told
 from tests.std.under_faults import check_under_faults
 
+pytestmark = pytest.mark.slow
+
 RELIABLE = [ReliableDelivery, FifoDelivery, CausalDelivery]
 
 
@@ -38,7 +40,6 @@ def mailing(protocol: type[Delivery]) -> type[Bloom]:
     return Mailing
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("protocol", [BestEffortDelivery, *RELIABLE])
 @pytest.mark.parametrize("evaluator", ["codegen", "naive"])
 def test_protocols_are_swapped_by_the_name_of_a_module(protocol: type[Delivery], evaluator: str) -> None:
@@ -52,7 +53,6 @@ def test_protocols_are_swapped_by_the_name_of_a_module(protocol: type[Delivery],
     assert a.posted.rows() == {("b", 1), ("b", 2), ("a", 3)}
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=8)
 @pytest.mark.parametrize("protocol", RELIABLE)
 def test_what_is_derived_from_a_message_is_on_disk_with_it(protocol: type[Delivery], seeds: Seeds) -> None:

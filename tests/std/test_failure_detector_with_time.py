@@ -17,6 +17,8 @@ from bloompy.errors import CounterexampleFound
 from bloompy.testing.model_checker import Model, View
 from tests.mutants.table import rows_of
 
+pytestmark = pytest.mark.slow
+
 NODES = ("a", "b")
 INTERVAL_S = 1.0
 
@@ -94,7 +96,6 @@ def short_timeout(programs: Any = std) -> Model:
     return model
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("network", NETWORKS)
 def test_only_a_crashed_node_is_suspected_and_in_time(network: Network) -> None:
     crash_of_b(network, network.longest_silence_s, network.detection_s).explore().raise_if_failed()
@@ -106,14 +107,12 @@ def test_a_shorter_timeout_suspects_a_live_node(network: Network) -> None:
         crash_of_b(network, network.longest_silence_s - 1, network.detection_s).explore().raise_if_failed()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("network", NETWORKS)
 def test_detection_may_need_the_whole_bound(network: Network) -> None:
     with pytest.raises(CounterexampleFound, match="a crash is detected"):
         crash_of_b(network, network.longest_silence_s, network.detection_s - 1).explore().raise_if_failed()
 
 
-@pytest.mark.slow
 def test_false_suspicions_end_when_the_timeout_has_grown() -> None:
     short_timeout().explore().raise_if_failed()
 
@@ -123,7 +122,6 @@ def planted(mistake: str) -> Any:
     return next(row for row in rows_of("failure_detector") if row.name == mistake).programs()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("mistake", "broken"),
     [("heartbeats are sent once", "no false suspicion"), ("only who was heard before is suspected", "a crash is detected")],
@@ -134,7 +132,6 @@ def test_the_search_finds_a_planted_mistake(mistake: str, broken: str) -> None:
         crash_of_b(network, network.longest_silence_s, network.detection_s, planted(mistake)).explore().raise_if_failed()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("mistake", "broken"),
     [("the timeout does not grow", "a learns from a false suspicion"), ("a suspicion is never taken back", "no second false suspicion")],

@@ -13,6 +13,8 @@ from tests.mutants import failure_detector, ids_and_timers, leases, mirror, two_
 from tests.mutants.mutant import Subject, right
 from tests.std.under_faults import check_under_faults
 
+pytestmark = pytest.mark.slow
+
 USUAL = Faults.mix(crashes=2, disk_errors=1, corrupt=0.02, delay_s=(0.0, 0.3), down_s=(0.0, 0.3), pause_s=(0.01, 0.4), partition_s=(0.01, 0.6), skew_s=100.0)
 PROTOCOLS = [
     (two_phase_commit.COMMIT, USUAL),
@@ -27,7 +29,6 @@ PROTOCOLS = [
 DEAR = (mirror.MIRROR, failure_detector.DETECTOR)
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=5)
 @pytest.mark.parametrize(
     ("subject", "faults"),
@@ -44,7 +45,6 @@ def test_voting_ends_after_a_disk_error_just_before_the_faults_end() -> None:
     assert outcome.error is None
 
 
-@pytest.mark.slow
 def test_two_leases_at_once_where_clocks_run_beyond_the_bound() -> None:
     """The search finds it; the bound of the holders is a tenth, clocks are wrong by half."""
     found = campaign(
@@ -55,7 +55,6 @@ def test_two_leases_at_once_where_clocks_run_beyond_the_bound() -> None:
     assert found.runs < 150
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=4)
 def test_members_agree_once_the_faults_end(seeds: Seeds) -> None:
     def test(sim: Simulation) -> None:
@@ -74,7 +73,6 @@ def test_members_agree_once_the_faults_end(seeds: Seeds) -> None:
     check_under_faults(test, Faults.mix(crashes=2), seeds, every_kind=False)
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=4)
 def test_the_accrual_detector_is_complete_under_faults(seeds: Seeds) -> None:
     def test(sim: Simulation) -> None:

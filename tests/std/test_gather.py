@@ -56,6 +56,7 @@ def test_a_load_rises_one_level_in_each_beat_with_one_report_of_each_node() -> N
     assert sorted(report.sender for report in reports) == list("bbbcccddd")
 
 
+@pytest.mark.slow
 def test_a_former_child_stops_counting_before_its_report_expires() -> None:
     sim = wired("abc", *pairwise("abc"))
     sim["a"].wire.insert(("c", 1))
@@ -65,6 +66,7 @@ def test_a_former_child_stops_counting_before_its_report_expires() -> None:
     assert list(sim["a"].total) == [(3, 3.0, 30, 300)]
 
 
+@pytest.mark.slow
 def test_a_new_parent_stops_counting_before_its_report_expires() -> None:
     sim = wired("abc", ("b", "c"))
     sim["a"].wire.insert(("c", 1))
@@ -95,6 +97,7 @@ def take(program: Gather, name: str, row: tuple[Any, ...]) -> None:
     program.tick()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("wrong", [(-1.0, 0, 0), (nan, 0, 0), (inf, 0, 0), (1e308, 0, 0), (0.0, -1, 0), (0.0, 0, -1)])
 def test_impossible_loads_and_reports_are_rejected(wrong: tuple[float, int, int]) -> None:
     for name, row in (("load", wrong), ("report", ("a", "b", 0.0, 1, *wrong, ()))):
@@ -132,6 +135,7 @@ class Holder(Bloom):
     mirror = module(std.Mirror)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cls", [Gather, Holder])
 def test_samples_follow_the_clocks_and_a_failed_one_removes_the_load(cls: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     clocks = SimpleNamespace(process_time=iter([7.0, 7.5, 13.5, 14.0, 14.25]).__next__, perf_counter=iter([0, 1, 4, 5, 6]).__next__)

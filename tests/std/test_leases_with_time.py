@@ -23,6 +23,8 @@ from bloompy.testing.model_checker import Model, View
 from tests.campaigns.seeds import Seeds
 from tests.mutants.table import rows_of
 
+pytestmark = pytest.mark.slow
+
 HOLDERS = ("ann", "bob")
 
 DRIFT_OF_HALF_A_TERM = 0.34
@@ -118,7 +120,6 @@ def takeover(programs: Any, within_s: float = 3, delay_s: float = 0, term_s: flo
     return model
 
 
-@pytest.mark.slow
 @random_faults(runs=30, for_s=10, faults=Faults.mix(drop=0.3, pause_s=(2.0, 5.0)), skip="a new holder gets a higher token")
 @exhaustive(network="set", atomic=True, until_s=3, step_s=1)
 def test_leases_keep_their_guarantees(model: Model) -> None:
@@ -126,7 +127,6 @@ def test_leases_keep_their_guarantees(model: Model) -> None:
     model.every_step("a new holder gets a higher token", new_holders_get_higher_tokens)
 
 
-@pytest.mark.slow
 def test_a_takeover_comes_in_time() -> None:
     takeover(std).explore().raise_if_failed()
 
@@ -142,7 +142,6 @@ LARGE_MODELS: dict[str, Callable[[Any], Model]] = {
 """The models that take seconds or more to search, from the smallest to the largest."""
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=3)
 def test_leases_keep_their_guarantees_in_large_models(seeds: Seeds) -> None:
     for name in seeds.cases(list(LARGE_MODELS)):
@@ -150,7 +149,6 @@ def test_leases_keep_their_guarantees_in_large_models(seeds: Seeds) -> None:
         LARGE_MODELS[name](std).explore().raise_if_failed()
 
 
-@pytest.mark.slow
 def test_two_nodes_hold_the_lease_if_clocks_differ_by_more_than_the_margin_allows() -> None:
     with pytest.raises(CounterexampleFound, match="one holder"):
         skewed_clocks(std, skew_s=2).explore().raise_if_failed()
@@ -161,13 +159,11 @@ def test_a_takeover_may_need_a_whole_term() -> None:
         takeover(std, within_s=1).explore().raise_if_failed()
 
 
-@pytest.mark.slow
 def test_a_takeover_needs_more_than_a_term_if_the_term_ends_between_two_requests() -> None:
     with pytest.raises(CounterexampleFound, match="(?s)bob gets the lease.*tried events between the steps of time"):
         takeover(std, within_s=2).explore().raise_if_failed()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("mistake", "make_model", "broken"),
     [

@@ -9,6 +9,8 @@ from bloompy.runtime.stores import MemoryStore
 from bloompy.std import CausalDelivery, FifoDelivery, ReliableDelivery, ReliableMulticast, ReplicatedStore, VersionedStore
 from tests.runtime.waiting import until_sync
 
+pytestmark = pytest.mark.slow
+
 DELIVERIES = [ReliableDelivery, FifoDelivery, CausalDelivery]
 
 
@@ -34,7 +36,6 @@ def is_acknowledged(sender, receiver, no, caplog):
     return bool(acknowledgements)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("protocol", DELIVERIES)
 @pytest.mark.parametrize("has_store", [True, False])
 def test_a_sender_without_its_store_is_refused_even_by_a_restarted_receiver(protocol, has_store, tmp_path, caplog):
@@ -48,7 +49,6 @@ def test_a_sender_without_its_store_is_refused_even_by_a_restarted_receiver(prot
     assert "at a new address" in alarms(caplog)[0]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("protocol", "is_accepted"), [(ReliableDelivery, True), (FifoDelivery, False), (CausalDelivery, False)])
 def test_a_receiver_without_its_store_is_refused_if_it_would_wait_for_old_messages(protocol, is_accepted, tmp_path, caplog):
     with node_of(protocol(retry_s=0.05), tmp_path / "a") as sender:
@@ -58,7 +58,6 @@ def test_a_receiver_without_its_store_is_refused_if_it_would_wait_for_old_messag
             assert is_acknowledged(sender, receiver, 2, caplog) == is_accepted
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("protocol", DELIVERIES)
 def test_restarts_that_lose_nothing_are_not_refused(protocol, tmp_path, caplog):
     steady = node_of(protocol(retry_s=0.05), None).start()

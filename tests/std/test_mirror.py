@@ -71,6 +71,7 @@ def test_a_deleted_row_does_not_come() -> None:
     assert [row for _, tick in ticks(sim, start) for row in tick.inserted.get("mirror.came", ())] == [("a", "v", (1,))]
 
 
+@pytest.mark.slow
 def test_a_change_costs_its_own_size() -> None:
     """However large the view is: as many ticks, rows and messages."""
 
@@ -178,6 +179,7 @@ def test_a_receiver_that_starts_again_gets_all() -> None:
     assert numbers(b) == [0, 1, 2]
 
 
+@pytest.mark.slow
 def test_rows_that_come_after_others_went_wait() -> None:
     """Those that undo each other are never sent; and where some go all the time, nothing waits for ever."""
     sim, a, b = pair(1, pace_s=0.1)
@@ -211,6 +213,7 @@ def test_values_need_no_order() -> None:
     assert {("b", *row[1:]) for row in b.mirror.seen} == rows
 
 
+@pytest.mark.slow
 def test_a_message_with_a_row_that_does_not_fit_is_kept_out() -> None:
     class Careful(Showing):
         double = table("row -> twice: int")

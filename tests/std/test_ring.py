@@ -52,6 +52,7 @@ def test_the_hash_is_the_same_in_every_process() -> None:
     assert shown == {f"{stable_hash(('k', 1, frozenset({'a', 'b', 'c'})))}\n"}
 
 
+@pytest.mark.slow
 @given(VALUES, VALUES)
 def test_equal_values_have_one_hash_and_different_ones_do_not(one: object, other: object) -> None:
     assert (stable_hash(one) == stable_hash(other)) == (one == other)

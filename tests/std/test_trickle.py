@@ -75,6 +75,7 @@ def talks(node: Any, start_s: float, end_s: float, heard: Iterable[tuple[float, 
     return times
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=5)
 def test_it_talks_once_in_the_second_half_of_each_interval_and_they_double(seeds: Seeds) -> None:
     for seed in seeds:
@@ -163,6 +164,7 @@ class Lamp(Bloom):
         self.shown <+- ((i.name, i.value) for i in self.news.item)
 
 
+@pytest.mark.slow
 def test_settings_that_stand_are_put_once() -> None:
     sim = Simulation(trace=False)
     for name, beside in [("a", "b"), ("b", "c"), ("c", "b")]:

@@ -39,6 +39,7 @@ def test_a_ballot_is_won_without_a_new_vote_if_the_quorum_shrinks() -> None:
     assert list(tally.tick().inserted["elected"]) == [(1, "x")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("tally", "voters", "needed"), [
     (MajorityTally, 1, 1), (MajorityTally, 2, 2), (MajorityTally, 3, 2), (MajorityTally, 4, 3), (MajorityTally, 5, 3),
     (UnanimousTally, 4, 4), (RatioTally, 3, 2), (RatioTally, 4, 3), (RatioTally, 6, 4), (RatioTally, 1, 1),

@@ -46,6 +46,7 @@ def test_a_difference_is_shown_with_as_few_inputs_as_do():
     assert any(line.strip() in ("in the first only: ('c', 1)", "in the second only: ('c', 1)") for line in lines)
 
 
+@pytest.mark.slow
 def test_all_inputs_come_in_different_orders_groups_and_twice():
     seen = [run.ticks for run in runs_of(carts.Tombstones, {"add": [(1,), (2,)], "remove": [(1,)]}, runs=60)]
     assert len({tuple(item for tick in ticks for item in tick) for ticks in seen}) > 5
@@ -54,6 +55,7 @@ def test_all_inputs_come_in_different_orders_groups_and_twice():
     assert all({str(item) for tick in ticks for item in tick} == {"add(1)", "add(2)", "remove(1)"} for ticks in seen)
 
 
+@pytest.mark.slow
 def test_several_nodes_talk_to_each_other():
     found = check_confluence(Gossip, {"start": [(1,), (2,)]}, given={"peer": [("a",), ("b",)]}, nodes=("a", "b"), runs=40)
     assert found.difference is None
@@ -103,11 +105,13 @@ got = table("k")
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("got", ["self.got <= (a.k for a in self.ask for l in self.lease if a.k == l.k)", "self.got <= (self.now for a in self.ask)"])
 def test_time_passes_so_that_soft_rows_and_clocks_show(got):
     assert check_confluence(program(TIMED + got), {"ask": [(1,)]}, given={"lease": [(1,)]}).difference is not None
 
 
+@pytest.mark.slow
 def test_what_a_node_tells_itself_comes_late_too():
     class Turns(Bloom):
         ask = interface.input("k")
@@ -175,6 +179,7 @@ def test_a_program_that_never_rests_is_left_out():
     assert str(found).endswith("; nothing was compared; 4 runs did not settle")
 
 
+@pytest.mark.slow
 def test_what_was_not_expected_is_an_error():
     with pytest.raises(AssertionError, match="two runs of Store with the same 2 inputs end differently"):
         check_confluence(carts.Store, {"put": [("local", "k", 1), ("local", "k", 2)]}, confluent=True)

@@ -23,6 +23,7 @@ def test_the_difference_of_tables_is_the_one_shown() -> None:
     assert str(caught.value) == f"rows: {shown[1].rstrip()}"
 
 
+@pytest.mark.slow
 def test_all_options_are_on_the_page(pytester: pytest.Pytester) -> None:
     shown = set(re.findall(r"--bloompy-\w+", pytester.runpytest("--help").stdout.str()))
     assert len(shown) == 8

@@ -13,6 +13,8 @@ from bloompy.testing import exhaustive, replay
 from tests.testing.model_checker.models.two_phase import Hasty, two_phase
 from tests.testing.test_plugin import loaded  # noqa: F401
 
+pytestmark = pytest.mark.slow
+
 pytest_plugins = ["pytester"]
 
 TEST = '''
@@ -50,7 +52,6 @@ def run(pytester, monkeypatch):
     return run
 
 
-@pytest.mark.slow
 def test_the_report_names_a_page_and_a_token_that_is_replayed_before_and_after_a_repair(run, pytester):
     result = run()
     result.stdout.fnmatch_lines([
@@ -69,7 +70,6 @@ def test_the_report_names_a_page_and_a_token_that_is_replayed_before_and_after_a
     run(f"--bloompy-replay={Schedule().encode()}").stdout.fnmatch_lines(["The search found a failing run *"])
 
 
-@pytest.mark.slow
 def test_a_saved_run_is_repeated_before_the_search(run, pytester):
     run("--bloompy-save").assert_outcomes(failed=1)
     run("--bloompy-save").stdout.fnmatch_lines(["A run saved in bloompy-regressions.txt failed."])
@@ -84,7 +84,6 @@ def describe(model, managers=4):
     vars(model).update(vars(two_phase(managers, Hasty)))
 
 
-@pytest.mark.slow
 def test_walks_and_their_seed_reach_the_search():
     def counterexample(seed):
         with pytest.raises(CounterexampleFound, match="a random walk found this run") as raised:

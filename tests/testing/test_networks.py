@@ -85,6 +85,7 @@ class Later(Mixed):
         self.reach <+ ((self.me, f.to) for f in self.friend)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("use", "why"),
     [
@@ -168,6 +169,7 @@ def test_a_view_that_was_always_empty_for_want_of_a_table_is_told() -> None:
         check_global(Reach, lambda network: network.run(0.1), nodes="ab", runs=2)
 
 
+@pytest.mark.slow
 @pytest.mark.filterwarnings("error")
 def test_a_table_that_a_view_can_do_without_may_stay_empty() -> None:
     check_global(Mixed, links("link", changes=0), nodes="ab", runs=2, faults=Faults())
@@ -196,6 +198,7 @@ def test_what_never_rests_is_told() -> None:
         network.rest(limit_s=20)
 
 
+@pytest.mark.slow
 def test_nodes_are_told_again_after_a_crash_and_lost_ones_are_not_missed() -> None:
     network = Network(Simulation(), Reach, "abc")
     for node, to in ("ab", "ba", "bc", "cb"):

@@ -17,6 +17,8 @@ from bloompy import Bloom
 from bloompy.engine.incremental import evaluator
 from bloompy.sim import Decision, Schedule
 
+pytestmark = pytest.mark.slow
+
 pytest_plugins = ["pytester"]
 
 
@@ -360,7 +362,6 @@ def run(pytester, monkeypatch):
     return run
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("story", STORIES.strip().split("\n\n"), ids=lambda story: story[2:].partition("\n")[0])
 def test_stories(run, story, monkeypatch):
     monkeypatch.setattr("bloompy.testing.pytest_plugin.PROGRESS_S", 0.0)
@@ -376,7 +377,6 @@ def test_stories(run, story, monkeypatch):
 WATCHED = [(True, [], True), (True, ["-q"], False), (False, [], False), (False, ["-v"], True)]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("terminal", "options", "told"), WATCHED)
 def test_long_campaigns_and_explorations_say_how_far_they_are_where_somebody_waits(run, pytester, monkeypatch, terminal, options, told):
     monkeypatch.setattr("bloompy.testing.pytest_plugin.PROGRESS_S", 0.0)
@@ -404,7 +404,6 @@ def word_of(result):
     return re.search(r"--bloompy-replay=(\S+)", result.stdout.str())[1]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("test", "found", "found_again"),
     [
@@ -437,7 +436,6 @@ def test_a_failing_run_is_shown_and_can_be_had_again(run, pytester, test, found,
     assert word_of(again) == word_of(result)
 
 
-@pytest.mark.slow
 def test_the_fixture_has_a_seed_of_its_own_and_options(run, pytester):
     tests = """
 SEEDS = []
@@ -474,7 +472,6 @@ def test_indirect(sim):
 # --- saved runs, coverage, pages --------------------------------------------------------------------------------
 
 
-@pytest.mark.slow
 def test_failing_runs_are_saved_and_run_first_from_then_on(run, pytester):
     result = run(LOSSY, "--bloompy-save")
     saved = pytester.path / "bloompy-regressions.txt"
@@ -500,7 +497,6 @@ def test_failing_runs_are_saved_and_run_first_from_then_on(run, pytester):
     again(text.replace("bloompy1:", "bloompy2:"), "*bloompy-regressions.txt, line *: 'bloompy2:*was written by another version*", failed=1)
 
 
-@pytest.mark.slow
 def test_saved_runs_that_no_test_makes_are_told_once(run, pytester):
     word = Schedule((Decision("drop", ("a", "b", 900), True),)).encode()
     names = [
@@ -524,7 +520,6 @@ COVERED = "@random_faults(runs=2, faults=Faults())\ndef test_it(sim):\n    say(s
 BY_HAND = "def test_it():\n    program = Broadcast()\n    program.log.insert((200,))\n    with pytest.raises(Exception, match='small'):\n        program.tick()\n"
 
 
-@pytest.mark.slow
 def test_rules_that_never_fired_are_shown_and_counting_ends(run):
     before = Bloom.__init__, evaluator._profile
     rule = "self.late <= ((one.id,) for one in self.log if one.id > 100)"
@@ -540,7 +535,6 @@ def test_rules_that_never_fired_are_shown_and_counting_ends(run):
     assert "never fired" not in run(COVERED).stdout.str()
 
 
-@pytest.mark.slow
 def test_a_value_in_a_rule_is_no_rule_of_its_own(run):
     full = "class Full(Broadcast):\n    full = scratch('address')\n    @rule\n    def many(self):\n        "
     rule = "self.full <= (m for m in self.member if len(self.log(id=1)) + len(self.member) > 5)"
@@ -587,7 +581,6 @@ def test_it():
 """
 
 
-@pytest.mark.slow
 def test_pytest_and_hypothesis_load_nothing_of_the_language_and_know_row_classes_all_the_same(tmp_path):
     path = tmp_path / "test_it.py"
     path.write_text(LIGHT)
@@ -597,7 +590,6 @@ def test_pytest_and_hypothesis_load_nothing_of_the_language_and_know_row_classes
     assert done.returncode == 0, done.stdout
 
 
-@pytest.mark.slow
 def test_a_project_with_its_own_fixture_named_sim_loads_no_simulator(pytester):
     pytester.makepyfile("""
         import sys
@@ -613,7 +605,6 @@ def test_a_project_with_its_own_fixture_named_sim_loads_no_simulator(pytester):
     pytester.runpytest_subprocess().assert_outcomes(passed=1)
 
 
-@pytest.mark.slow
 def test_a_failure_names_the_page_that_shows_it_from_where_pytest_was_started(pytester):
     test = "@random_faults(runs=1)\ndef test_small(sim, tmp_path, monkeypatch):\n    monkeypatch.chdir(tmp_path)\n    say(sim, 500)\n"
     pytester.makepyfile(test_it=PROGRAM + test)
@@ -624,7 +615,6 @@ def test_a_failure_names_the_page_that_shows_it_from_where_pytest_was_started(py
     assert '"failure":"small","text":"does not hold","place":"test_it.py:' in page.read_text(encoding="utf-8")
 
 
-@pytest.mark.slow
 def test_where_nothing_can_be_cached_there_is_no_page_and_tests_run(pytester):
     (pytester.path / ".pytest_cache").write_text("no directory")
     pytester.makepyfile(test_it=PROGRAM + "def test_small(sim):\n    say(sim, 500)\n\ndef test_right(sim):\n    say(sim, 1)\n")
@@ -650,7 +640,6 @@ def test_fixture(sim):
 )
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("options", ["--tb=auto", "--tb=native", "--tb=line", "--tb=no", "-n1"])
 def test_the_report_is_part_of_the_failure(run, pytester, options):
     result = run(FAILING_TESTS, "--show-capture=no", "--junitxml=out.xml", options)
@@ -687,7 +676,6 @@ def test_skips_too_late(sim):
     assert result.stdout.str().count("bloompy: a failing run") == 1
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("test", "fails"), [("inside", True), ("around", False)])
 def test_subtests_inside_a_search_are_refused(run, test, fails):
     tests = """

@@ -87,6 +87,7 @@ WRONG = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("text", "line", "what", "only_mine"), WRONG.values(), ids=WRONG)
 def test_what_is_no_run_is_told_with_its_line_and_a_remedy(tmp_path, text, line, what, only_mine):
     path = put(tmp_path, text)
@@ -156,6 +157,7 @@ def test_a_schedule_is_a_schedule_or_its_word():
 SAVED_BY_3C82DF5 = read(Path(broken.__file__).with_name("bloompy-regressions.txt"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("saved", SAVED_BY_3C82DF5, ids=lambda one: one.test.partition("::")[2])
 def test_runs_saved_by_the_first_release_fail_as_they_did(saved):
     again = replay(getattr(broken, saved.test.partition("::")[2]), saved.token)

@@ -183,6 +183,7 @@ def test_a_skip_never_replaces_a_failure(search, monkeypatch):
         assert "bloompy1:" in story.text, (at, story.text)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("skip", SKIPS)
 @pytest.mark.parametrize("search", SEARCHES)
 def test_a_skip_before_any_failure_ends_the_search_and_is_not_saved(search, skip, session, tmp_path):
@@ -192,6 +193,7 @@ def test_a_skip_before_any_failure_ends_the_search_and_is_not_saved(search, skip
     assert (story.visits, list(tmp_path.iterdir())) == (1, [])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("event", [time_out, swallow_timeout])
 @pytest.mark.parametrize("search", SEARCHES)
 def test_a_timeout_ends_a_search_and_is_not_saved(search, event, session, tmp_path):
@@ -256,6 +258,7 @@ def test_the_token_of_a_timeout_repeats_its_run(search):
         assert states[-1] == states[-2]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("place", ["callback", "client", "task", "call_soon", "task group"])
 def test_a_timeout_inside_the_simulation_is_no_failure_of_the_run(place):
     runs = count(1)

@@ -284,6 +284,7 @@ def test_a_single_node_lacks_no_network_faults_but_its_clock_and_its_rules_count
     assert verdict_of(random_faults(runs=5)(stamping)).startswith("sampled 5 runs; not checked: wrong clocks, ")
 
 
+@pytest.mark.slow
 def test_a_printed_result_begins_with_its_verdict_only_if_it_has_passed():
     passed = campaign(stamping, runs=2, faults=Faults())
     assert str(passed).startswith("sampled 2 runs; not checked: crashes")
@@ -295,6 +296,7 @@ def test_a_printed_result_begins_with_its_verdict_only_if_it_has_passed():
     assert "proved" not in str(lineage.lineage_driven(driven, end_of_faults_s=2, max_runs=2))
 
 
+@pytest.mark.slow
 def test_the_verdict_names_an_input_that_only_came_while_its_condition_held():
     verdict = played(lambda model: model.input("a", "say", 3, when=lambda node: node.up))
     assert "the input say 3 at a coming while its when= is false" in str(verdict)

@@ -381,6 +381,7 @@ def test_a_message_with_a_wrong_field_fails_its_tick_unless_it_stays_at_the_node
         assert set(node.program.ordered) == {(node.address, None)}
 
 
+@pytest.mark.slow
 def test_a_group_commits_no_tick_with_such_a_message():
     sim = simulation(dead_letters="allow")
     group = sim.add(replicated(Sender), "g")
@@ -481,6 +482,7 @@ def test_a_deleted_key_stays_deleted_after_its_class_has_changed(change, place, 
         node.kept.delete(key)
 
 
+@pytest.mark.slow
 def test_a_store_names_the_subclass_that_the_program_lacks_and_stays_whole(tmp_path):
     (base, first, _), _ = versions("field")
     with Node(keeper(base)(), store=tmp_path / "s.db") as node:

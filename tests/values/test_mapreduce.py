@@ -21,6 +21,8 @@ from bloompy_mr.worker.map_task import MapOutputBuffer
 from tests.flows.inprocess import InProcess
 from tests.values.drawn_values import DrawnColumn, contents, drawn_columns
 
+pytestmark = pytest.mark.slow
+
 REDUCES = 3
 FLOW = """
 from bloompy import agg, interface, rule
@@ -105,7 +107,6 @@ def check_flow(column: DrawnColumn, directory: Path, client: Any) -> None:
             assert Counter(ran.counted) == Counter(ticked.counted)
 
 
-@pytest.mark.slow
 @settings(max_examples=15)
 @given(drawn_columns())
 def test_a_flow_reads_and_groups_the_values_of_a_rows_file(column: DrawnColumn) -> None:
@@ -119,7 +120,6 @@ def client() -> Iterator[Client]:
         yield cluster.client
 
 
-@pytest.mark.slow
 @settings(max_examples=3)
 @given(column=drawn_columns())
 def test_workers_get_the_classes_with_the_job(client: Client, column: DrawnColumn) -> None:

@@ -166,6 +166,7 @@ def run_with_work(folder: Path, leaf: str, around: str):
     return str(next(iter(flow.result)).value), report.steps[0].reused
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("around", "leaf"), [
     ("label = string.Template('SETTING').substitute", "label()"),
     ("label = 'SETTING'.format", "label()"),
@@ -183,6 +184,7 @@ def test_a_step_runs_again_if_an_object_holds_another_value(around, leaf, tmp_pa
     assert results == [("1", False), ("2", False), ("1", True)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way", [way.name for way in WAYS.values() if way.members and "without self" not in way.tags])
 def test_a_step_runs_again_with_another_param(way, tmp_path):
     (tmp_path / "given.csv").write_text("x\n1\n")
@@ -194,6 +196,7 @@ def test_a_step_runs_again_with_another_param(way, tmp_path):
         assert flow.result.rows() == {(rate, 1)}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("leaf", "is_spelled_out"), [
     ("os.environ['USERS_RATE']", True),
     ("os.environ.get('USERS_RATE', '0')", True),
@@ -275,6 +278,7 @@ def test_a_large_table_of_plain_values_hides_no_function():
     assert warnings_of(lambda: replicated(program)) == ""
 
 
+@pytest.mark.slow
 def test_a_function_in_a_large_table_of_objects_is_found():
     around = "Entry = attrs.make_class('Entry', ['value'])\nTABLE = [Entry([number]) for number in range(20_000)]"
     module = loaded(CALL, "TABLE[x].value[0]", around=around)

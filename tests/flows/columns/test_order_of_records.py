@@ -8,6 +8,8 @@ from bloompy import interface, rule
 from bloompy_mr import Flow, files
 from bloompy_mr.flows import evaluation
 
+pytestmark = pytest.mark.slow
+
 
 class Shop(Flow, records=True):
     sales = files("sales.csv", "item: int")

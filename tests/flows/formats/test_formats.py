@@ -177,6 +177,7 @@ def test_rows_that_look_like_none_are_read_again(tmp_path: Path, name: str):
         assert rows(written(tmp_path / name, schema, some), schema) == some
 
 
+@pytest.mark.slow
 @settings(max_examples=15)
 @given(st.lists(LINE))
 def test_lines_are_read_again(tmp_path_factory: Any, lines: list[str]):
@@ -222,6 +223,7 @@ def test_what_is_no_record_does_not_hang_on_types(tmp_path: Path, columns: str, 
         assert len(rows(path, columns, wanted=set(), **options)) == 2  # type: ignore[arg-type]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("kind", "text", "value"), [
     ("int", "007", 7), ("int", " 12 ", 12), ("int", "12.0", 12), ("int", "9007199254740993.0", 9007199254740993), ("int | None", " ", None),
     ("int", "-0.00", 0), ("date", " 2024-03-31", date(2024, 3, 31)), ("bool | None", " yes ", True), ("str | None", " ", " "), ("float", "1e3", 1000.0), ("float", ".5", 0.5), ("int", "−5", -5), ("Decimal", "−5.1", Decimal("-5.1")), ("float", "-0", -0.0), ("bool", "TRUE", True),
@@ -234,6 +236,7 @@ def test_texts_become_values(tmp_path: Path, kind: str, text: str, value: Any):
     assert repr(found) == repr((value, "1"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("options", "kind", "texts", "found"), [
     ({"null": "NA"}, "int | None", ["NA", " NA", "", "7"], [None, None, None, 7]),
     ({"null": ("-999", "n/a")}, "int | None", ["-999 ", "n/a", "-99"], [None, None, -99]),
@@ -254,6 +257,7 @@ def test_files_may_write_values_otherwise(tmp_path: Path, options: dict[str, Any
     assert rows(path, f"a: {kind}", scope=NAMED, **options) == [(found[0],)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("options", "kind", "text"), [
     ({"decimal": ",", "thousands": "."}, "int", "1.25"), ({"thousands": ","}, "float", "0,125"), ({"thousands": ","}, "int", "1250,000"),
     ({"thousands": ","}, "float", "1.5,000"), ({"thousands": ","}, "float", "1,25"), ({"decimal": ","}, "float", "1.5"),
@@ -295,6 +299,7 @@ def test_errors_of_lines_and_bytes_say_what_helps(tmp_path: Path):
         assert hint in (caught.value.hint or "")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("text", "schema", "options", "message", "hint"), [
     ("user,url\na,b\n", "usr", {}, "no column 'usr': its header, line 1, is 'user', 'url'", "did you mean 'user'?"),
     ("ann,3\nbob,4\n", "user, time: int", {}, "no column 'user'", "header=False"),

@@ -161,6 +161,7 @@ def test_no_hint_rounds_a_long_number(tmp_path: Path):
     assert rows(path, "x: Decimal", scope={"Decimal": Decimal}) == [(2**53 + 1,), (Decimal("1.5"),)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("text", "schema", "hint"), [
     ("id,n\n1,5\n2,6\nTotal,11\n", "id: int, n: int", "if this is a line of totals, remove it"),
     ("id,n\n1,5\n2,6\n,11\n", "id: int, n: int", "if this is a line of totals, remove it"),

@@ -41,6 +41,7 @@ def result(flow, **options):
 # -- values
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "text", "schema", "options", "expected"),
     [
@@ -274,6 +275,7 @@ def test_a_step_runs_again_if_a_link_gets_another_name():
 # -- tables with a log
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("path", ["t", "t/sales", "t/sales/data/day=1", "t/**/*.parquet", "t/sales/*", "link"])
 @pytest.mark.parametrize(("kind", "log"), [("Delta", "_delta_log/0.json"), ("Iceberg", "metadata/v1.metadata.json"), ("Hudi", ".hoodie/1.commit")])
 def test_a_table_with_a_log_is_rejected(kind, log, path):

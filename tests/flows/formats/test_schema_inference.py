@@ -114,6 +114,7 @@ def test_files_may_differ_in_their_columns_and_parquet_may_have_nulls(tmp_path: 
 RECORDS = "1,a,10\n2,b,20\n3,c,40\n4,d,5\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("body", "line", "kind"), [
     (f"{RECORDS}Total,,75\n", 6, "totals"), (f"{RECORDS},,75\n,,\n", 6, "totals"), (f"{RECORDS}Yhteensä,x,75\n", 6, "totals"),
     (f"{RECORDS},Subtotal,75\n{RECORDS}", 6, "totals"), (f",,kg\n{RECORDS}", 2, "units"), (f"-,,m2\n{RECORDS}", 2, "units"),

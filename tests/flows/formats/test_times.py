@@ -35,6 +35,7 @@ def read(directory, suffix, kind, values):
     return [row[0] for row in rows(saved(directory / f"a.{suffix}", text), f"value: {kind}", scope=scope)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("suffix", ["csv", "jsonl"])
 def test_by_rows(tmp_path, suffix):
     assert [value.isoformat() for value in read(tmp_path, suffix, "datetime", MEANINGS)] == list(MEANINGS.values())

@@ -45,6 +45,7 @@ def test_what_is_put_is_read_whole_in_part_and_as_a_stream(fs: Client, tmp_path:
         assert fs.read(name, start, length) == b"".join(fs.blocks(name, start, length)) == DATA[:1_000][start : start + length]
 
 
+@pytest.mark.slow
 def test_sources_and_targets_of_every_kind(fs: Client, tmp_path: Path) -> None:
     fs.mkdir("/d")
     (tmp_path / "a.txt").write_bytes(b"from a path")
@@ -187,6 +188,7 @@ def test_who_jumps_and_who_goes_on_reads_what_is_there(fs: Client) -> None:
         assert file.read() == DATA[-1_000:]
 
 
+@pytest.mark.slow
 def test_a_pipe_keeps_nobody_waiting_but_who_copies_it(fs: Client, tmp_path: Path) -> None:
     fs.put(b"some words", "/file")
     os.mkfifo(pipe := tmp_path / "pipe")

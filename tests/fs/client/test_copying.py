@@ -180,6 +180,7 @@ def test_an_error_names_the_file_that_was_asked_for(tmp_path: Path) -> None:
     assert full.value.filename == str(tmp_path / "file")
 
 
+@pytest.mark.slow
 def test_of_copies_that_end_at_once_one_gets_the_place(tmp_path: Path) -> None:
     ready = Barrier(2)
 

@@ -34,6 +34,7 @@ def test_the_second_file_fails(fs: Client, tmp_path: Path, first: str, second: s
     assert (tmp_path / first).read_bytes() == b"first"
 
 
+@pytest.mark.slow
 def test_files_clash_through_their_directories(fs: Client, cluster: LocalCluster, tmp_path: Path) -> None:
     for directory in ("/D", "/d"):
         fs.mkdir(directory)
@@ -48,6 +49,7 @@ def test_files_clash_through_their_directories(fs: Client, cluster: LocalCluster
     assert (tmp_path / "D/file").read_bytes() == b"/D"
 
 
+@pytest.mark.slow
 def test_the_count_is_what_the_disk_holds(fs: Client, tmp_path: Path) -> None:
     fs.put(b"first", "/A")
     fs.put(b"second", "/a")

@@ -172,6 +172,7 @@ def to(where: int) -> Answer:
     return lambda row: (REMOTE, (where, ""))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("answers", "message"),
     [

@@ -23,6 +23,8 @@ from bloompy_fs.filesystem import BloompyFileSystem
 from bloompy_mr.io.dfs_files import FsFiles
 from tests.fs.patience import PATIENT
 
+pytestmark = pytest.mark.slow
+
 Request = tuple[Any, ...]
 """An operation of the NameNode, its path, and its arguments."""
 TAKE = [("rename", "/d/f", "/taken/f", False, False)]
@@ -164,21 +166,18 @@ def check_raises_only_without_success(site: Site, write: Callable[[Site], object
         assert site.contents().count(b"new") == (1 if outcome.error else 2), outcome
 
 
-@pytest.mark.slow
 @every_rival
 @pytest.mark.parametrize("how", WRITES)
 def test_a_write_raises_only_if_its_file_has_not_appeared(site: Site, how: str, rival: str) -> None:
     check_raises_only_without_success(site, WRITES[how], rival)
 
 
-@pytest.mark.slow
 @every_rival
 @pytest.mark.parametrize("how", WRITES_WITH_ATTRIBUTES)
 def test_a_copy_does_not_raise_for_the_attributes_of_a_file_that_has_left(full_site: Site, how: str, rival: str) -> None:
     check_raises_only_without_success(full_site, WRITES_WITH_ATTRIBUTES[how], rival)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("data", [b"", b"new"])
 @pytest.mark.parametrize("rival", [TAKE, REPLACE, [("rm", "/d/f", False)]])
 def test_put_returns_the_status_of_its_own_file(site: Site, data: bytes, rival: list[Request]) -> None:
@@ -186,7 +185,6 @@ def test_put_returns_the_status_of_its_own_file(site: Site, data: bytes, rival: 
         assert (outcome.result.path, outcome.result.size, outcome.result.is_open) == ("/d/f", len(data), False)
 
 
-@pytest.mark.slow
 @every_rival
 @pytest.mark.parametrize("append", [lambda site: site.fs.append(b"new", "/d/f"), lambda site: write_file(site, "ab")], ids=["append", "ab"])
 def test_an_append_raises_only_if_its_bytes_are_missing(full_site: Site, append: Callable[[Site], object], rival: str) -> None:
@@ -194,7 +192,6 @@ def test_an_append_raises_only_if_its_bytes_are_missing(full_site: Site, append:
         assert any(data.endswith(b"new") for data in full_site.contents()) == (outcome.error is None), outcome
 
 
-@pytest.mark.slow
 def test_an_append_survives_a_truncation_right_after_it(full_site: Site) -> None:
     outcomes = list(full_site.races(lambda site: site.fs.append(b"new", "/d/f"), [("truncate", "/d/f", 0)], {"/d/f": b"old"}))
     assert [outcome.error for outcome in outcomes if outcome.error] == []
@@ -216,7 +213,6 @@ TREE = {"/d/f": b"f", "/d/sub/g": b"g"}
 REMOVE_SUBDIRECTORY = [("rm", "/d/sub", True)]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("how", TOLERANT)
 def test_a_directory_may_vanish_meanwhile(site: Site, how: str) -> None:
     outcomes = list(site.races(TOLERANT[how], REMOVE_SUBDIRECTORY, TREE))
@@ -224,7 +220,6 @@ def test_a_directory_may_vanish_meanwhile(site: Site, how: str) -> None:
     assert [outcome.error for outcome in outcomes[how == "job output" :] if outcome.error] == []
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("operation", "rival"),
     [
@@ -247,7 +242,6 @@ MOVES: dict[str, Callable[[Site], object]] = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("path", ["/d/f", "/d/late"])
 @pytest.mark.parametrize("how", MOVES)
 def test_a_move_loses_no_file_that_arrives_meanwhile(site: Site, how: str, path: str) -> None:
@@ -256,7 +250,6 @@ def test_a_move_loses_no_file_that_arrives_meanwhile(site: Site, how: str, path:
         assert {b"spare", b"g"} <= set(site.contents())
 
 
-@pytest.mark.slow
 def test_get_removes_only_what_it_has_copied(site: Site) -> None:
     def get(site: Site) -> None:
         site.run("get", "--force", "--remove-sources", "/d/f", str(site.local))
@@ -282,7 +275,6 @@ def test_put_removes_only_what_it_has_copied(site: Site, monkeypatch: pytest.Mon
     assert source.read_bytes() == b"newer"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "create",
     [lambda site: site.spec.touch("/d/f", truncate=False), lambda site: site.spec.put_file(local_file(site), "/d/f", mode="create")],

@@ -75,6 +75,7 @@ def test_what_is_there_takes_a_tree_in_and_keeps_what_it_had(fs: Client, tree: P
     assert {(error.errno, os.path.basename(error.filename)) for error in errors} == {(errno.EEXIST, "old"), (errno.EISDIR, "a.txt")}
 
 
+@pytest.mark.slow
 def test_what_cannot_be_copied_is_said_and_the_others_are_copied(fs: Client, tree: Path) -> None:
     os.mkfifo(tree / "pipe")
     (tree / "old" / "up").symlink_to("..")
@@ -100,6 +101,7 @@ def test_links_that_lead_round_in_a_circle_are_followed_once(tmp_path: Path) -> 
     assert [error.filename for error in errors] == [str(tmp_path / one / "link" / "link") for one in "ab"]
 
 
+@pytest.mark.slow
 def test_without_anybody_to_tell_the_first_error_ends_a_copy(fs: Client, tree: Path, tmp_path: Path) -> None:
     fs.put(b"a file", "/file")
     calls: list[tuple[type[OSError], str, Callable[[], object]]] = [

@@ -169,6 +169,7 @@ def test_what_is_being_written_is_no_file_to_anybody_else(fs: Client, other: Cli
     assert other.read("/d/part") == OLD
 
 
+@pytest.mark.slow
 def test_a_large_directory_is_listed_as_one(fs: Client, other: Client, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(namespace, "PAGE_LIMIT", 2)
     for directory in ("one", "two"):
@@ -251,6 +252,7 @@ def test_a_file_that_lacks_bytes_never_gets_its_name(fs: Client, monkeypatch: py
     assert fs.read("/file") == b"before"
 
 
+@pytest.mark.slow
 def test_who_appends_is_told_if_the_file_lacks_bytes(fs: Client, monkeypatch: pytest.MonkeyPatch) -> None:
     fs.put(b"before", "/file")
     answered(fs, monkeypatch, "commit", lost)
@@ -260,6 +262,7 @@ def test_who_appends_is_told_if_the_file_lacks_bytes(fs: Client, monkeypatch: py
     assert fs.read("/file") == b"beforey"
 
 
+@pytest.mark.slow
 def test_who_reads_is_told_if_chunks_are_missing(fs: Client, monkeypatch: pytest.MonkeyPatch) -> None:
     fs.put(NEW[:50], "/file")
 
@@ -272,6 +275,7 @@ def test_who_reads_is_told_if_chunks_are_missing(fs: Client, monkeypatch: pytest
         fs.read("/file")
 
 
+@pytest.mark.slow
 def test_a_target_that_takes_little_at_a_time_gets_all(fs: Client) -> None:
     class Slow(io.RawIOBase):
         taken = b""

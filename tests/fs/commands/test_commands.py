@@ -78,6 +78,7 @@ def test_names_are_written_in_utf8_whatever_the_terminal_has(run: Callable[..., 
     assert CliRunner(charset="latin-1").invoke(commands, ["ls", "-C"], env=environment).stdout_bytes == "/café €\n".encode()
 
 
+@pytest.mark.slow
 def test_what_changes_while_it_is_moved_here_stays_there(run: Callable[..., Result], fs: Client, monkeypatch: pytest.MonkeyPatch) -> None:
     fs.put(b"some words", "/f")
     get_tree = AsyncClient.get_tree

@@ -204,6 +204,7 @@ async def test_a_pipeline_that_breaks_names_the_datanode_and_the_next_one_contin
     await to_thread.run_sync(go_on)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("broken", [1, 2])
 @pytest.mark.parametrize("sent_bytes", [0, 700])
 async def test_an_idle_writer_learns_which_datanode_has_stopped(ports: list[Port], broken: int, sent_bytes: int, tmp_path: Path) -> None:
@@ -226,6 +227,7 @@ async def test_an_idle_writer_learns_which_datanode_has_stopped(ports: list[Port
     assert list(ack["replies"]) == [0] * broken + [1]
 
 
+@pytest.mark.slow
 async def test_what_readers_have_seen_stays_when_a_pipeline_breaks(ports: list[Port]) -> None:
     """The client may not have heard that its last packets were stored, and sends them again."""
 

@@ -18,6 +18,7 @@ from bloompy_fs.chunks.checksums import matches_checksums, sums_of, wrong_piece
 PIECE = 512
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("length", [0, 1, 511, 512, 513, 1024, 5_000, 2**20 - 5, 2**20])
 def test_they_are_right_and_one_wrong_bit_is_found(length: int) -> None:
     draw = random.Random(length)

@@ -121,6 +121,7 @@ async def ports(tmp_path: Path) -> AsyncIterator[list[Port]]:
         yield [await stack.enter_async_context(serving(tmp_path / str(number), f"d{number}")) for number in range(3)]
 
 
+@pytest.mark.slow
 async def test_a_chunk_goes_down_a_chain_and_on_at_it_while_it_is_read(ports: list[Port]) -> None:
     first, second, third = ports
     chain = second.hop, third.hop
@@ -227,6 +228,7 @@ HOSTILE: dict[str, Callable[[AuthenticatedStream], bytes]] = {
 }
 
 
+@pytest.mark.slow
 async def test_what_is_not_sealed_or_no_operation_ends_its_connection_only(
     port: Port, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -352,6 +354,7 @@ async def test_a_chunk_that_is_absent_or_damaged_is_said_to_be_and_the_rules_are
         assert port.told[-1] == told
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("secret", [None, SECRET])
 async def test_a_disk_that_fails_within_a_chunk_is_damage_to_reader_and_rules(
     tmp_path: Path, secret: bytes | None, monkeypatch: pytest.MonkeyPatch

@@ -95,6 +95,7 @@ def test_a_client_without_failover_waits(cluster: HdfsCluster, client: str, tmp_
         assert path in [status.path for status in fs.ls("/")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("limit", "value", "taken"), [("_MAX_OPEN_CALLS", 5, 5), ("_MAX_OPEN_BYTES", 1, 1)])
 def test_further_calls_wait_at_the_client(
     cluster: HdfsCluster, monkeypatch: pytest.MonkeyPatch, limit: str, value: int, taken: int

@@ -88,6 +88,7 @@ def write(native: Any, path: str, data: bytes, **options: Any) -> None:
 # --- commands
 
 
+@pytest.mark.slow
 def test_go(address: str, folder: Path, native: Any, request: pytest.FixtureRequest) -> None:
     write(native, "/large.bin", LARGE, block_size=2**20)
     assert differing(hadoop.go(folder, address), STORIES["Go"]) == []
@@ -97,6 +98,7 @@ def test_go(address: str, folder: Path, native: Any, request: pytest.FixtureRequ
     assert (folder / "back.bin").read_bytes() == LARGE
 
 
+@pytest.mark.slow
 def test_snakebite(address: str, folder: Path, native: Any) -> None:
     """It cannot write data."""
     write(native, "/given/words.txt", WORDS)
@@ -219,10 +221,12 @@ def broken(calls: Calls, otherwise: dict[str, str | None]) -> list[str]:
     return wrong
 
 
+@pytest.mark.slow
 def test_hdfs_native_keeps_the_contract(address: str, native: Any) -> None:
     assert broken(by_native(address, native), {}) == []
 
 
+@pytest.mark.slow
 def test_its_class_for_fsspec_keeps_the_contract(address: str, native: Any) -> None:
     """It always makes the directory of a new file, so three requests mean something else. It does not tell if it has removed a file."""
     assert broken(by_fsspec(address), {"create /none/f": None, "write /none/f x": None, "rm /none": "", "create /a/f/g": None}) == []
@@ -238,6 +242,7 @@ def test_a_writer_that_has_flushed_goes_on_alone(address: str, native: Any) -> N
     assert native.read("/log").read_range(10, 2_000_000) == (WORDS + LARGE)[10:2_000_010]
 
 
+@pytest.mark.slow
 def test_a_writer_follows_its_file_when_that_is_renamed(native: Any) -> None:
     """Logs are rotated so. The writer still names the old path, where there is a new file by now."""
     options = hdfs_native.WriteOptions(replication=1, block_size=2**20)

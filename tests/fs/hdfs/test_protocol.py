@@ -83,6 +83,7 @@ def test_hdfs_native_changes_names(namenode: Any, fs: Client) -> None:
         native.get_file_info("/a")
 
 
+@pytest.mark.slow
 def test_hdfs_native_writes_files(namenode: Any, fs: Client) -> None:
     hdfs_native = pytest.importorskip("hdfs_native")
     native = hdfs_native.Client(f"hdfs://{namenode.hdfs}")
@@ -181,6 +182,7 @@ class Writer:
         return located["block"], transfer
 
 
+@pytest.mark.slow
 def test_what_was_flushed_is_read_and_kept_though_its_writer_is_gone(namenode: Any, hand: ByHand, fs: Client) -> None:
     writer = Writer(hand, "/log")
     block, transfer = writer.block(b"flushed")
@@ -219,6 +221,7 @@ def test_a_repeated_call_closes_a_renamed_file_once(hand: ByHand, fs: Client) ->
     assert not fs.stat("/old").is_open
 
 
+@pytest.mark.slow
 def test_a_repeated_append_finds_its_renamed_file(hand: ByHand, fs: Client) -> None:
     fs.put(b"first ", "/f")
     first = hand.call(1, "append", src="/f", client="c")
@@ -226,6 +229,7 @@ def test_a_repeated_append_finds_its_renamed_file(hand: ByHand, fs: Client) -> N
     assert hand.call(1, "append", src="/f", client="c")["block"]["block"] == first["block"]["block"]
 
 
+@pytest.mark.slow
 def test_an_append_gets_a_further_datanode_before_it_begins(hand: ByHand, fs: Client) -> None:
     """Java does that for a block that has fewer replicas than its file asks for."""
     fs.put(b"first ", "/f", replication=1)
@@ -256,6 +260,7 @@ def test_clients_without_an_id_do_not_get_each_others_answers(namenode: Any, fs:
     assert [one.path for one in fs.ls("/")] == ["/a", "/b"]
 
 
+@pytest.mark.slow
 def test_a_client_that_appends_a_new_block_gets_none_to_continue(hand: ByHand, fs: Client) -> None:
     fs.put(b"first ", "/f")
     assert hand.call(1, "append", src="/f", client="c", flags=0x24)["block"] is None
@@ -267,6 +272,7 @@ def test_a_client_that_appends_a_new_block_gets_none_to_continue(hand: ByHand, f
     assert fs.read("/f") == b"first second"
 
 
+@pytest.mark.slow
 def test_a_pipeline_that_fails_goes_on_under_another_number(hand: ByHand, fs: Client) -> None:
     writer = Writer(hand, "/log")
     block, transfer = writer.block(b"before ")

@@ -161,6 +161,7 @@ def test_a_directory_has_a_time_of_access_once_it_is_set(hand: ByHand) -> None:
     assert call(hand, "getFileInfo", "/d")["status"]["accessed"] == 6_000
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("path", "flags"), [("/a/b/f", CREATE), ("/f", OVERWRITE)])
 def test_a_repeated_create_gets_its_first_answer_though_the_file_has_gone(hand: ByHand, fs: Client, path: str, flags: int) -> None:
     fid = call(hand, "create", path, 1, flags=flags)["status"]["fid"]
@@ -178,6 +179,7 @@ def test_a_repeated_mkdirs_succeeds_though_the_directory_that_it_found_has_gone(
 # --- listings
 
 
+@pytest.mark.slow
 @given(st.lists(st.text("\x01 Ba\x7f\x80é～😀", max_size=4)))
 def test_names_sort_as_signed_bytes(names: list[str]) -> None:
     assert sorted(names, key=signed_key) == sorted(names, key=lambda name: [byte - 256 * (byte > 127) for byte in name.encode()])
@@ -198,6 +200,7 @@ def test_pages_follow_each_other_in_the_order_of_hdfs(hand: ByHand, fs: Client, 
 # --- quotas
 
 
+@pytest.mark.slow
 def test_setting_one_quota_leaves_the_others(hand: ByHand, fs: Client) -> None:
     def after(**said: int) -> Any:
         return call(hand, "setQuota", "/d", **said) or (fs.summary("/d").names_quota, fs.summary("/d").space_quota)
@@ -211,6 +214,7 @@ def test_setting_one_quota_leaves_the_others(hand: ByHand, fs: Client) -> None:
     assert after(space=-1) == (-1, -1)
 
 
+@pytest.mark.slow
 def test_each_quota_has_its_own_exception(running: Served, hand: ByHand, fs: Client) -> None:
     fs.put(b"data", "/d/f", replication=1)
     fs.set_quota("/d", names=2, space=4)
@@ -220,6 +224,7 @@ def test_each_quota_has_its_own_exception(running: Served, hand: ByHand, fs: Cli
     assert (told.status, b"hdfs.protocol.NSQuotaExceededException" in told.body) == (403, True)
 
 
+@pytest.mark.slow
 def test_a_writer_gets_a_block_only_if_all_of_it_fits(hand: ByHand, fs: Client) -> None:
     """Else the error would come after the data, and Java could not close the file."""
     call(hand, "create", "/d/f", replication=2)
@@ -237,6 +242,7 @@ def test_each_method_has_its_messages() -> None:
     assert METHODS.keys() == ASKED.keys()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("method", ["getXAttrs", "listXAttrs", "getErasureCodingPolicy", "getAclStatus", "getStoragePolicy", "unsetStoragePolicy"])
 def test_questions_about_a_path_need_the_path(hand: ByHand, method: str) -> None:
     assert isinstance(call(hand, method, "/f"), dict)
@@ -278,6 +284,7 @@ def test_reports_name_the_datanodes_of_one_kind(hand: ByHand, fs: Client) -> Non
     fs.decommission(node, False)
 
 
+@pytest.mark.slow
 def test_files_with_missing_blocks_are_listed_page_by_page(running: Served, hand: ByHand, fs: Client, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("bloompy_fs.hdfs.cluster_reports.PATHS_LIMIT", 1)
     call(hand, "create", "/d/a")  # open, so fsck names it too

@@ -11,8 +11,9 @@ from tests.fs.rules.simulated_cluster import User
 from tests.fs.rules.ticks import Stepped
 from tests.fs.rules.world import World
 
+pytestmark = pytest.mark.slow
 
-@pytest.mark.slow
+
 def test_a_new_disk_is_filled_until_all_are_within_the_threshold(plain_sim: Simulation) -> None:
     world = World(plain_sim)
     world.furnish({f"/f{i}": (1, 10) for i in range(8)})

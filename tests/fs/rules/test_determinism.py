@@ -14,6 +14,8 @@ from tests.fs.rules.story_runner import parse
 from tests.fs.rules.test_namespace_random import FILES, PATHS, REQUESTS, requests
 from tests.fs.rules.ticks import Stepped
 
+pytestmark = pytest.mark.slow
+
 STATE = [name for name in ReplicatedNameNode._state_names if hasattr(NameNode, name)]
 
 SESSIONS = st.sampled_from(["s", "t:ann:lab"])
@@ -116,7 +118,6 @@ def test_the_same_decrees_make_the_same_state(steps: list[tuple[Any, ...]], batc
     check(steps, batches)
 
 
-@pytest.mark.slow
 @given(STEPS, BATCHES)
 def test_the_same_random_decrees_make_the_same_state(steps: list[tuple[Any, ...]], batches: list[tuple[int, int]]) -> None:
     check(steps, batches)

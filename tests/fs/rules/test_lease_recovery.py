@@ -26,6 +26,8 @@ from tests.fs.rules.searching import check_under_faults
 from tests.fs.rules.simulated_cluster import User, polled
 from tests.fs.rules.world import World
 
+pytestmark = pytest.mark.slow
+
 # -- random runs
 
 FAULTY_S = 6.0
@@ -48,7 +50,6 @@ def two_writers_of_a_log(members: int, loses_power: bool, sim: Simulation) -> No
     history.check()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "members",
     [
@@ -83,7 +84,6 @@ def show_readers_what_is_committed(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(PipelineReplicas, "visible", lambda replicas, chunk: ReplicaState(0, True))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("mistake", [close_at_what_is_committed, leave_the_writer_running, show_readers_what_is_committed])
 def test_the_random_search_finds_mistakes(mistake, monkeypatch: pytest.MonkeyPatch) -> None:
     mistake(monkeypatch)
@@ -210,7 +210,6 @@ def recovery_model(crashing: tuple[str, ...], sweeps: int, stops_writers: bool =
     return model
 
 
-@pytest.mark.slow
 def test_every_order_of_events_keeps_what_was_acknowledged() -> None:
     recovery_model((), sweeps=0).explore().raise_if_failed()
 
@@ -219,7 +218,6 @@ CRASHING = [(), ("d0",), ("d1",), ("nn",), ("d0", "d1"), ("nn", "d1")]
 """The nodes that may crash, with the smaller models first."""
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=2)
 def test_every_order_of_events_with_a_sweep_and_crashes_keeps_what_was_acknowledged(seeds: Seeds) -> None:
     for crashing in seeds.cases(CRASHING):
@@ -227,7 +225,6 @@ def test_every_order_of_events_with_a_sweep_and_crashes_keeps_what_was_acknowled
         recovery_model(crashing, sweeps=1).explore().raise_if_failed()
 
 
-@pytest.mark.slow
 def test_the_exhaustive_search_finds_a_writer_that_is_not_stopped() -> None:
     assert "a closed file has all" in str(recovery_model((), 0, stops_writers=False).explore().counterexample)
 

@@ -12,6 +12,8 @@ from bloompy_fs.common.paths import ROOT, signed_key
 from bloompy_fs.rules.namenode import NameNode
 from tests.counted_lines import lines_run_by
 
+pytestmark = pytest.mark.slow
+
 NUMBERS = count(1)
 
 
@@ -29,7 +31,6 @@ def page(namenode, after, signed):
     return [name for name, *_ in entries]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("signed", [False, True])
 @pytest.mark.parametrize("least_packed", [16, 8192])
 def test_a_page_has_the_next_names(signed, least_packed, monkeypatch):
@@ -53,7 +54,6 @@ def test_a_page_costs_the_same_in_a_large_directory(signed, start, monkeypatch):
     assert lines(1000) < 1.3 * lines(50)
 
 
-@pytest.mark.slow
 def test_a_subclass_sees_the_entries_of_a_listing():
     class Auditing(NameNode):
         audited = table("name, turn")

@@ -68,6 +68,7 @@ def test_retries_of_a_summary_do_not_restart_it_and_walks_take_turns() -> None:
     assert (node.answers[retried][1][:2], node.answers[other][1][:2]) == ((31, 30), (32, 30))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("change", "code"), [(("rm", "/d", True), "ENOENT"), (("chmod", "/d/d9", 0o700), "EACCES"), (("rm", "/d/d9", True), "")]
 )

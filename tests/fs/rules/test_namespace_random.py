@@ -14,6 +14,8 @@ from tests.fs.rules.model import SUPERUSER, Model, shown
 from tests.fs.rules.story_runner import parse
 from tests.fs.rules.ticks import Stepped
 
+pytestmark = pytest.mark.slow
+
 
 def requests(*those: tuple[Any, ...]) -> SearchStrategy[Any]:
     """One of these, whose words are drawn, or stand as they are."""
@@ -111,7 +113,6 @@ def moved(request: list[Any], directory: str, chunk: int) -> tuple[str, tuple[An
     return "s", (op, directory + path, *args)
 
 
-@pytest.mark.slow
 def test_every_two_requests_in_one_tick_are_applied_in_order() -> None:
     """Each pair in a directory of its own."""
     beginning, pairs = list[Any](), list[Any]()
@@ -122,7 +123,6 @@ def test_every_two_requests_in_one_tick_are_applied_in_order() -> None:
     check([beginning, pairs], repeat=False)
 
 
-@pytest.mark.slow
 @settings(max_examples=15)
 @given(BATCHES, st.booleans())
 @example([[("t:ann:staff,lab", ("rm", "/a", True))]], False)  # Others own the entries of this sticky directory.
@@ -130,7 +130,6 @@ def test_batches_of_requests_are_applied_as_one_by_one_in_order(batches: Any, re
     check([BEGINNING, OPEN, *batches], repeat)
 
 
-@pytest.mark.slow
 @settings(max_examples=8)
 @given(BATCHES, st.booleans())
 def test_the_reference_evaluator_applies_batches_alike(batches: Any, repeat: bool) -> None:
@@ -151,7 +150,6 @@ WITH_QUOTAS = requests(
 LIMITED = by_superuser("quota /a 5 4; quota /b 2 2; addchunk /f h (); create /b/c 1")
 
 
-@pytest.mark.slow
 @settings(max_examples=12)
 @given(st.lists(st.lists(st.tuples(st.just("s"), WITH_QUOTAS), min_size=2, max_size=6), min_size=2, max_size=4), st.booleans())
 def test_quotas_are_exact_whatever_comes_together(batches: Any, repeat: bool) -> None:

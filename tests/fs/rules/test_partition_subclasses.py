@@ -19,6 +19,8 @@ from tests.fs.rules.namenode_checks import at_rest, tree
 from tests.fs.rules.test_partitions_crash import furnish
 from tests.pooled_simulations import POOL
 
+pytestmark = pytest.mark.slow
+
 
 @dataclass(frozen=True)
 class Color:
@@ -108,7 +110,6 @@ def sim():
     simulation.close()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("program", "members"), [(TaggedPartition, 1), (TaggedReplica, 2)])
 def test_rows_follow_their_file_although_a_check_objects_after_the_vote(sim: Simulation, program: Any, members: int) -> None:
     partitions = Partitions(sim, [program] * 3, members)
@@ -125,7 +126,6 @@ def test_rows_follow_their_file_although_a_check_objects_after_the_vote(sim: Sim
     assert all(any(inode.name == "new" for inode in node.inode) for node in partitions.nodes)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", UNFIT)
 def test_a_file_with_an_unfit_belonging_stays(sim: Simulation, name: str) -> None:
     partitions = Partitions(sim, [TaggedPartition] * 3, unfit_belongings=(name,))
@@ -136,7 +136,6 @@ def test_a_file_with_an_unfit_belonging_stays(sim: Simulation, name: str) -> Non
     assert tree(partitions.nodes) == before
 
 
-@pytest.mark.slow
 def test_a_partition_without_the_subclass_takes_only_files_without_its_rows(sim: Simulation) -> None:
     partitions = Partitions(sim, [TaggedPartition, PartitionedNameNode, TaggedPartition])
     partitions.tag_first_file("red")

@@ -20,6 +20,8 @@ from tests.fs.rules.namenode_checks import at_rest, tree
 from tests.fs.rules.story_runner import parse
 from tests.pooled_simulations import POOL
 
+pytestmark = pytest.mark.slow
+
 BEGUN = 1_000  # decrees before the test begins
 
 
@@ -109,7 +111,6 @@ def harm(case: Case, decisions: tuple[Decision, ...], before: Any, after: Any, *
     return sim.counts
 
 
-@pytest.mark.slow
 def test_one_crash_or_lost_message_at_some_places() -> None:
     case = MOVE_A_FILE
     before, after, decisions = calm(case)
@@ -132,7 +133,6 @@ def crash_in_every_way(case: Case) -> None:
             harm(case, (decision,), before, after)
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=1)
 def test_one_crash_of_any_kind_or_length_at_any_place(seeds: Seeds) -> None:
     for case in seeds.cases([MOVE_A_FILE, *(case for case in CASES if case != MOVE_A_FILE)]):
@@ -144,7 +144,6 @@ SHARES = 100
 """One case of the campaign with two faults tries one of so many shares of all pairs of places."""
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=3)
 def test_two_faults_at_any_two_places(seeds: Seeds) -> None:
     for share, case in seeds.cases(list(product(range(SHARES), [MAKE_A_DIRECTORY, MOVE_A_FILE, REPLACE_A_FILE]))):
@@ -154,7 +153,6 @@ def test_two_faults_at_any_two_places(seeds: Seeds) -> None:
             harm(case, pair, before, after)
 
 
-@pytest.mark.slow
 def test_what_needs_a_partition_that_is_down_is_given_up() -> None:
     sim, task = begin(MAKE_A_DIRECTORY, Schedule(), transaction_timeout_s=1.0)
     sim.at(0.0005, sim["p1"].crash)

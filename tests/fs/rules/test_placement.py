@@ -10,8 +10,9 @@ import pytest
 from bloompy_fs.placement import shortlist, spread
 from tests.fs.rules.many_chunks import ManyChunks
 
+pytestmark = pytest.mark.slow
 
-@pytest.mark.slow
+
 @pytest.mark.parametrize(("datanodes", "limit"), [(10, 1.1), (30, 1.15), (50, 1.2)])
 def test_datanodes_fill_evenly_and_each_shares_chunks_with_all_others(datanodes: int, limit: float) -> None:
     draw = Random(datanodes)

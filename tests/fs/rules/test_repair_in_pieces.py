@@ -14,6 +14,8 @@ from bloompy_fs.rules import copying, purging, replica_counts, replication
 from bloompy_fs.rules.wings import histories, patrol, surveys
 from tests.fs.rules.many_chunks import ROUND_S, ManyChunks
 
+pytestmark = pytest.mark.slow
+
 PIECE = 10
 
 
@@ -171,7 +173,6 @@ EVENTS = [
 ]  # fmt: skip
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("event", EVENTS)
 def test_the_largest_tick_does_not_grow_with_the_chunks(event: Callable[[int], ManyChunks]) -> None:
     few, many = (event(chunks).processor.largest_tick_rows for chunks in (60, 400))
@@ -181,7 +182,6 @@ def test_the_largest_tick_does_not_grow_with_the_chunks(event: Callable[[int], M
 # -- between the pieces
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("cause", ["death", "restart", "decommissioning", "setrep"])
 def test_no_replica_is_deleted_for_a_surplus_that_is_only_still_counted(cause: str) -> None:
     cluster = ManyChunks(2, retention_s=2.0)
@@ -233,7 +233,6 @@ class WatchesFactors(NameNode):
         self.wanted_factor <= (w.replication for w in self.wanted)
 
 
-@pytest.mark.slow
 def test_the_rules_of_a_user_never_see_half_a_setrep() -> None:
     cluster = ManyChunks(1, WatchesFactors)
     cluster.add_files(1, 1, "d0", chunks_each=5 * PIECE)
@@ -242,7 +241,6 @@ def test_the_rules_of_a_user_never_see_half_a_setrep() -> None:
     assert cluster.namenode.wanted_factor.rows() == {(2,)}
 
 
-@pytest.mark.slow
 def test_a_long_survey_hides_what_the_user_may_not_list() -> None:
     cluster = ManyChunks(1)
     cluster.add_files(3 * PIECE, 2, "d0")
@@ -254,7 +252,6 @@ def test_a_long_survey_hides_what_the_user_may_not_list() -> None:
 # -- the order of repairs
 
 
-@pytest.mark.slow
 def test_last_copies_come_first() -> None:
     cluster = ManyChunks(3, streams_per_source=2)
     cluster.add_files(10 * PIECE, 3, "d0 d1")
@@ -263,7 +260,6 @@ def test_last_copies_come_first() -> None:
     assert [chunk for source, _, chunk, _ in cluster.orders if source == "d0"][: 2 * PIECE] == last_copies
 
 
-@pytest.mark.slow
 def test_chunks_that_cannot_be_repaired_hold_up_no_others() -> None:
     cluster = ManyChunks(3, order_timeout_s=4.0)
     cluster.add_files(10 * PIECE, 2, "")
@@ -274,7 +270,6 @@ def test_chunks_that_cannot_be_repaired_hold_up_no_others() -> None:
     assert [order[1:] for order in cluster.orders] == 2 * [("copy", repairable, "d2")]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("datanodes", [10, 40])
 def test_all_datanodes_are_targets_and_all_holders_are_sources(datanodes: int) -> None:
     cluster = ManyChunks(datanodes)

@@ -15,6 +15,7 @@ from tests.fs.rules.ticks import Stepped
 # -- requests
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("session", [*sorted(OWN_SESSIONS), "s" * 1_000])
 def test_clients_cannot_speak_for_a_namenode_nor_under_endless_names(session: str) -> None:
     stepped = Stepped()
@@ -96,12 +97,14 @@ def test_a_copy_at_the_writer_two_on_another_rack_and_the_rest_spread() -> None:
         assert {*others} == {"/a", "/b", "/c"} or second == "/c"  # which has no third one
 
 
+@pytest.mark.slow
 def test_a_writer_elsewhere_gets_any_datanodes_on_two_racks() -> None:
     chains = placed(RACKS, 3, "nowhere", files=40)
     assert {chain[0] for chain in chains} == {f"{name}{i}" for name, count in RACKS.items() for i in range(count)}
     assert all(len({*racks_of(chain)}) == 2 for chain in chains)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("racks", "count"), [({"/a": 4}, 3), ({"/a": 1, "/b": 1}, 2), ({"/a": 2, "/b": 1}, 3), ({"/a": 1}, 1)])
 def test_where_racks_lack_any_datanode_does(racks: dict[str, int], count: int) -> None:
     for chain in placed(racks, 3, "/a0", files=5):

@@ -165,6 +165,7 @@ def test_an_interrupted_restore_does_not_start_and_can_be_repeated(stopped: Path
     assert set(backup_at(tmp_path / "new.db").tables["inode"]) == set(backup_at(stopped / "late").tables["inode"])
 
 
+@pytest.mark.slow
 def test_a_lost_store_is_restored_beside_its_owner_file(copy: Path) -> None:
     store = next(copy.glob("namenode-*.db"))
     store.unlink()

@@ -30,6 +30,7 @@ def test_a_namenode_in_safe_mode_serves_and_says_so() -> None:
     assert namenode_health(namenode).why == ""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("members", "why"),
     [(("a:1", "b:1", "c:1"), "no leader: it has asked for votes"), ((), "it is not a member yet")],

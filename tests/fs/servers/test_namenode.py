@@ -79,6 +79,7 @@ def test_a_namenode_listens_on_all_interfaces_and_has_an_address(tmp_path: Path,
         assert client.exists("/made")
 
 
+@pytest.mark.slow
 def test_a_replica_builds_one_evaluator_and_compiles_ahead_with_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     compiling = []
     monkeypatch.setattr(IncrementalEvaluator, "compile_ahead", lambda evaluator, wanted: compiling.append(evaluator))
@@ -150,6 +151,7 @@ def test_only_a_namenode_that_is_alone_may_have_a_copy_put_back(
     assert remedy in str(raised.value.hint)  # type: ignore[attr-defined]
 
 
+@pytest.mark.slow
 def test_a_start_that_fails_makes_no_owner(tmp_path: Path) -> None:
     store = tmp_path / "names.db"
     with socket.create_server(("127.0.0.1", 0)) as taken:
@@ -173,6 +175,7 @@ def test_a_store_of_an_earlier_version_is_taken_as_it_is(tmp_path: Path) -> None
             namenode_server(address, store)
 
 
+@pytest.mark.slow
 def test_a_write_costs_one_tick_where_others_follow() -> None:
     """Nobody is called back for what it changes, so that can wait for the next request."""
     assert not machine_of(namenode_server("127.0.0.1:0", None).program).listeners.awaited

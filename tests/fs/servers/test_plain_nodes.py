@@ -17,6 +17,8 @@ from bloompy_fs.replicated import ReplicatedNameNode
 from bloompy_paxos import replicated
 from tests.groups.served_groups import UNRECORDED
 
+pytestmark = pytest.mark.slow
+
 EARLIER = {"cluster_id": "cluster", "leap": 0}
 """The values with which earlier releases ran a plain node."""
 
@@ -43,7 +45,6 @@ def id_and_epoch(shape: str, address: str, store: Path) -> tuple[str, int]:
         return names.cluster[()].id, names.epoch[()].n
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("shape", SHAPES)
 def test_a_mistyped_store_is_another_cluster(shape: str, tmp_path: Path) -> None:
     [address] = free_addresses(1)
@@ -53,7 +54,6 @@ def test_a_mistyped_store_is_another_cluster(shape: str, tmp_path: Path) -> None
     assert first_epoch != other_epoch
 
 
-@pytest.mark.slow
 def test_a_group_from_replicated_leaps_at_each_start(tmp_path: Path) -> None:
     [address] = free_addresses(1)
     group = replicated(NameNode)
@@ -82,7 +82,6 @@ def test_a_datanode_gets_an_incarnation() -> None:
     assert Node(DataNode()).program.incarnation > DataNode().incarnation
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("replicas", [1, 3])
 def test_earlier_stores_keep_their_id_and_files_through_a_rolling_restart(replicas: int, tmp_path: Path) -> None:
     members = tuple(free_addresses(replicas))

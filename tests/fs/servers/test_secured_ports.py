@@ -115,6 +115,7 @@ def test_webhdfs_acts_for_the_user_of_a_certificate(servers: Servers) -> None:
     assert fetched(f"{servers.url}{OPEN}&user.name=ann", ann).body == PRIVATE
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("added", "why"), [("", "Permission denied"), ("&user.name=ann", "cannot act as 'ann'"), ("&doas=ann", "cannot act as 'ann'")])
 def test_no_parameter_overrides_a_certificate(servers: Servers, added: str, why: str) -> None:
     for url in (servers.url, servers.datanode_url):

@@ -176,6 +176,7 @@ def test_a_user_who_asks_to_be_another_is_told_so(secured: Secured) -> None:
         secured.cluster.client(tls=directory, groups=["supergroup"])
 
 
+@pytest.mark.slow
 def test_a_server_acts_as_any_user_and_superusers_are_named_by_certificates(secured: Secured) -> None:
     with secured.cluster.client(user="ben") as ben, pytest.raises(FsError, match="Permission denied"):
         ben.read("/ann/private")
@@ -184,6 +185,7 @@ def test_a_server_acts_as_any_user_and_superusers_are_named_by_certificates(secu
             assert superuser.read("/ann/private") == PRIVATE
 
 
+@pytest.mark.slow
 def test_clients_without_a_trusted_certificate_are_told_why(secured: Secured, tmp_path: Path) -> None:
     other = Certificates(tmp_path, "other")
     stranger = trust(other.user("ann"), other, secured.certificates)
@@ -242,6 +244,7 @@ def test_a_user_may_send_only_requests_whose_answers_go_to_that_user() -> None:
     assert [may(op="append", args=("h", (), 0, lease_no)) for lease_no in (0, -7)] == [True, False]
 
 
+@pytest.mark.slow
 def test_a_user_cannot_use_the_file_chunk_or_lease_of_another(secured: Secured) -> None:
     [private] = secured.ann.chunks("/ann/private")
     [lease] = secured.ask("ann", "begin", "/ann/open", 3)
@@ -272,6 +275,7 @@ def test_a_user_cannot_use_the_file_chunk_or_lease_of_another(secured: Secured) 
         assert error.value.errno == code, (op, asked)
 
 
+@pytest.mark.slow
 def test_requests_that_contradict_each_other_end_no_namenode(secured: Secured) -> None:
     async def send() -> None:
         transport = TcpTransport("127.0.0.1:0", secret=secured.credentials("ben"))
@@ -320,6 +324,7 @@ def test_a_datanode_delivers_only_what_a_ticket_for_this_user_names(secured: Sec
             anyio.run(digest_of, shown, private.number, len(PRIVATE), credentials, 60.0)
 
 
+@pytest.mark.slow
 def test_a_user_gets_no_bytes_that_were_truncated(secured: Secured) -> None:
     secured.ann.put(b"public, " + PRIVATE, "/ann/cut")
     secured.ann.truncate("/ann/cut", 6)
@@ -329,6 +334,7 @@ def test_a_user_gets_no_bytes_that_were_truncated(secured: Secured) -> None:
         read(chunk.holders[0], chunk.number, 20, secured.credentials("ben"))
 
 
+@pytest.mark.slow
 def test_a_user_cannot_lengthen_a_chunk_to_read_what_was_truncated(secured: Secured) -> None:
     secured.ann.put(b"public, and private", "/ann/shortened")
     secured.ann.truncate("/ann/shortened", 6)
@@ -390,6 +396,7 @@ def test_a_user_cannot_order_a_copy(secured: Secured) -> None:
 # --- hdfs://
 
 
+@pytest.mark.slow
 def test_clients_of_hdfs_need_the_tickets_of_their_namenode(secured: Secured) -> None:
     [chunk] = secured.ann.chunks("/ann/private")
     hand = ByHand(secured.cluster.hdfs[0], "ann")

@@ -57,6 +57,7 @@ def read(client: Any, path: str) -> bytes:
 # --- LocalCluster(hdfs=…) ----------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_by_default_a_local_cluster_has_a_secret_and_no_further_ports() -> None:
     with LocalCluster(1) as cluster:
         assert (cluster.urls, cluster.web, cluster.hdfs) == ([f"fs://{cluster.namenode}"], (), ())

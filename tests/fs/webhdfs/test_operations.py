@@ -127,6 +127,7 @@ def test_answers_are_those_of_the_real_one(fs: Served) -> None:
     assert differing(fs, [*ANSWERS.read_text().splitlines(), *ASKED_DAILY.splitlines()]) == []
 
 
+@pytest.mark.slow
 def test_where_data_is(fs: Served) -> None:
     with Client(fs.address, replication=1, chunk_size=10) as client:
         client.put(b"x" * 25, "/long")

@@ -49,6 +49,7 @@ def test_only_the_users_hash_is_shown_in_full(sim):
     assert USERS_HASH in str(answer)
 
 
+@pytest.mark.slow
 def test_each_shown_row_can_be_asked_about(sim):
     """The question is the printed row, with quotes around its labels. The answer must be about the row that the trace has."""
     ticks = [event.tick for event in sim.trace if event.tick and event.node == sim["namenode"].address]

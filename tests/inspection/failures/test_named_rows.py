@@ -49,6 +49,7 @@ def election(sim):
     assert not a.role
 
 
+@pytest.mark.slow
 def test_a_report_a_trace_and_a_counterexample_show_the_same_changes():
     model = Model(atomic=True)
     model.add(Member, "a")
@@ -67,6 +68,7 @@ def test_a_report_a_trace_and_a_counterexample_show_the_same_changes():
         assert text.count("what this node is now") == 1
 
 
+@pytest.mark.slow
 def test_each_row_of_send_is_an_input():
     async def main(node):
         node.send("vote", ("a", 1), ("c", 1))
@@ -79,6 +81,7 @@ def test_each_row_of_send_is_an_input():
     assert re.search(r"4 inputs: .*vote\(to=c, term=1\) at c", true_report(test))
 
 
+@pytest.mark.slow
 def test_the_corrupted_byte_is_the_one_that_differs(monkeypatch):
     arrived = []
     take_frame = SimHost.take_frame

@@ -65,6 +65,7 @@ def row_of(story: Any, table: str, item: str) -> int | None:
     return next(change.get("fact") for change in inserted if (change["table"], change["row"][0]) == (table, item))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("stretch", [1, 1_000])
 def test_why_goes_across_nodes_and_ticks_keep_their_numbers(incident: Incident, stretch: int, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(lazy_replay, "STRETCH_TICKS", stretch)
@@ -90,6 +91,7 @@ def test_why_not_goes_across_nodes(incident: Incident) -> None:
     assert "Trader.delivering" in answer
 
 
+@pytest.mark.slow
 def test_a_row_from_the_disk_is_explained_by_the_life_before(tmp_path: Path) -> None:
     with trader(tmp_path, "shop") as shop, trader(tmp_path, "depot") as depot:
         buy(shop, depot, "tea")
@@ -145,6 +147,7 @@ def test_a_page_with_hidden_values_has_none(traded: tuple[Path, float], tmp_path
     assert "InvariantViolation" in text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("words", "said"),
     [

@@ -171,6 +171,7 @@ def test_a_result_that_is_neither_checked_nor_looked_at_is_doubtful(incident: In
         replayed(incident, shop(), check=False)
 
 
+@pytest.mark.slow
 def test_it_never_passes_by_checking_nothing(incident: Incident, tmp_path: Path) -> None:
     (window,) = incident.windows
     busy = evolve(window, header=evolve(window.header, left_out="too busy"))

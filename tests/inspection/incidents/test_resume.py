@@ -149,6 +149,7 @@ def test_stand_ins_and_inputs(whole: tuple[Simulation, Incident]) -> None:
     assert not alone["b"].notes
 
 
+@pytest.mark.slow
 def test_a_message_that_made_its_tick_fail_does_so_again(tmp_path: Path) -> None:
     _, incident = recorded(tmp_path, lambda sim: ring(sim, 0), dead_letters="allow")
     with pytest.raises(DeadLetter, match="ZeroDivisionError"):
@@ -158,6 +159,7 @@ def test_a_message_that_made_its_tick_fail_does_so_again(tmp_path: Path) -> None
     assert len(sim["a"].dead_letter) == 1
 
 
+@pytest.mark.slow
 def test_a_node_that_was_down_has_its_disk(tmp_path: Path) -> None:
     def story(sim: Simulation) -> None:
         sim.at(1.4, lambda: sim["b"].crash(down_s=1.1))
@@ -215,6 +217,7 @@ def test_a_server_without_rows_becomes_a_stand_in(whole: tuple[Simulation, Incid
     assert {row[:2] for row in sim["c"].seen} == {row[:2] for row in real["c"].seen}
 
 
+@pytest.mark.slow
 def test_why_goes_across_nodes_restarts_and_back_to_the_moment(whole: tuple[Simulation, Incident]) -> None:
     sim = Simulation.resume(whole[1], at=0.6)
     first = sim["c"].step

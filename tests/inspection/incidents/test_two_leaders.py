@@ -137,6 +137,7 @@ def test_the_fix_changes_the_tick_that_voted_twice(two_leaders: Path) -> None:
 # --- as a simulation --------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_the_incident_happens_again(two_leaders: Path) -> None:
     """Just before the wrong vote, nothing more has to go wrong."""
     sim = Simulation.resume(two_leaders, at=replayed(two_leaders, Fixed, check=False).first.time - 0.02)
@@ -146,6 +147,7 @@ def test_the_incident_happens_again(two_leaders: Path) -> None:
     assert len({fact.node for fact in sim.why("b", "leads", 2).facts}) > 1
 
 
+@pytest.mark.slow
 def test_the_page_of_a_resumed_run_has_names(two_leaders: Path, tmp_path: Path) -> None:
     sim = Simulation.resume(two_leaders)
     sim.settle()

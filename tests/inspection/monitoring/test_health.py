@@ -106,6 +106,7 @@ def test_a_replica_names_a_certificate_that_it_does_not_trust(replicas: Replicas
         cluster_site(replicas.at, credentials_of(None, Certificates(tmp_path / "users", "third").user("ann")))
 
 
+@pytest.mark.slow
 def test_a_replica_names_a_version_that_refuses_it(replicas: Replicas) -> None:
     transport = TcpTransport(replicas.at[1], secret="s")
     with Node(Porter(), transport=transport):
@@ -140,6 +141,7 @@ def test_the_check_of_a_replica_does_not_change_how_it_ticks(tmp_path: Path) -> 
     assert not machine_of(replica_server(tmp_path, address, [address]).program).listeners.awaited
 
 
+@pytest.mark.slow
 def test_other_machines_need_the_password_to_see_addresses(replicas: Replicas, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("bloompy.runtime.web.connection._is_own_account", lambda transport: False)
     url = replicas.start(0)
@@ -244,6 +246,7 @@ def test_a_server_at_its_limit_of_open_files_says_so(tmp_path: Path) -> None:
         until_sync(lambda: "turns" not in asked(f"http://{web}/", "health")[1])
 
 
+@pytest.mark.slow
 def test_a_datanode_says_why_it_has_no_namenode(tmp_path: Path) -> None:
     nobody, stranger = free_addresses(2)
     with closing(ChunkStore(tmp_path)) as store:

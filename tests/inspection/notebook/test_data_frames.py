@@ -47,6 +47,7 @@ def test_the_rows_of_a_real_node_are_sorted(tmp_path: Path) -> None:
     assert asyncio.run(items()) == ["apple", "fig", "pear"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("large", [2**53 + 1, -(2**63) + 1, 2**64 - 1, 10**30 + 1])
 @pytest.mark.parametrize("other", [None, 0.5, -1])
 def test_large_integers_stay_exact(large: int, other: object) -> None:

@@ -155,6 +155,7 @@ def test_only_a_renewed_time_stamp_is_left_out():
     assert "→ 15" in words(sim, failure="the lease is too long")
 
 
+@pytest.mark.slow
 def test_a_part_of_a_run_knows_the_leader_from_before(five):
     sim, leader, elected_s = five
     assert f"{leader.address}: LEADER since {time_text(elected_s)}" in words(sim, since_s=elected_s + 0.3, only="append")
@@ -196,6 +197,7 @@ def test_an_ambiguous_name_is_an_error():
         sim.picture(role="term")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "schema", "row", "role"),
     [

@@ -43,6 +43,7 @@ def story(sim: Simulation) -> DiagramModel:
     return build_model(sim.trace, sim.trace.programs, partitions=sim.trace.partitions)
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=8)
 def test_every_frame_is_an_arrow_and_ends_as_the_trace_says(seeds: Seeds) -> None:
     for seed in seeds:
@@ -162,6 +163,7 @@ def test_the_derivation_of_a_simulated_row_crosses_nodes() -> None:
     assert any("got(text='nothing')" in one for one in texts(derivation_svg(sim.why_not("c", "got", ("nothing",)))))
 
 
+@pytest.mark.slow
 def test_a_simulation_shows_itself_in_notebooks() -> None:
     sim = run(1)
     assert sim._repr_html_() == sim.trace._repr_html_()

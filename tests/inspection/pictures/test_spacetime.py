@@ -261,12 +261,14 @@ def test_no_label_is_outside_or_covered_or_crossed(run: Run) -> None:
         assert faults(svg) == []
 
 
+@pytest.mark.slow
 def test_a_picture_is_as_wide_as_asked_where_its_nodes_fit() -> None:
     for width in (400, 600, 760):
         assert float(ElementTree.fromstring(spacetime_svg(long_run(10).events, width=width)).get("width") or 0) <= width
     assert float(ElementTree.fromstring(spacetime_svg(crowd().events)).get("width") or 0) > 760
 
 
+@pytest.mark.slow
 def test_names_are_broken_before_they_are_cut() -> None:
     shown = texts(spacetime_svg(eight().events))
     assert "datanode-" in shown
@@ -306,6 +308,7 @@ def test_many_events_make_a_picture_of_bounded_size() -> None:
     assert re.search(r"… [\d,]+ events left out", spacetime_text(long_run(400).events))
 
 
+@pytest.mark.slow
 def test_messages_into_what_is_left_out_are_faint() -> None:
     assert 'class="life-line later"' in spacetime_svg(long_run(400).events, limit=50, focus=400)
     assert "later" not in spacetime_svg(long_run(10).events).split("</style>")[1]

@@ -43,6 +43,7 @@ def sim() -> Simulation:
     return sim
 
 
+@pytest.mark.slow
 def test_a_simulation_tells_who_led_who_was_down_and_who_did_how_much(sim: Simulation) -> None:
     view = NodesView(SimulationSource(sim))
     told = view.answer("all", {"after": "0"})
@@ -64,6 +65,7 @@ def test_a_simulation_tells_who_led_who_was_down_and_who_did_how_much(sim: Simul
     assert {link["receiver"]: round(link["frames_per_s"]) for link in links if link["sender"] == "b"} == {"a": 20, "p": 20}
 
 
+@pytest.mark.slow
 def test_a_simulated_node_tells_what_it_held_and_why_at_any_time(sim: Simulation) -> None:
     source = SimulationSource(sim)
     view, half = NodesView(source), str(round(1 / source.overview(0)["moment_s"]) - 1)

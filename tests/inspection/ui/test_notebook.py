@@ -31,6 +31,7 @@ def events(sim: Simulation, kind: str) -> list[tuple[str, str]]:
     return [(one.node, one.peer) for one in sim.trace if one.kind == kind]
 
 
+@pytest.mark.slow
 def test_a_counterexample_displays_its_report_and_its_page_has_a_still_picture() -> None:
     counterexample = two_phase(2, Hasty).explore().counterexample
     assert counterexample is not None

@@ -116,6 +116,7 @@ def test_values_never_become_markup():
     assert "script" not in re.sub(r'"[^"]*"', "", flow.mermaid())
 
 
+@pytest.mark.slow
 @given(st.randoms(use_true_random=False))
 def test_boxes_never_overlap_and_lie_in_their_lanes(random: Random):
     nodes = [f"n{i}" for i in range(random.randint(1, 12))]

@@ -91,6 +91,7 @@ def test_a_rule_that_still_stands_did_not_become_another():
     assert "  and, made of it\n    self.copy <= " in str(became(Counted, "reaching"))
 
 
+@pytest.mark.slow
 def test_runs_are_compared_by_what_the_program_says():
     found = check_confluence(Reaching, {"link": [("a", "b"), ("b", "c")]}, nodes=("a", "b"), runs=5)
     assert found.difference is None

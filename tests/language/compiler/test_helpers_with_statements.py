@@ -158,6 +158,7 @@ def test_an_invariant_calls_a_helper_with_assertions():
         asked(program, 7)
 
 
+@pytest.mark.slow
 def test_coverage_counts_each_call():
     coverage = RuleCoverage()
     coverage.begin()

@@ -17,6 +17,7 @@ from tests.language.compiler.printing import check_printed, written
 from tests.misleading import misleading_rules_accepted
 
 
+@pytest.mark.slow
 def test_every_form_printed_and_read_again_is_the_same() -> None:
     with misleading_rules_accepted():  # One form stores a whole row in a column.
         check_printed(program_of(RULES))

@@ -84,6 +84,7 @@ def test_a_decorated_test_with_a_coroutine_and_a_callback():
     check()
 
 
+@pytest.mark.slow
 def test_classes_that_name_later_ones_come_back_from_stores_and_replicas(tmp_path):
     with Node(Keeper(), store=tmp_path / "node.db") as node:
         node.program.kept.insert(ROW)
@@ -135,6 +136,7 @@ def test_a_job_takes_an_annotated_class():
     Job(map=Mapper)
 
 
+@pytest.mark.slow
 def test_a_job_carries_annotated_functions_and_classes(tmp_path):
     script = """
         import functools, threading

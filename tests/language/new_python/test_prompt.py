@@ -6,6 +6,8 @@ import pytest
 
 from tests.language.compiler.test_sources import PROGRAM, run
 
+pytestmark = pytest.mark.slow
+
 SCALED = """class Scaled(Base):
     @rule
     def scale(self):

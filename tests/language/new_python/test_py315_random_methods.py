@@ -7,6 +7,7 @@ from tests.language.compiler.judge.shrinking import report
 from tests.language.compiler.judge.verdicts import judge
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=40, regressions=[504])
 def test_random_methods_with_new_syntax_mean_what_they_mean_in_python(seeds):
     for seed in seeds:

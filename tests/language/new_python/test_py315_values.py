@@ -113,6 +113,7 @@ def test_a_lazily_imported_type_is_sent_and_stored(day_type, holder, tmp_path):
         Places(column, module, tmp_path).channel()
 
 
+@pytest.mark.slow
 def test_a_job_carries_a_frozendict(tmp_path):
     script = """
         PARTS = frozendict(half=2)

@@ -155,6 +155,7 @@ def test_an_alias_in_a_field_keeps_the_layout_of_replicas():
     assert layout(Day) == layout(date)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("alias", [alias for alias, _, _ in SPELLINGS])
 @settings(max_examples=5)
 @given(data=st.data())
@@ -193,6 +194,7 @@ def test_an_operation_keeps_the_conditions_of_an_alias():
     assert operation.result.from_plain(operation.result.to_plain(Get("a"))) == Get("a")
 
 
+@pytest.mark.slow
 def test_a_scheduler_may_repeat_an_inherited_type_as_an_alias():
     class Spelled(ExtensibleJobTracker, requests={"resize": tuple[int, int]}):
         pass
@@ -238,6 +240,7 @@ def test_the_digest_of_a_flow_notices_the_value_of_an_alias():
     assert digest(alias_of(int)) == digest(alias_of(int)) != digest(alias_of(float))
 
 
+@pytest.mark.slow
 def test_a_job_carries_the_aliases_of_its_script(tmp_path):
     script = """
         from dataclasses import dataclass

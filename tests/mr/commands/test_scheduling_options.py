@@ -44,6 +44,7 @@ def chosen(line: str, **variables: str) -> Any:
     return found[0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("line", "expected"), [
     ("", JobTracker), ("--speculation", JobTracker), ("--no-speculation", FcfsJobTracker), ("--speculation none", FcfsJobTracker),
     ("--no-speculation --speculation", JobTracker), ("--speculation --speculative-cap 0.5", JobTracker),
@@ -73,6 +74,7 @@ def test_queues_get_their_users() -> None:
     assert (made.locality_wait_s, made.speculative_lag_s) == (2, 9)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("line", "message"), [
     ("--policy fiar", "there is no policy 'fiar'\nhint: did you mean fair?"), ("--policy own.py", "write own.py:CLASS"),
     ("--policy bloompy_mr.rules.slots:Slots", "'Slots' is not a policy"), ("--speculation fast", f"not one of {str(SPECULATIONS)[1:-1]}"),

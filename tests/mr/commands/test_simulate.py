@@ -101,6 +101,7 @@ def test_jobs_are_read_as_spreadsheets_save_them(data: bytes, tmp_path: Path) ->
     ]  # fmt: skip
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("text", "said"), [
     ("submit_s,maps,map_s\n0,1,1\n\n0,1,2 min\n", "jobs.csv, line 4: map_s is '2 min', but must be a number"),
     ("submit_s,maps,map_s\n0,1,1\n\n0,1.5,2\n", "jobs.csv, line 4: maps is 1.5\nhint: give a whole number of 1 or more"),

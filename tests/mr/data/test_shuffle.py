@@ -239,6 +239,7 @@ EQUAL: list[list[Any]] = [
 ]  # fmt: skip
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("in_memory", [False, True])
 def test_equal_keys_are_one_whatever_their_types(tmp_path: Path, in_memory: bool) -> None:
     others = ["b", 7, None, (0,), Decimal("0.1")]
@@ -327,6 +328,7 @@ NO_KEYS: list[tuple[Callable[[], Any], str]] = [
 ]  # fmt: skip
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("key", "value", "why"), [
     *((lambda: "k", value, why) for value, why in WITHOUT_A_WAY), *((key, lambda: 1, why) for key, why in NO_KEYS),
 ], ids=lambda one: "" if callable(one) else one[:30])  # fmt: skip

@@ -14,6 +14,8 @@ from bloompy_mr import Job, LocalCluster
 from bloompy_mr.errors import CallFailed, JobError
 from bloompy_mr.jobs import jobfile
 
+pytestmark = pytest.mark.slow
+
 IMPORTS = "import abc, attrs, dataclasses, enum, functools, threading, typing, weakref\n"
 SCRIPTS = {
     "data class with slots": "@dataclasses.dataclass(slots=True)\nclass P: x: int\ndef call(): return P(3)",
@@ -39,7 +41,6 @@ def call_in(script: str) -> Callable[[], Any]:
     return names["call"]
 
 
-@pytest.mark.slow
 def test_a_call_gives_what_it_gives_at_home(cluster: LocalCluster) -> None:
     calls = {name: call_in(script) for name, script in SCRIPTS.items()}
     with cluster.client.executor() as executor:
@@ -47,7 +48,6 @@ def test_a_call_gives_what_it_gives_at_home(cluster: LocalCluster) -> None:
     assert {name: future.exception() or future.result() for name, future in futures.items()} == {name: call() for name, call in calls.items()}
 
 
-@pytest.mark.slow
 def test_a_function_of_a_library_has_the_implementations_that_a_script_has_added(tmp_path: Path) -> None:
     script = """
 import pkgutil, bloompy_mr

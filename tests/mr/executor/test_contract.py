@@ -96,6 +96,7 @@ def test_the_end_of_a_program_waits_for_calls_and_callbacks(is_ours: bool, clust
     assert (tmp_path / "ran").exists()
 
 
+@pytest.mark.slow
 def test_a_client_waits_for_a_shutdown_in_the_background_unless_it_is_interrupted(cluster: LocalCluster, tmp_path: Path) -> None:
     with Client(cluster.address, secret=SECRET) as client:
         executor = client.executor()
@@ -143,6 +144,7 @@ def test_a_result_is_freed_without_the_garbage_collector(cluster: LocalCluster) 
         gc.enable()
 
 
+@pytest.mark.slow
 def test_without_the_callers_directory_no_file_vanishes_in_silence(cluster: LocalCluster, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("bloompy_mr.executor.serialization.current_directory", lambda: "/only/on/the/callers/machine")
     with cluster.client.executor() as executor:

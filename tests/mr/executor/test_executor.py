@@ -47,6 +47,7 @@ def waiting_for(go: Path) -> Callable[[], str]:
     return call
 
 
+@pytest.mark.slow
 def test_lambdas_closures_and_large_values_travel(executor: Executor) -> None:
     offset, large = 5, os.urandom(1000) * 2000
     assert executor.submit(lambda x, *, fn: x + offset + fn, 1, fn=2).result() == 8
@@ -155,6 +156,7 @@ def test_a_call_runs_again_if_its_task_succeeds_but_its_outcome_is_lost(executor
     assert CallState.finish is not lost
 
 
+@pytest.mark.slow
 def test_calls_that_have_not_begun_can_be_cancelled(cluster: LocalCluster, tmp_path: Path) -> None:
     executor = cluster.client.executor(name="cancelled")
     running = [executor.submit(waiting_for(tmp_path / "go")) for _ in range(SLOTS)]
@@ -172,6 +174,7 @@ def test_calls_that_have_not_begun_can_be_cancelled(cluster: LocalCluster, tmp_p
     assert not (tmp_path / "ran").exists()
 
 
+@pytest.mark.slow
 def test_a_killed_job_and_a_closed_client_end_their_calls(cluster: LocalCluster, tmp_path: Path) -> None:
     def jobs() -> list[int]:
         return [job.jobid for job in cluster.client.jobs() if job.name == "ended" and job.status == "RUNNING"]
@@ -189,6 +192,7 @@ def test_a_killed_job_and_a_closed_client_end_their_calls(cluster: LocalCluster,
     assert not jobs()
 
 
+@pytest.mark.slow
 def test_an_executor_that_workers_cannot_reach_says_so(cluster: LocalCluster) -> None:
     with cluster.client.executor() as executor:
         desk = executor.dispatcher._server  # type: ignore[attr-defined]
@@ -200,6 +204,7 @@ def test_an_executor_that_workers_cannot_reach_says_so(cluster: LocalCluster) ->
                 future.result()
 
 
+@pytest.mark.slow
 def test_a_call_without_a_tasktracker_says_why_it_waits(caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("bloompy_mr.executor.call_batch_jobs.QUIET_S", 0.0)
     with pytest.raises(CallFailed, match="stopped 1 unfinished call"), LocalCluster(0, map_slots=1, reduce_slots=1) as empty:
@@ -275,6 +280,7 @@ def test_a_secret_may_be_text() -> None:
         assert executor.submit(abs, -1).result() == 1
 
 
+@pytest.mark.slow
 def test_a_dropped_executor_finishes_its_calls_and_then_ends(cluster: LocalCluster, tmp_path: Path) -> None:
     executor: Any = cluster.client.executor()
     thread = executor.dispatcher._thread

@@ -33,6 +33,8 @@ from tests.runtime.certificates.issuing import Certificates
 from tests.runtime.recording.recorded import Stepped, check_replays
 from tests.scale.test_jobtracker import Metered
 
+pytestmark = pytest.mark.slow
+
 KEPT_SETTINGS = Path(__file__).parents[2] / "compat" / "job_settings" / "late-input-0.4.0.json"
 PATIENT = {"speculation": "none", "expiry_s": 120.0}
 COPY = Job(map=lambda offset, line: [(line, None)])
@@ -102,7 +104,6 @@ def simulated() -> Iterator[LocalCluster]:
         yield cluster
 
 
-@pytest.mark.slow
 def test_mistakes_get_errors_as_early_as_possible(simulated: LocalCluster) -> None:
     client = simulated.client
     after = {"after": [client.submit(SLOW_COPY, "in", "first")]}
@@ -120,7 +121,6 @@ def test_mistakes_get_errors_as_early_as_possible(simulated: LocalCluster) -> No
         client.submit(COPY, "in", "first")
 
 
-@pytest.mark.slow
 def test_a_job_that_writes_into_its_input_reads_no_earlier_result(simulated: LocalCluster) -> None:
     simulated.client.run(COPY, ".", "first")
     for pattern in ".", "*", "**":
@@ -130,7 +130,6 @@ def test_a_job_that_writes_into_its_input_reads_no_earlier_result(simulated: Loc
     assert lines_of(Path("second")) == ["a", "b"]
 
 
-@pytest.mark.slow
 def test_a_glob_never_lacks_the_output_of_a_job_that_it_waits_for(simulated: LocalCluster) -> None:
     client = simulated.client
     client.run(COPY, "in", "day1")
@@ -151,7 +150,6 @@ def test_a_glob_never_lacks_the_output_of_a_job_that_it_waits_for(simulated: Loc
         client.wait(reader)
 
 
-@pytest.mark.slow
 def test_empty_and_oversized_inputs(simulated: LocalCluster, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture) -> None:
     client = simulated.client
     writer = client.submit(Job(map=lambda *_: time.sleep(1) or ()), "in", "empty")
@@ -162,7 +160,6 @@ def test_empty_and_oversized_inputs(simulated: LocalCluster, monkeypatch: pytest
         client.run(COPY, "first", "second", values={"after": [client.submit(SLOW_COPY, "in", "first")]})
 
 
-@pytest.mark.slow
 def test_a_jobtracker_without_the_class_fails_the_job(simulated: LocalCluster, monkeypatch: pytest.MonkeyPatch) -> None:
     client = simulated.client
     after = {"after": [client.submit(SLOW_COPY, "in", "first")]}
@@ -194,7 +191,6 @@ def with_readers(readers: int, trackers: int, **options: object) -> Metered:
     return stepped
 
 
-@pytest.mark.slow
 def test_one_listing_counts_and_is_signed_with_both_secrets() -> None:
     stepped = with_readers(1, 2, second_secret=b"new")
     program = stepped.program
@@ -216,7 +212,6 @@ def test_one_listing_counts_and_is_signed_with_both_secrets() -> None:
     assert all(is_signed(secret, *program.job_code[1][1:]) for secret in (stepped_jobtracker.SECRET, b"new"))
 
 
-@pytest.mark.slow
 def test_trackers_that_know_no_orders_take_turns_until_the_job_fails() -> None:
     stepped = with_readers(1, 3)
     asked = set()
@@ -227,7 +222,6 @@ def test_trackers_that_know_no_orders_take_turns_until_the_job_fails() -> None:
     assert "version of the JobTracker" in stepped.program.over[1].error
 
 
-@pytest.mark.slow
 def test_waiting_jobs_add_nothing_to_a_heartbeat() -> None:
     def rows(readers: int) -> int:
         stepped = with_readers(readers, 5)
@@ -240,7 +234,6 @@ def test_waiting_jobs_add_nothing_to_a_heartbeat() -> None:
 # -- on real servers
 
 
-@pytest.mark.slow
 def test_standbys_run_a_pipeline_of_clients_and_commands(tmp_path: Path) -> None:
     members = free_addresses(3)
     address = ",".join(members)
@@ -262,7 +255,6 @@ def test_standbys_run_a_pipeline_of_clients_and_commands(tmp_path: Path) -> None
     assert [line.strip() for line in lines_of(Path("bottom"))] == ["2a", "2a", "2b", "2b"]
 
 
-@pytest.mark.slow
 def test_late_splits_are_near_their_chunks_and_need_the_users_permissions(tmp_path: Path) -> None:
     certificates = Certificates(tmp_path / "tls")
     tls = certificates.server()
@@ -291,7 +283,6 @@ def test_late_splits_are_near_their_chunks_and_need_the_users_permissions(tmp_pa
             ann.wait(denied)
 
 
-@pytest.mark.slow
 def test_a_recording_with_signed_orders_replays(tmp_path: Path) -> None:
     stepped = stepped_jobtracker.SteppedJobTracker(1, program=Dependencies, speculation="none")
     node = Stepped(stepped.program, tmp_path / "recording")

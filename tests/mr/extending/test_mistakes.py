@@ -30,6 +30,8 @@ from bloompy_paxos import replicated
 from tests.mr.common import SECRET
 from tests.mr.rules.bare_trackers import add_trackers
 
+pytestmark = pytest.mark.slow
+
 
 def fail_if(is_wrong):
     return 1 // (not is_wrong)
@@ -127,7 +129,6 @@ def stage(request: pytest.FixtureRequest) -> Iterator[Stage]:
         yield Stage(sim, request.param == "standbys")
 
 
-@pytest.mark.slow
 def test_a_bad_request_changes_nothing_and_each_good_one_counts_once(stage: Stage) -> None:
     expected = {
         stage.call("raises"): "ZeroDivisionError",
@@ -157,7 +158,6 @@ def test_a_bad_request_changes_nothing_and_each_good_one_counts_once(stage: Stag
     assert [job.name for job in stage.server.job] == ["limited"] * 3
 
 
-@pytest.mark.slow
 def test_a_rule_that_fails_later_harms_no_other_job(stage: Stage) -> None:
     steered = ["scheduling", "timer", "timer"]
     observed = ["heartbeat", "task end", "bad row", "unstorable", "job end", "job end", "retirement"]
@@ -178,7 +178,6 @@ def test_a_rule_that_fails_later_harms_no_other_job(stage: Stage) -> None:
     assert sorted(server.job[skip.jobid].name for skip in server.statement_skip) == sorted(steered + observed)
 
 
-@pytest.mark.slow
 def test_a_statement_that_fails_for_no_job_pauses_until_it_works_again(stage: Stage) -> None:
     stage.send(stage.submission("good"))
     assert stage.send(stage.call("average")) == [""]
@@ -193,7 +192,6 @@ def test_a_statement_that_fails_for_no_job_pauses_until_it_works_again(stage: St
     assert "mean" in stage.server.checked
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ["arrival", "timer"])
 def test_a_default_simulation_still_fails(name: str) -> None:
     with closing(Simulation(trace=False)) as sim, pytest.raises(DeadLetter, match=r"test_mistakes\.py:\d+"):
@@ -202,7 +200,6 @@ def test_a_default_simulation_still_fails(name: str) -> None:
         sim.run(for_s=1)
 
 
-@pytest.mark.slow
 def test_the_client_gets_the_errors_of_a_policy_without_private_values(tmp_path: Path) -> None:
     class Picky(Fcfs):
         password = param("swordfish", private=True)
@@ -228,13 +225,11 @@ def test_the_client_gets_the_errors_of_a_policy_without_private_values(tmp_path:
         client.wait(jobid)
 
 
-@pytest.mark.slow
 def test_the_simulator_of_policies_admits_one_job_at_a_time() -> None:
     results = simulate(Faulty, [SimulatedJob(submit_s=0, maps=1, map_s=1, group="limited")] * 4)
     assert [result.status for result in results] == ["SUCCEEDED"] * 3 + ["REJECTED"]
 
 
-@pytest.mark.slow
 def test_tuples_can_order_jobs() -> None:
     class SmallestFirst(ExtensibleJobTracker):
         @rule

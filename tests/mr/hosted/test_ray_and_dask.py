@@ -105,6 +105,7 @@ def test_jobs_and_calls_fail_when_the_host_system_has_ended_with_its_trackers(mo
         assert executor.submit(abs, -1).result(180) == 1
 
 
+@pytest.mark.slow
 def test_a_tracker_stops_when_its_program_is_gone(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(tracker_launcher, "WATCH_S", 0.02)
     with socket.create_server(("127.0.0.1", 0)) as jobtracker:
@@ -115,6 +116,7 @@ def test_a_tracker_stops_when_its_program_is_gone(monkeypatch: pytest.MonkeyPatc
         tracker_launcher.start(order)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("make", "error", "message"), [
     (RayCluster, ClusterError, r"(?s)RayCluster needs the package ray.*pip install 'bloompy\[ray\]'"),
     (DaskCluster, ClusterError, r"(?s)DaskCluster needs the package distributed.*pip install 'bloompy\[dask\]'"),
@@ -136,6 +138,7 @@ def pretend_python(minor: int, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(on_ray, "sys", SimpleNamespace(version_info=(3, minor, 1, "final", 0)))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("minor", [14, 15, 16])
 def test_the_hint_names_another_python_where_the_extra_installs_no_ray(minor: int, monkeypatch: pytest.MonkeyPatch) -> None:
     pyproject = tomllib.loads((Path(__file__).parents[3] / "pyproject.toml").read_text(encoding="utf-8"))

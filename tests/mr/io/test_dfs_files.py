@@ -26,6 +26,8 @@ from bloompy_mr.io.line_reader import batches_of
 from bloompy_mr.io.splits import splits_of
 from tests.mr.common import SECRET, TEXT
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def fs(root: str) -> Iterator[bloompy_fs.Client]:
@@ -36,7 +38,6 @@ def fs(root: str) -> Iterator[bloompy_fs.Client]:
         yield client
 
 
-@pytest.mark.slow
 def test_splits_are_chunks_with_their_machines(root: str, fs: bloompy_fs.Client) -> None:
     found = splits_of([root + "/in"], secret=SECRET)
     assert sum(one.split.length for one in found) == 2 * len(TEXT.encode())
@@ -49,7 +50,6 @@ def test_splits_are_chunks_with_their_machines(root: str, fs: bloompy_fs.Client)
         splits_of(["fs://somewhere"], secret=SECRET)
 
 
-@pytest.mark.slow
 def test_files_that_are_replaced_and_committed(root: str, fs: bloompy_fs.Client) -> None:
     files = FsFiles(SECRET)
     fs.put(b"one", "/state")
@@ -64,7 +64,6 @@ def test_files_that_are_replaced_and_committed(root: str, fs: bloompy_fs.Client)
     assert [(one.name, fs.read(one.path)) for one in fs.ls("/commit")] == [("part", b"first")]
 
 
-@pytest.mark.slow
 def test_jobs_from_and_to_the_file_system(root: str, fs: bloompy_fs.Client, cluster: LocalCluster, tmp_path: Path) -> None:
     """Lines across chunks are read once; side files and named outputs may be there, too."""
 
@@ -87,7 +86,6 @@ def test_jobs_from_and_to_the_file_system(root: str, fs: bloompy_fs.Client, clus
     assert not [one.name for one in fs.ls("/") if one.name.startswith(".")]
 
 
-@pytest.mark.slow
 def test_text_is_read_there_as_it_is_here(root: str, fs: bloompy_fs.Client, tmp_path: Path) -> None:
     """Larger than a chunk, in subdirectories, compressed or in UTF-16, whose characters the ends of chunks cut."""
     texts = {"a.gz": gzip.compress(random.Random(1).randbytes(3000).hex().encode()), "deep/er/b.txt": TEXT[:1500].encode("utf-16"),

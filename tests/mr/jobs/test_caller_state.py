@@ -195,6 +195,7 @@ def test_a_task_fails_without_a_variable_that_it_names(cluster: LocalCluster, te
         Rated(lines=text).run(small=0, on=cluster.client)
 
 
+@pytest.mark.slow
 def test_a_call_fails_without_a_variable_that_it_names(cluster: LocalCluster, monkeypatch) -> None:
     monkeypatch.setenv("USERS_FEE", "2")
     with cluster.client.executor() as executor:
@@ -203,6 +204,7 @@ def test_a_call_fails_without_a_variable_that_it_names(cluster: LocalCluster, mo
             list(executor.map(lambda _: os.getenv("USERS_FEE"), range(4), chunksize=2))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("function", "variables"), [
     (lambda key, line: os.environ.get("USERS_RATE", line), ("USERS_RATE",)),
     (lambda key, line: os.getenv("USERS_UNSET"), ()),

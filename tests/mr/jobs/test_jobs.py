@@ -67,6 +67,7 @@ def counts(parts: list[list[str]]) -> dict[str, int]:
     return {word: int(number) for lines in parts for word, number in (line.split("\t") for line in lines)}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("buffered", "combine", "in_memory"), [(4_000_000, True, 1 << 20), (40, True, 50), (1, True, 1 << 20), (40, False, 50)])
 def test_wordcount_counts_words_whatever_is_spilled(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, buffered: int, combine: bool, in_memory: int) -> None:
     monkeypatch.setattr(map_task, "BUFFERED_VALUES", buffered)

@@ -46,6 +46,7 @@ def submit(in_map: str = "pass", in_reduce: str = "pass", maps: int = 1, **chang
     return jobfile.make(job_of(names["Counting"], **changes), (Split("in", 0, 1),) * maps, "out", b"")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("statement", "name"), KEPT.items())
 def test_state_is_refused_if_tasks_would_share_it(statement: str, name: str) -> None:
     for shared in ({"in_map": statement, "maps": 2}, {"in_reduce": statement, "reduces": 2}, {"in_map": statement, "in_reduce": f"print({name})"}):

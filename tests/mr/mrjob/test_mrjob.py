@@ -124,6 +124,7 @@ def test_whole_files_from_a_file_system_into_a_directory_there(root: str) -> Non
     assert sorted(files.names(f"{root}/raw")) == ["in", "out"]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("on_cluster")
 def test_a_mapper_runs_for_empty_input_and_the_script_prints_its_output() -> None:
     job = with_steps(MRStep(mapper_final=lambda: [("lines", 0)]))(["-q"]).sandbox()
@@ -131,6 +132,7 @@ def test_a_mapper_runs_for_empty_input_and_the_script_prints_its_output() -> Non
     assert job.stdout.getvalue() == b'"lines"\t0\n'
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("on_cluster")
 def test_a_failed_step_shows_the_code_and_the_record(text: Path) -> None:
     with pytest.raises(StepFailedException, match="step 1 of 1 failed") as raised:

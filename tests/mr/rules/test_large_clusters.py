@@ -17,6 +17,8 @@ from bloompy_mr.rules.task_bitmaps import bitmap_of
 from tests.mr.rules.story_runner import Stage, called
 from tests.mr.rules.timed_jobs import TimedWordCount, finish_job, start_cluster, submit
 
+pytestmark = pytest.mark.slow
+
 
 def fill(stage: Stage) -> None:
     stage.do("job 65 1")
@@ -45,7 +47,6 @@ def cost(trackers: int, located: bool, work: Callable[[Stage], None]) -> int:
     return count.bytecodes
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("located", "work"), [(False, fill), (False, replace_tasks), (True, replace_tasks), (False, retry)])
 def test_three_times_as_many_trackers_cost_no_more(located: bool, work: Callable[[Stage], None]) -> None:
     few = min(cost(192, located, work) for _ in range(2))  # the first run also writes functions
@@ -69,7 +70,6 @@ def test_late_searches_only_for_heartbeats_that_may_ask() -> None:
     assert 3 < len(stage.jt.asks(kind="map")) < 20
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("speculation", "expected"), [("late", 20), ("late-published", 20), ("native", 24)])
 def test_few_searches_serve_all_slow_tasks_that_the_cap_allows_within_a_heartbeat(speculation: str, expected: int) -> None:
     stepped = SteppedJobTracker(100, speculation=speculation)
@@ -110,7 +110,6 @@ def test_each_tracker_gets_each_location_once_and_then_only_those_that_it_lacks(
     assert len(stepped.tick().sent["map_output"]) == 129
 
 
-@pytest.mark.slow
 def test_a_real_tracker_gets_its_lost_locations_and_no_others() -> None:
     with closing(Simulation(trace=False)) as sim:
         cluster = start_cluster(sim, (1,), map_slots=1, heartbeat_s=2.0)

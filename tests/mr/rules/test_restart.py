@@ -30,6 +30,8 @@ from tests.mr.common import MR, SECRET, counts_of, until
 from tests.mr.rules.searching import search_with_faults
 from tests.mr.rules.timed_jobs import TimedWordCount, start_cluster, submit
 
+pytestmark = pytest.mark.slow
+
 MAPS, REDUCES, JOBS = 8, 2, 2
 SCHEDULING = [("fcfs", 0, "late"), ("fair", 1, "native"), ("capacity", 0, "late-published"), ("fcfs", 0, "none")]
 FAULTS = Faults(
@@ -78,7 +80,6 @@ def orders(monkeypatch: pytest.MonkeyPatch) -> dict[str, Orders]:
     return noted
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", [0, 4])
 @pytest.mark.usefixtures("counted_commit_tasks")
 def test_no_task_runs_again_because_the_jobtracker_has_crashed(seed: int, orders: dict[str, Orders]) -> None:
@@ -86,7 +87,6 @@ def test_no_task_runs_again_because_the_jobtracker_has_crashed(seed: int, orders
         no_task_runs_again(SCHEDULING[0], orders, sim)
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=len(SCHEDULING))
 @pytest.mark.usefixtures("counted_commit_tasks")
 def test_no_task_runs_again_with_any_scheduling(seeds: Seeds, orders: dict[str, Orders]) -> None:
@@ -141,7 +141,6 @@ def jobtracker_process(listen: str, *options: str) -> Iterator[str]:
             process.kill()
 
 
-@pytest.mark.slow
 def test_a_job_survives_kill_9_of_its_jobtracker(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     """The second JobTracker has another policy. Tasks finish while there is none, and the client waits for longer than its timeout."""
     (tmp_path / "in").write_text("".join(f"{number}\n" for number in range(6)))
@@ -174,7 +173,6 @@ def test_a_job_survives_kill_9_of_its_jobtracker(tmp_path: Path, caplog: pytest.
     assert counts_of(tmp_path / "out") == dict.fromkeys("012345", 1)
 
 
-@pytest.mark.slow
 def test_the_calls_of_an_executor_outlast_a_restart(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     def node(listen: str) -> Node[JobTracker]:
         return Node(JobTracker(secret=SECRET), listen=listen, secret=SECRET, store=tmp_path / "jobs.db")

@@ -173,6 +173,7 @@ def test_each_policy_keeps_its_own_rules_and_gets_no_others() -> None:
         assert {rule.label for rule in member.program_ir.rules if rule.kind != "bootstrap"} == written
 
 
+@pytest.mark.slow
 def test_a_policy_that_reads_the_clock_is_rejected() -> None:
     class Moody(Fcfs):
         mood = interface.output("jobid, time")

@@ -46,12 +46,14 @@ def test_a_job_takes_as_long_as_with_real_tasktrackers() -> None:
     assert {one.task for one in result.attempts if one.speculative} == {one.taskid for one in real_attempts if one.speculative}
 
 
+@pytest.mark.slow
 def test_a_map_far_from_its_input_takes_longer() -> None:
     cluster = SimulatedCluster(trackers=6, far_cost=3, replicas=1, **EVEN)
     (result,) = simulate(FcfsJobTracker, [SimulatedJob(maps=24, map_s=10)], cluster)
     assert {(one.near, one.end_s - one.start_s) for one in result.attempts} == {(True, 10), (False, 30)}
 
 
+@pytest.mark.slow
 def test_a_reduce_that_starts_after_a_death_waits_for_the_lost_output() -> None:
     job = SimulatedJob(maps=4, map_s=10, reduces=2, reduce_s=30)
     simulator = Simulator(FcfsJobTracker, [job], SimulatedCluster(trackers=2, spread=1.0, heartbeat_s=1.0))
@@ -77,6 +79,7 @@ def test_a_tracker_repeats_the_end_of_an_attempt_until_it_is_released() -> None:
     assert sent == ["DONE", "DONE", "COMMITTED", "COMMITTED"]
 
 
+@pytest.mark.slow
 def test_idle_time_costs_no_ticks() -> None:
     jobs = [SimulatedJob(maps=2, map_s=10, submit_s=days * 86_400) for days in (7, 0, 3)]
     simulator = Simulator(JobTracker, jobs, SimulatedCluster(trackers=2, **EVEN))

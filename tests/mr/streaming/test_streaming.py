@@ -54,6 +54,7 @@ def succeeded(result: Result) -> str:
 # -- jobs
 
 
+@pytest.mark.slow
 def test_awk_counts_words(streaming: Run, text: Path) -> None:
     Path("more.gz").write_bytes(gzip.compress(TEXT.encode()))
     commands = ["-mapper", WORDS, "-combiner", SUMS, "-reducer", SUMS, "-numReduceTasks", "2"]
@@ -72,6 +73,7 @@ def test_bytes_pass_unchanged_and_keys_sort_by_them(streaming: Run) -> None:
     assert Path("out/part-00000").read_bytes() == b"".join(line + (b"\n" if b"\t" in line else b"\t\n") for line in expected)
 
 
+@pytest.mark.slow
 def test_fields_of_keys_partition_and_sort(streaming: Run) -> None:
     Path("in").write_text("".join(f"{user}.{time}.page.html\n" for time in (9, 100, 20) for user in "abcdefgh"))
     properties = [
@@ -89,6 +91,7 @@ def test_fields_of_keys_partition_and_sort(streaming: Run) -> None:
     assert parts == [[f"{user}.{time},page.html" for user in some for time in (100, 20, 9)] for some in users]
 
 
+@pytest.mark.slow
 def test_a_command_has_its_files_and_variables(streaming: Run, tmp_path: Path) -> None:
     Path("map.sh").write_text('#!/bin/sh\nmkdir "own$(cat)"; echo $(cat alias lib/x) $GREETING $my_setting $map_input_file $mapreduce_task_ismap\n')
     Path("lib").mkdir()
@@ -103,6 +106,7 @@ def test_a_command_has_its_files_and_variables(streaming: Run, tmp_path: Path) -
     assert "the combiner `false` does not run" in said
 
 
+@pytest.mark.slow
 def test_a_command_knows_which_attempt_it_is(streaming: Run, cluster: LocalCluster, text: Path) -> None:
     second = "sh -c 'cat > /dev/null; echo $mapreduce_task_attempt_id | grep -v _0$'"  # the first attempt fails
     succeeded(streaming("-input", "text", "-mapper", second, "-numReduceTasks", "0"))
@@ -110,6 +114,7 @@ def test_a_command_knows_which_attempt_it_is(streaming: Run, cluster: LocalClust
     assert line.startswith(f"attempt_bloompy_{max(job.jobid for job in cluster.client.jobs()):04}_m_000000_")
 
 
+@pytest.mark.slow
 def test_the_error_of_a_job_shows_the_command_its_input_and_what_it_said(streaming: Run, text: Path) -> None:
     result = streaming("-input", "text", "-mapper", "sh -c 'echo no $((6 * 7)) here >&2; exit 3'")
     assert result.exit_code == 1
@@ -174,6 +179,7 @@ def test_no_pipe_waits_for_another(capsys: pytest.CaptureFixture[str]) -> None:
     assert len(capsys.readouterr().err) == 200_001
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("lines", [1, 100_000])
 @pytest.mark.parametrize("text", ["true", "sh -c 'exec <&- >&- 2>&-; sleep 0.05'"])
 def test_a_command_that_leaves_input_unread_fails(text: str, lines: int) -> None:
@@ -234,6 +240,7 @@ def test_the_children_of_a_command_end_when_its_task_is_killed(streaming: Run, c
 # -- keys
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=1)
 @pytest.mark.skipif(not shutil.which("sort") or sys.platform != "linux", reason="needs GNU sort")
 @pytest.mark.parametrize("options", ["-k2,2", "-k2,2n", "-k2,2nr -k1,1r", "-k2r", "-k1.2,1.3 -k3n", "-k3,3r -k2.2", "-k1.2,1.6r", "-k1,2.5r"])

@@ -16,6 +16,8 @@ from bloompy_mr.tracker.worker_pool import WorkerPool
 from bloompy_mr.worker import tracker_protocol
 from tests.mr.tracker.test_worker_pool import Bench
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def bench(tmp_path: Path) -> Iterator[Bench]:
@@ -24,7 +26,6 @@ def bench(tmp_path: Path) -> Iterator[Bench]:
     made.pool.close()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("pipes", [0, 1])
 def test_an_attempt_without_descriptors_fails_alone(bench: Bench, monkeypatch: pytest.MonkeyPatch, pipes: int) -> None:
     pipe, opened = os.pipe, list[int]()

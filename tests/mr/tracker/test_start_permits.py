@@ -25,6 +25,8 @@ from tests.campaigns.seeds import Seeds
 from tests.mr.common import SECRET, lines_of, until
 from tests.mr.tracker.test_worker_pool import Bench
 
+pytestmark = pytest.mark.slow
+
 WIDTH = 8
 
 
@@ -88,7 +90,6 @@ def check_ends_and_logs(bench: Bench, directory: Path, deeds: list[str]) -> None
     assert any(isinstance(one, tracker_protocol.Done) and one.goes_on for key in keys for one in ends(bench, key))
 
 
-@pytest.mark.slow
 def test_each_attempt_knows_its_own_numbers(cluster: LocalCluster, tmp_path: Path) -> None:
     class Telling(FunctionWork):
         def write(self, split: Split, out: BinaryIO, task: TaskContext) -> None:
@@ -100,7 +101,6 @@ def test_each_attempt_knows_its_own_numbers(cluster: LocalCluster, tmp_path: Pat
     assert lines_of(tmp_path / "out") == [f"{jobid} {x} {x} {x}" for x in range(30)]
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=1)
 def test_kills_at_any_moment_lose_no_other_attempt(bench: Bench, tmp_path: Path, seeds: Seeds) -> None:
     """The operating system chooses the moments, so a seed only counts the turns."""
@@ -122,7 +122,6 @@ def kill_some_attempts(bench: Bench, directory: Path) -> None:
     assert {tuple(map(type, ends(bench, key))) for key in keys if key not in killed} == {(tracker_protocol.Done,)}
 
 
-@pytest.mark.slow
 def test_attempts_behind_a_long_one_are_killed_alone_or_move_to_a_free_slot(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     bench, unchecked = Bench(tmp_path), threading.Event()
     monkeypatch.setattr(bench.pool, "_check", unchecked.set)  # a check would take them back, too

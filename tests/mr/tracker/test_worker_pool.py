@@ -142,6 +142,7 @@ def test_a_process_serves_one_job_until_an_attempt_fails(bench: Bench, tmp_path:
     bench.pool.forget(job)
 
 
+@pytest.mark.slow
 def test_more_attempts_than_slots_wait_for_one(bench: Bench, tmp_path: Path) -> None:
     """One that is killed while it waits never runs."""
     job = bench.job()
@@ -156,6 +157,7 @@ def test_more_attempts_than_slots_wait_for_one(bench: Bench, tmp_path: Path) -> 
     assert not bench.last(attempts[3])
 
 
+@pytest.mark.slow
 def test_a_part_is_kept_after_leave_to_commit_for_which_its_process_does_not_wait(bench: Bench, tmp_path: Path) -> None:
     """If the process ends meanwhile, what it wrote is written again."""
 

@@ -75,6 +75,7 @@ def test_the_estimate_without_speculation_is_near_the_run_without_it(maps: int, 
     assert answer["unaided"]["end"] - answer["job"]["start"] == pytest.approx(unaided.took_s, rel=0.1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("slowdown", "expected"), [(1, None), (1e12, {"end": None})])
 def test_there_is_no_estimate_without_speculation_or_without_progress(slowdown: float, expected: Any) -> None:
     cluster = SimulatedCluster(trackers=2, slow=1, slowdown=slowdown, spread=1.0)

@@ -18,6 +18,8 @@ from bloompy_paxos.server import WrongIdentity
 from tests.paxos.backups.disasters import CALM, all_bytes, done, restore_group, run, serving, token_in
 from tests.runtime.certificates.issuing import Certificates
 
+pytestmark = pytest.mark.slow
+
 ITEMS = {"text": "é\n", b"\0": b"\xff", 1: 2**70, 0.5: float("inf"), None: None, ("a", (1,)): frozenset({True}), "large": "x" * 3_000}
 
 
@@ -43,7 +45,6 @@ def keys_in(path: Path) -> set[object]:
     return {key for key, _ in backup_at(path).tables.get("kvs.store", ())}
 
 
-@pytest.mark.slow
 def test_each_backup_under_load_has_all_that_was_acknowledged_before_it(alone: Client, tmp_path: Path) -> None:
     """The later ones get the snapshot that the replica has kept for the first, and need the entries after it."""
     acknowledged: list[int] = []
@@ -70,7 +71,6 @@ def test_each_backup_under_load_has_all_that_was_acknowledged_before_it(alone: C
         writer.join()
 
 
-@pytest.mark.slow
 def test_a_backup_goes_on_at_another_member_if_its_source_dies(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     take_piece, killed = online_backup._StateDownload._take_piece, []
 
@@ -89,7 +89,6 @@ def test_a_backup_goes_on_at_another_member_if_its_source_dies(tmp_path: Path, m
     assert backup_at(tmp_path / "backup").origin.source != killed[0]
 
 
-@pytest.mark.slow
 def test_an_empty_store_has_a_backup_too(alone: Client, tmp_path: Path) -> None:
     done("paxos", "backup", tmp_path / "backup", "--at", tmp_path / "store")
     [address] = free_addresses(1)
@@ -98,13 +97,11 @@ def test_an_empty_store_has_a_backup_too(alone: Client, tmp_path: Path) -> None:
         assert dict(store.items()) == {"x": 1}
 
 
-@pytest.mark.slow
 def test_a_backup_and_restored_data_are_private(saved: Path, tmp_path: Path) -> None:
     [directory] = restore_group(saved / "backup", tmp_path, free_addresses(1))
     assert [path.stat().st_mode & 0o777 for path in (saved / "backup", directory / "replica.db", directory)] == [0o600, 0o600, 0o700]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("size", [1, 2])
 def test_a_restored_group_has_the_keys_takes_writes_and_can_grow(saved: Path, tmp_path: Path, size: int) -> None:
     *members, added = free_addresses(size + 1)
@@ -121,7 +118,6 @@ def test_a_restored_group_has_the_keys_takes_writes_and_can_grow(saved: Path, tm
         assert dict(store.items()) == ITEMS | {"new": 1}
 
 
-@pytest.mark.slow
 def test_a_local_group_is_restored_and_can_be_moved(saved: Path, tmp_path: Path) -> None:
     done("paxos", "restore", saved / "backup", tmp_path / "new", "--local", 2)
     done("paxos", "move", tmp_path / "new")
@@ -129,7 +125,6 @@ def test_a_local_group_is_restored_and_can_be_moved(saved: Path, tmp_path: Path)
         assert dict(store.items()) == ITEMS
 
 
-@pytest.mark.slow
 def test_a_survivor_and_the_file_made_of_it_are_one_source_and_stay_as_they_are(saved: Path, tmp_path: Path) -> None:
     survivor = max((saved / "old").glob("replica-*/"), key=lambda directory: backup_at(directory).origin.slot)
     before, members = all_bytes(saved), free_addresses(2)
@@ -144,7 +139,6 @@ def test_a_survivor_and_the_file_made_of_it_are_one_source_and_stay_as_they_are(
     assert all_bytes(saved) == before
 
 
-@pytest.mark.slow
 def test_members_that_were_restored_apart_refuse_each_other(saved: Path, tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     """Each has named itself first, and so has made a group of its own."""
     members = free_addresses(2)
@@ -174,7 +168,6 @@ def test_an_interrupted_restore_does_not_start_and_can_be_repeated(
     assert dict(backup_at(store.parent).tables["kvs.store"]) == ITEMS
 
 
-@pytest.mark.slow
 def test_without_a_majority_a_backup_fails_and_names_the_way_out(saved: Path, tmp_path: Path) -> None:
     shutil.copytree(saved / "old", tmp_path / "old")
     done("paxos", "move", tmp_path / "old")
@@ -183,7 +176,6 @@ def test_without_a_majority_a_backup_fails_and_names_the_way_out(saved: Path, tm
     assert (failed.exit_code, "use --from" in failed.stderr, (tmp_path / "backup").exists()) == (1, True, False)
 
 
-@pytest.mark.slow
 def test_with_tls_a_backup_needs_the_certificate_of_a_server(tmp_path: Path) -> None:
     pytest.importorskip("cryptography")
     certificates = Certificates(tmp_path / "certificates")

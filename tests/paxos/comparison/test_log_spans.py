@@ -20,6 +20,7 @@ def history_of(random: Random, times: list[float], elected: int = 0, gaps: float
     return data
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=20)
 def test_wrong_clocks_no_ops_and_gaps_cause_no_conflict(seeds) -> None:
     for seed in seeds:

@@ -17,6 +17,8 @@ from tests.paxos.comparison.programs import Spellings, Till
 from tests.paxos.pooled_groups import pooled_group
 from tests.pooled_simulations import POOL, simulation
 
+pytestmark = pytest.mark.slow
+
 with misleading_rules_accepted():  # Its replicas differ on purpose.
 
     class Notes(ReplicatedState, state=("note",)):
@@ -43,7 +45,6 @@ def write(group: SimulatedGroup, *commands: object) -> None:
     group.sim.run(for_s=0.3)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("source", ["now", "me", "rand"])
 def test_a_value_of_one_replica_in_the_state_fails_the_run(source: str) -> None:
     group = pooled_group(Notes)
@@ -60,7 +61,6 @@ def test_a_change_without_a_log_entry_fails_the_run() -> None:
         group.sim.run(for_s=0.3)
 
 
-@pytest.mark.slow
 def test_the_error_shows_the_rows_at_that_entry_although_the_other_replica_has_gone_on() -> None:
     group = pooled_group(Till)
     leader = group.elect()
@@ -84,7 +84,6 @@ def test_an_allowed_difference_passes() -> None:
     assert [replica.note["me"].value for replica in group.replicas] == ["a", "b", "c"]
 
 
-@pytest.mark.slow
 def test_the_comparison_does_not_change_the_run() -> None:
     sims = [simulation(5, faults=Faults(drop=0.1), allow=allow) for allow in (None, "different replicas")]
     for sim in sims:
@@ -94,7 +93,6 @@ def test_the_comparison_does_not_change_the_run() -> None:
     assert sims[0].schedule.encode() == sims[1].schedule.encode()
 
 
-@pytest.mark.slow
 def test_a_replica_that_gets_entries_before_it_has_finished_earlier_ones_is_no_alarm() -> None:
     group = pooled_group(Notes)
     group.sim["c"].pause(2)
@@ -134,7 +132,6 @@ def test_replicas_that_the_test_has_given_the_same_rows_are_still_compared() -> 
         write(group, "me")
 
 
-@pytest.mark.slow
 def test_a_member_that_was_added_by_a_snapshot_is_compared() -> None:
     group = pooled_group(Till, keep=2)
     write(group, *range(6))
@@ -145,7 +142,6 @@ def test_a_member_that_was_added_by_a_snapshot_is_compared() -> None:
         write(group, 10)
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=5)
 def test_crashes_and_snapshots_are_no_alarm(seeds: Seeds) -> None:
     for seed in seeds:
@@ -160,7 +156,6 @@ def test_crashes_and_snapshots_are_no_alarm(seeds: Seeds) -> None:
         sim.close()
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("misleading_rules")
 def test_namenodes_are_compared_when_their_queues_are_empty() -> None:
     class Signing(ReplicatedNameNode, state=("signature",)):

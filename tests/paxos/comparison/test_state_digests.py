@@ -11,6 +11,8 @@ from tests.hash_seeds import printed_with_hash_seed
 from tests.paxos.comparison.programs import Spellings
 from tests.paxos.pooled_groups import pooled_group
 
+pytestmark = pytest.mark.slow
+
 
 def digests_after(words: list[str]) -> tuple[dict[str, int], dict[str, int]]:
     """Return the digests of a replica twice: kept up to date through these commands, and computed from its disk after a restart."""
@@ -31,7 +33,6 @@ def digests_after(words: list[str]) -> tuple[dict[str, int], dict[str, int]]:
     return followed[-1].digests, restored[-1].digests
 
 
-@pytest.mark.slow
 def test_digests_that_follow_the_changes_equal_those_of_the_stored_rows() -> None:
     random = Random(0)
     followed, restored = digests_after(["".join(random.choices("ab", k=random.randrange(4))) for _ in range(60)])
@@ -39,7 +40,6 @@ def test_digests_that_follow_the_changes_equal_those_of_the_stored_rows() -> Non
     assert followed.keys() == {"word", "longest", "letters", "by_length", "late", "spelling", "answered", "session"}
 
 
-@pytest.mark.slow
 def test_digests_are_the_same_under_another_hash_seed() -> None:
     words = ["quick", "brown", "foxes"]
     script = f"from tests.paxos.comparison.test_state_digests import *; print(sorted(digests_after({words})[0].items()))"

@@ -74,6 +74,7 @@ def test_one_follower_of_four_renews_a_lease() -> None:
         group.get("bob", "x", replica=leader, limit_s=0.5)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [0, -1, 4, 2.0, True, None, "2"])
 def test_an_impossible_size_is_named(size: object, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Flexible, "write_quorum", lambda self, members: size)  # A param would compile the log for each type.
@@ -93,6 +94,7 @@ def test_a_member_cannot_restart_with_another_size(before: int, after: int) -> N
         restarted.tick()
 
 
+@pytest.mark.slow
 def test_a_new_member_with_another_size_stops() -> None:
     sim = simulation()
     for name in FIVE:
@@ -123,6 +125,7 @@ def test_a_membership_change_is_rejected(members: str, change: tuple[str, str]) 
     assert group.elect().log.config[()].coming == tuple(members)
 
 
+@pytest.mark.slow
 def test_members_change_while_the_size_is_a_majority() -> None:
     group = pooled_group(FlexibleStore)
     group.ask("ann", "member", ("remove-member", "c"))

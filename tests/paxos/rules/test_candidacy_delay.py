@@ -11,6 +11,8 @@ import pytest
 from bloompy import module, rule
 from bloompy_paxos import MultiPaxos, ReplicatedKeyValueStore, SimulatedGroup
 
+pytestmark = pytest.mark.slow
+
 DELAYS_S = {"a": inf, "b": 1.0, "c": 0.0}
 
 
@@ -28,7 +30,6 @@ class Store(ReplicatedKeyValueStore):
     log = module(PrefersC)
 
 
-@pytest.mark.slow
 def test_the_preferred_member_leads_whenever_it_runs() -> None:
     group = SimulatedGroup(Store)
     a, b, c = group.replicas

@@ -16,6 +16,8 @@ from bloompy_paxos.node import replica_node
 from tests.campaigns.seeds import Seeds
 from tests.pooled_simulations import close_simulations, simulation
 
+pytestmark = pytest.mark.slow
+
 ROUND_S = 0.001
 """Every message takes this long."""
 ELECTION_ROUNDS = 4
@@ -60,7 +62,6 @@ def rounds_of_failover(group: SimulatedGroup) -> tuple[float, float]:
     return round((elected - max(noticed.values())) / ROUND_S, 3), round((sim.now - elected) / ROUND_S, 3)
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=6)
 @pytest.mark.parametrize("members", ["abc", "abcde"])
 def test_an_election_and_a_commit_take_four_rounds_each(members: str, seeds: Seeds) -> None:
@@ -89,7 +90,6 @@ def test_pre_votes_that_failed_earlier_do_not_delay_an_election(seeds: Seeds) ->
         close_simulations()
 
 
-@pytest.mark.slow
 def test_a_server_has_compiled_what_a_failover_needs(monkeypatch: pytest.MonkeyPatch) -> None:
     """Only a plan that depends on the sizes of tables can be new. Without compiling ahead, there are more than a hundred functions."""
     monkeypatch.setattr(DiskCacheEntry, "load", lambda entry: None)

@@ -76,6 +76,7 @@ def test_each_key_works_as_a_prefix_even_with_the_greatest_character() -> None:
         assert listed_keys(store, prefix) == [key for key in keys if has_prefix(key, prefix)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("prefix", ["", "k1", "none", ("t",)])
 def test_a_page_costs_the_same_among_many_keys_of_mixed_types(prefix: Any) -> None:
     def lines(count: int) -> int:
@@ -86,6 +87,7 @@ def test_a_page_costs_the_same_among_many_keys_of_mixed_types(prefix: Any) -> No
     assert lines(300) < 1.5 * lines(30)
 
 
+@pytest.mark.slow
 @pooled_sim_fixture
 def test_a_new_leader_continues_a_listing_and_leaves_out_deleted_keys(sim: Simulation) -> None:
     group = SimulatedGroup(sim=sim)
@@ -102,12 +104,14 @@ def test_a_new_leader_continues_a_listing_and_leaves_out_deleted_keys(sim: Simul
     assert page("d") == (("e", "f"), ("E", "F"), ())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("wrong", [{"prefix": 1}, {"after": "a"}, {"after": (1, 2)}, {"limit": 0}, {"limit": 10**9}, {"name": None}])
 def test_a_malformed_listing_is_rejected(wrong: dict[str, Any]) -> None:
     with pytest.raises(RequestRefused, match="do not know this request"):
         pooled_group().ask("ann", "read", tuple(PageRequest("list", "mine", "", (), 2, True)._replace(**wrong)))
 
 
+@pytest.mark.slow
 def test_a_listing_continues_after_the_largest_key() -> None:
     group = pooled_group(command_bytes=100)
     group.put("ann", "k" * 85, 1)

@@ -111,6 +111,7 @@ def test_a_commit_waits_for_the_disks_side_by_side_and_its_command_is_sent_once(
     assert 200_000 < sum(sizes) < 202_000
 
 
+@pytest.mark.slow
 def test_many_commands_share_a_slot_its_messages_and_its_synchronisation(sim: Simulation) -> None:
     group, counting = quiet(sim, batch_commands=100)
     before, head = applied(group), group.elect().address

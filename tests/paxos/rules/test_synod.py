@@ -22,6 +22,8 @@ from tests.campaigns.seeds import Seeds
 from tests.mutants.paxos import Observer
 from tests.mutants.table import rows_of
 
+pytestmark = pytest.mark.slow
+
 MEMBERS = ("a", "b", "c")
 
 
@@ -98,7 +100,6 @@ def decide(sim: Simulation, members: tuple[str, ...], proposers: tuple[str, ...]
     assert observer.chosen <= observer.proposed
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "members",
     [
@@ -177,7 +178,6 @@ ORDERS = {
 """Each model with its number of states, the smallest first."""
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=2)
 def test_every_order(seeds: Seeds) -> None:
     for order in seeds.cases(list(ORDERS)):
@@ -204,7 +204,6 @@ SHORTEST = {
 """Of each of these mistakes how many steps it takes until it shows, and in what."""
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=2)
 def test_a_mistake_is_caught_by_a_shortest_way(seeds: Seeds) -> None:
     for name in seeds.cases(list(SHORTEST)):

@@ -91,6 +91,7 @@ async def test_a_node_that_does_not_record_names_the_switch() -> None:
             await windows_of_node(ask)
 
 
+@pytest.mark.slow
 def test_classes_that_functions_join_need_no_fork() -> None:
     for program in (make_jobtracker("fair", locality_wait_s=3, shares={"ann": (1, 2)}), staged(Shop, traced)(few=5)):
         made = ProgramRecipe.of(program)

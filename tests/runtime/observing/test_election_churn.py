@@ -24,6 +24,7 @@ def elect(one: Watched, times: int, apart_s: float = 5.0, held_up_by: str = "") 
         one.wait(apart_s)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("held_up_by", "cause"),
     [
@@ -47,6 +48,7 @@ def test_many_elections_are_one_line_with_their_cause(held_up_by: str, cause: st
     assert (len(caplog.messages), one.notes("elections", "count")) == (2, [(20,), (MANY,)])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("times", "apart_s"), [(MANY, 1.0), (2 * MANY, WITHIN_S / 3)])
 def test_few_or_rare_elections_are_no_news(times: int, apart_s: float, caplog: pytest.LogCaptureFixture) -> None:
     one = Watched()

@@ -188,6 +188,7 @@ def test_a_node_starts_and_saves_its_incident_without(tmp_path: Path, what: str)
     assert len(list(tmp_path.glob("*.recording/*-invariant.run"))) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("path", ["metrics", "health", "api/nodes/all"])
 def test_the_web_port_outlives_a_lack_of_threads(tmp_path: Path, path: str) -> None:
     with Node(Till(), "127.0.0.1:0", store=tmp_path / "till.db") as node, Monitor(node, "127.0.0.1:0") as monitor:

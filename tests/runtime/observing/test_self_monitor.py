@@ -214,6 +214,7 @@ def test_a_diary_keeps_a_day_and_what_still_lasts() -> None:
     assert [one["at"] for one in book.notes_since(0, event_log.KEPT_S + 998)["notes"]] == [0, 999]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("attribute", "value", "said"), [
     ("__requests__", ["ask"], "not a dict"),
     ("__requests__", {"asks": "answer"}, "'asks' is not one of its channels"),
@@ -244,6 +245,7 @@ def test_a_name_is_a_short_printable_text(name: Any) -> None:
         Node(Desk(), name=name)
 
 
+@pytest.mark.slow
 @pytest.mark.anyio
 async def test_a_live_node_tells_its_name_and_requests_and_is_the_same_at_another_port(tmp_path: Path) -> None:
     said = []

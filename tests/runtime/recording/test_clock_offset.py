@@ -58,6 +58,7 @@ def test_one_pause_does_not_shift_a_recording(tmp_path, monkeypatch, moment):
     assert node.tape.files()[0].header.offset_s == pytest.approx(clocks.offset_s, abs=1e-4)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("jump_s", [-3600, -0.5, 0.5, 3600])
 def test_later_files_follow_a_clock_that_was_set(tmp_path, monkeypatch, jump_s):
     clocks = Clocks(monkeypatch, lambda: False)

@@ -60,6 +60,7 @@ def test_the_ring_keeps_the_last_ticks_within_its_limit(tmp_path: Path) -> None:
     assert (tmp_path / "recording").stat().st_mode & 0o777 == 0o700
 
 
+@pytest.mark.slow
 def test_a_window_has_its_time_and_the_tick_before(tmp_path: Path) -> None:
     node = Stepped(Shelf(), tmp_path, SMALL)
     run(node, 400)
@@ -71,6 +72,7 @@ def test_a_window_has_its_time_and_the_tick_before(tmp_path: Path) -> None:
         assert window.tables == whole.tables_after(first - 2)
 
 
+@pytest.mark.slow
 def test_lives_share_the_ring(tmp_path: Path) -> None:
     for _ in range(4):
         node = Stepped(Shelf(), tmp_path, SMALL)

@@ -77,6 +77,7 @@ class Login(Bloom):
         self.unpacked <= ((user, typed) for e in self.log.added for _, user, typed in [e.command])
 
 
+@pytest.mark.slow
 def test_real_nodes_hide_values_alike_and_replay_their_joins(tmp_path: Path) -> None:
     def node(name: str) -> Node[Login]:
         return Node(Login(master=f"{SECRET} master"), "127.0.0.1:0", store=tmp_path / f"{name}.db", secret="of the cluster")

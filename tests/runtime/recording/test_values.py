@@ -53,6 +53,7 @@ VALUES = [
 ]  # fmt: skip
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("value", VALUES, ids=ascii)
 def test_a_value_comes_back(value: Any) -> None:
     ((key, (found,)),) = loads(dumps({value: [value]})).items()

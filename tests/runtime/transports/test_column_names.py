@@ -203,6 +203,7 @@ def test_what_is_not_a_row_is_refused_and_the_others_are_reordered():
     assert (rows, [one.partition(":")[0] for one in refused]) == ({"pay": [("b", "bob", "ann")]}, ["unfit"] * 5)
 
 
+@pytest.mark.slow
 @given(st.binary(max_size=40), any_text(min_size=1, max_size=20))
 def test_transports_can_take_the_names_out_of_any_bytes(data, text):
     (frame,) = frames_of(PAYER, pay=[("b", "ann", "bob")], ping=[("b", 1)])

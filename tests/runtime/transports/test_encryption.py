@@ -213,6 +213,7 @@ WITH_GREETINGS = [messages, chunks, executor_calls]
 FAILURES = (AuthenticationError, FetchFailed, ConnectionError)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("ours", "theirs"), [("s", "s"), (["old", "new"], "new"), ("old", ["new", "old"]), (["old", "new"], ["new", "old"])]
 )
@@ -232,6 +233,7 @@ def test_the_secret_of_the_account_encrypts_too(protocol, tmp_path, monkeypatch)
         assert MARK not in relay.passed
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("theirs", ["another", None])
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_a_client_without_the_secret_gets_nothing(protocol, theirs, tmp_path):
@@ -263,6 +265,7 @@ DOWNGRADES = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("protocol", "alter"), DOWNGRADES)
 def test_nobody_on_the_way_can_switch_encryption_off(protocol, alter, tmp_path):
     with protocol("s", tmp_path) as (address, get), Relay(address, alter=alter) as relay:
@@ -271,6 +274,7 @@ def test_nobody_on_the_way_can_switch_encryption_off(protocol, alter, tmp_path):
         assert MARK not in relay.passed
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("changed", [("forward", 1), ("forward", 2), ("back", 1), ("back", 2)])
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_a_changed_byte_ends_the_connection(protocol, changed, tmp_path):
@@ -284,6 +288,7 @@ def test_a_changed_byte_ends_the_connection(protocol, changed, tmp_path):
         get(relay.address, "s")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("forged", [with_length_prefix(ACCEPTED), with_length_prefix(b"x" * 50)[:10]], ids=["a frame", "the start of one"])
 @pytest.mark.parametrize("turn", [("forward", 1), ("back", 0)], ids=["after the proof", "after the welcome"])
 def test_unencrypted_bytes_before_tls_count_for_nothing(turn, forged, tmp_path):
@@ -306,6 +311,7 @@ def decline_encryption(side, monkeypatch):
         monkeypatch.setattr(shuffle_transfer, "send_nonce", lambda secure, *_: secure.sendall(bytes(16)) or bytes(16))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("side", ["client", "server"])
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_a_peer_that_has_the_secret_but_declines_encryption_is_refused(protocol, side, tmp_path, monkeypatch):

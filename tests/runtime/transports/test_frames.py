@@ -65,6 +65,7 @@ def sent(letters: Letters, frame_bytes: int = 16 * 2**20, codec: FrameCodec = LA
     return arrived
 
 
+@pytest.mark.slow
 @given(st.lists(any_text(max_size=10), max_size=120), st.lists(st.integers(), max_size=20), st.sampled_from([120, 400, 10_000]))
 def test_all_rows_arrive_in_frames_that_fit(texts: list[str], numbers: list[int], frame_bytes: int) -> None:
     letters: Letters = {"note": [("b", i, text) for i, text in enumerate(texts)], "loose": [("b", number) for number in numbers]}

@@ -59,12 +59,14 @@ async def test_a_peer_that_is_refused_for_its_greeting_is_told_why():
 STEPS = ["old", ["old", "new"], ["new", "old"], "new"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("ours", "theirs"), [*zip(STEPS, STEPS[1:], strict=False), *zip(STEPS[1:], STEPS, strict=False)])
 async def test_a_secret_can_be_changed_one_node_at_a_time(ours, theirs):
     async with Node(KeyValue(), LOCAL, secret=ours) as server, Node(Protocol(), LOCAL, secret=theirs) as client:
         await put(client, server)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("secret", "is_let_in"), [("old", True), ("new", True), ("other", False), (["other", "third"], False), (None, False)]
 )

@@ -116,6 +116,7 @@ class Members(Bloom):
         self.member <= (r.name for r in self.roster)
 
 
+@pytest.mark.slow
 def test_a_roster_that_is_sent_after_each_join_arrives() -> None:
     sim = Simulation()
     sender = sim.add(Members, "a")

@@ -94,6 +94,7 @@ async def test_a_web_port_is_opened_to_others_only_if_it_authenticates(secret, o
     assert ["pass --web 0.0.0.0:PORT" in warning for warning in warnings_in(caplog)] == [True] * open_to_all
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("debian")
 async def test_the_ports_of_a_namenode_without_authentication_stay_on_loopback(tmp_path, caplog):
     ports = {"hdfs": HdfsSettings("h1:0", authentication=False), "web": HttpSettings("h1:0", authentication=False)}

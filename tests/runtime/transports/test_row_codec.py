@@ -157,6 +157,7 @@ def decode(text: str, rows: Any) -> tuple[list[tuple[Any, ...]], list[Exception]
 TIME = datetime.datetime(2024, 5, 6, 7, 8, 9, tzinfo=datetime.UTC)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "row"),
     [
@@ -222,6 +223,7 @@ def test_a_value_that_cannot_be_sent_is_named(text: str, row: tuple[Any, ...], m
         codec(text).encode([row])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "right", "wrong"),
     [

@@ -31,14 +31,14 @@ def test_the_timeout_grows_to_a_limit_and_returns_to_normal():
 
 
 async def test_a_slow_caller_gets_in_later():
-    async with Node(KeyValue(), listen=LOCAL, secret="a", limits=Limits(handshake_s=HANDSHAKE_S)) as server:
+    async with Node(KeyValue(), listen=LOCAL, limits=Limits(handshake_s=HANDSHAKE_S)) as server:
         # Two timeouts leave the third handshake 1.6 s, so that a busy machine doesn't decide this test.
         for _ in range(2):
             async with raw(server) as peer:
                 await peer.ended()
         async with raw(server) as peer:
             await asyncio.sleep(DELAY_S)
-            await peer.prove(b"a")
+            await peer.prove()
         assert server.counters.refused == {"slow": 2}
 
 

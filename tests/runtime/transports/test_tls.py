@@ -46,6 +46,7 @@ async def trouble_of(client, address):
     return client.transport.trouble(address)
 
 
+@pytest.mark.slow
 async def test_servers_may_send_everything_and_users_what_the_node_allows(ours):
     async with (
         server_of(ours.server()) as server,
@@ -74,6 +75,7 @@ async def test_by_default_users_cannot_connect_and_are_told(server_tls, ann_tls)
         assert not server.program.data
 
 
+@pytest.mark.slow
 async def test_users_cannot_ask_a_node_for_its_tables(ours, server_tls, ann_tls):
     async with Node(KeyValue(), LOCAL, tls=server_tls, users=lambda *_: True) as server:
         async with ProtocolPeer(observer_protocol.MESSAGES, TcpTransport(LOCAL, tls=ann_tls)) as ann:
@@ -85,6 +87,7 @@ async def test_users_cannot_ask_a_node_for_its_tables(ours, server_tls, ann_tls)
             assert b"copy" in row.answer
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("claimed", ["127.0.0.1:4001", "@127.0.0.1:4001", "bob@127.0.0.1:4001"])
 async def test_a_user_cannot_claim_the_address_of_another(server_tls, ann_tls, claimed):
     async with server_of(server_tls) as server, Node(Protocol(), LOCAL, tls=ann_tls) as ann:
@@ -92,6 +95,7 @@ async def test_a_user_cannot_claim_the_address_of_another(server_tls, ann_tls, c
         assert "claims the address" in await trouble_of(ann, server.address)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("owner", ["ann@", "@", ""])
 async def test_nothing_is_sent_to_a_user_who_listens_at_the_address_of_another(ours, server_tls, owner):
     async with Node(Protocol(), LOCAL, tls=server_tls) as server, Node(KeyValue(), LOCAL, tls=ours.user("bob")) as bob:
@@ -118,6 +122,7 @@ async def test_a_server_does_not_start_with_a_certificate_for_another_host(ours)
         await start_and_stop(KeyValue(), LOCAL, tls=ours.server("h1"))
 
 
+@pytest.mark.slow
 async def test_each_side_says_whose_authority_is_not_trusted(ours, server_tls, tmp_path):
     theirs = Certificates(tmp_path / "theirs", "other")
     async with server_of(server_tls) as server:
@@ -128,6 +133,7 @@ async def test_each_side_says_whose_authority_is_not_trusted(ours, server_tls, t
         assert not server.program.data
 
 
+@pytest.mark.slow
 async def test_two_authorities_are_accepted_at_once(ours, tmp_path):
     new = Certificates(tmp_path / "new", "other")
     async with server_of(trust(ours.server(), ours, new)) as server:
@@ -191,6 +197,7 @@ async def test_the_wire_shows_neither_data_nor_the_user(ours, server_tls, piece_
 # --- directories ------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_a_directory_says_whom_it_names_and_can_go_to_another_process(ours):
     tls = pickle.loads(pickle.dumps(TLS.from_directory(ours.user("zoë@example.com", "staff", "dev"))))
     assert tls.subject == tls.user == Subject("zoë@example.com", ("staff", "dev"))
@@ -201,6 +208,7 @@ def test_a_directory_says_whom_it_names_and_can_go_to_another_process(ours):
         Node(Protocol(), tls=True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["ca.pem", "cert.pem", "key.pem"])
 @pytest.mark.parametrize("damage", ["missing", "empty", "half", "of another authority"])
 def test_a_damaged_directory_is_an_error_that_names_the_file(ours, tmp_path, name, damage):

@@ -63,6 +63,7 @@ def join(request: pytest.FixtureRequest) -> Any:
 sockets = pytest.mark.parametrize("join", [joining("tcp"), joining("udp")], ids=["tcp", "udp"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("kind", "secret"), [("udp", None), ("memory", None), ("tcp", None), ("tcp", "a secret"), ("tcp", b"a secret")])
 async def test_a_request_arrives_and_its_reply(kind: str, secret: Any) -> None:
     join = joining(kind)
@@ -146,6 +147,7 @@ def test_a_secret_is_not_empty_and_shows_nowhere() -> None:
     assert "hunter2" not in f"{node!r} {node._transport!r}"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["tcp", "memory"])  # a datagram cannot wait
 async def test_a_full_mailbox_makes_peers_wait_and_loses_nothing(kind: str) -> None:
     join, limits = joining(kind), Limits(mailbox_rows=10, tick_rows=5)
@@ -267,6 +269,7 @@ STRANGE = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("data", [*STRANGE, with_length_prefix(frame_of(["bloompy", 2, "", b"x" * 32]))])
 async def test_strangers_are_refused(data: bytes) -> None:
     async with Node(KeyValue(), listen=LOCAL) as server:
@@ -288,6 +291,7 @@ async def test_bad_frames_are_refused_and_the_connection_lives(reason: str, pair
         assert len(server.program.data) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", ["oversized", "no proof", "no tag", "silent"])
 async def test_a_peer_that_breaks_the_protocol_loses_its_connection_only(fault: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """The node uses the secret of its account, with which a peer may tag its frames instead of encrypting them."""
@@ -397,6 +401,7 @@ async def test_a_peer_that_cannot_be_reached_is_given_up(monkeypatch: pytest.Mon
             assert not client._transport.outgoing  # type: ignore[attr-defined]
 
 
+@pytest.mark.slow
 async def test_what_was_sent_before_the_end_arrives(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("bloompy.runtime.transports.tcp._FLUSH_S", 60)
     async with Node(KeyValue(), listen=LOCAL) as server:
@@ -420,6 +425,7 @@ def certificate(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, Path]:
     return made / "cert.pem", made / "key.pem"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("of_clients", [False, True])
 async def test_tls_needs_a_secret_or_certificates_of_clients(certificate: tuple[Path, Path], of_clients: bool) -> None:
     server, client = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), ssl.create_default_context(cafile=str(certificate[0]))

@@ -74,6 +74,7 @@ def test_either_of_two_secrets_is_the_password(certificates: Certificates, has_t
         assert [asked(server.url, context, password=one)[0] for one in ("old", "new", "other", "")] == [200, 200, 401, 401]
 
 
+@pytest.mark.slow
 def test_a_large_body_comes_back_whole(certificates: Certificates) -> None:
     with served(tls=certificates.server()) as server:
         body = bytes(range(256)) * 20_000

@@ -136,6 +136,7 @@ def test_a_new_transfer_takes_the_descriptors_of_a_paused_one(site: Site, monkey
     assert [site.finish(client, UPLOAD) for client in clients] == [False, True, True]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("transfer", TRANSFERS)
 def test_strangers_do_not_displace_a_paused_transfer(site: Site, transfer: bytes) -> None:
     client = site.begin(transfer)

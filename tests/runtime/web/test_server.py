@@ -71,6 +71,7 @@ UPGRADE = "Connection: Upgrade, HTTP2-Settings", "Upgrade: h2c"
 CHUNKED = request("PUT /sum", "Transfer-Encoding: chunked")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("sent", "statuses", "last"),
     [

@@ -25,6 +25,7 @@ def ask(node, no, to="server"):
 # --- order ------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("container", [list, iter])
 @pytest.mark.parametrize("start", STARTS)
 def test_as_completed_starts_its_coroutines_in_their_order(start, container):
@@ -296,6 +297,7 @@ def test_a_script_ends_whatever_its_coroutines_catch(tmp_path):
 # --- groups, and why --------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_the_collection_of_a_restarted_replica_is_stale():
     replica = Simulation().add(replicated(Echo), "group").leader
     seen = replica.seen

@@ -51,6 +51,7 @@ WAYS = {
 each_way = pytest.mark.parametrize("block_on", WAYS.values(), ids=WAYS)
 
 
+@pytest.mark.slow
 @each_way
 def test_a_client_runs_a_real_loop_and_then_goes_on_in_simulated_time(block_on):
     async def client():
@@ -69,6 +70,7 @@ def test_a_client_runs_a_real_loop_and_then_goes_on_in_simulated_time(block_on):
     assert asyncio._get_running_loop() is None
 
 
+@pytest.mark.slow
 @each_way
 def test_a_plain_callback_runs_a_real_loop(block_on):
     results = []
@@ -95,6 +97,7 @@ def test_an_error_in_the_real_loop_reaches_the_client(block_on):
         assert sim.now == 3
 
 
+@pytest.mark.slow
 def test_a_real_loop_changes_no_run():
     def traces(call):
         def test(sim):

@@ -118,6 +118,7 @@ def test_a_closed_simulation_can_still_be_asked():
     assert sim.why("c", "log", "hello").root.node == "c"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("wiped", [False, True])
 def test_a_restart_finds_what_is_on_the_disk(wiped):
     sim = Simulation()
@@ -133,6 +134,7 @@ def test_a_restart_finds_what_is_on_the_disk(wiped):
         assert "restored from disk" in str(sim.why("c", "log", "hello"))
 
 
+@pytest.mark.slow
 def test_of_a_message_that_nobody_sent_the_node_is_told_that_could_have():
     sim = Simulation()
     for name in "abc":

@@ -65,6 +65,7 @@ def test_the_users_steps_on_both_sides_of_a_module_stay(form, text):
     assert "ReliableDelivery." in form(sim.why("b", "heard", text, unfold=True))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("text", ["a b, " * 15, "x y" * 50, 'it\'s "so", ' * 4])
 def test_long_lines_wrap_between_values_and_lose_nothing(text):
     chat(sim := simulation(), text)

@@ -164,6 +164,7 @@ class Sums(Bloom):
         self.most <= ((p.of, agg.argmax(p.node, p.amount)) for p in self.part)
 
 
+@pytest.mark.slow
 def test_an_aggregate_of_what_others_send_leads_to_them():
     sim = Simulation()
     for name in "abc":

@@ -266,6 +266,7 @@ def test_a_campaign_fails_for_what_is_doubtful(test, words, name):
     assert complaints(lambda: search(test, allow=name)) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("test", [one[0] for one in DOUBTFUL[:5]])
 def test_a_script_fails_once_when_the_run_returns(test):
     sim = Simulation()

@@ -96,6 +96,7 @@ def test_a_value_ends_as_in_one_place_under_faults(title, seeds):
     check_four_nodes(program(RULES[title]), links("link", costs=(0, 3)), seeds)
 
 
+@pytest.mark.slow
 def test_a_value_in_an_own_rule_counts_the_rows_of_its_node():
     rules = """
         self.out <= ((l.node, "all", len(self.link(to=l.node))) for l in self.link)
@@ -113,6 +114,7 @@ def test_a_rule_is_refused_if_a_temporary_keeps_it_at_its_node():
         program(rules)
 
 
+@pytest.mark.slow
 def test_why_shows_the_rows_that_a_neighbour_counted():
     told = str(network(program(RULES["a count at a neighbour"])).why("a", "out0", ("a", "b", 2)))
     assert "link(node='b', to='c', cost=1): inserted from outside" in told

@@ -8,6 +8,8 @@ import pytest
 
 from tests.random.nodes import HEADER, Change, wrong
 
+pytestmark = pytest.mark.slow
+
 TABLES = """
 link = table("@node, to -> cost: int")
 wire = table("node, to")
@@ -92,7 +94,6 @@ FORMS = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("form", FORMS)
 def test_nodes_end_as_in_one_place(form: str) -> None:
     assert wrong(text(FORMS[form]), LINKS) == ""

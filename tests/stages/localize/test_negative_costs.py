@@ -9,6 +9,8 @@ import pytest
 from tests.campaigns.seeds import Seeds
 from tests.random.nodes import HEADER, Change, wrong
 
+pytestmark = pytest.mark.slow
+
 PAUSES = (0.0, 0.0005, 0.002, 0.03)
 HEIGHTS = dict(zip("abcd", (0, 4, 1, 7), strict=True))
 
@@ -25,7 +27,6 @@ def program(cost: str) -> str:
     """
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=2)
 def test_nodes_end_as_in_one_place(seeds: Seeds) -> None:
     """What a link climbs it costs more, and what it descends less: in a circle only what is added counts."""
@@ -43,7 +44,6 @@ def test_nodes_end_as_in_one_place(seeds: Seeds) -> None:
         assert not wrong(program("l.cost + d.cost"), changes, "abcd")
 
 
-@pytest.mark.slow
 def test_a_cost_may_better_itself_by_what_a_neighbour_does_not_know_yet() -> None:
     """For a moment, `a` goes to `b` for 2, and knows the way on from there by what it cost before: 5 there and 3 back was right, too."""
     before = [Change("a", "link", ("a", "c", 10)), Change("a", "link", ("a", "b", 5)), Change("b", "link", ("b", "a", -3))]

@@ -123,6 +123,7 @@ def test_a_failing_run_comes_before_what_is_lacking():
         campaign(test, runs=3).check()
 
 
+@pytest.mark.slow
 def test_the_error_of_a_campaign_says_how_to_repeat_its_run():
     found = campaign(talking, faults=Faults(drop=0.5))
     for _ in range(2):
@@ -185,6 +186,7 @@ def test_two_that_go_only_together_are_left_out_together():
     assert [one.at for one in shrink(test, run_once(test, schedule=schedule)).outcome.schedule.decisions] == [("c",)]
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=5)
 def test_draws_and_operations_of_the_test_shrink(seeds):
     def test(sim):

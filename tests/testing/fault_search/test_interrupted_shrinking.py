@@ -2,10 +2,14 @@
 
 from itertools import count
 
+import pytest
+
 from bloompy.sim import Faults
 from bloompy.testing.fault_search import campaign as campaign_module
 from bloompy.testing.fault_search.campaign import campaign
 from tests.sim.programs import Ping
+
+pytestmark = pytest.mark.slow
 
 
 def test_ctrl_c_is_never_lost(monkeypatch):

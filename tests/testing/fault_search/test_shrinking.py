@@ -119,6 +119,7 @@ def test_a_node_stays_down_only_as_long_as_the_test_allows(forever, down_s):
     assert fault.value == [down_s, "crash"]
 
 
+@pytest.mark.slow
 def test_only_the_variations_that_the_failure_needs_remain():
     def test(sim):
         sender = sim.add(Ping, "a")
@@ -142,6 +143,7 @@ class Echo(Bloom):
         self.reply < ~((r.client, r.number) for r in self.request)
 
 
+@pytest.mark.slow
 def test_clients_keep_their_operations_and_gaps_when_earlier_operations_are_cut():
     def test(sim):
         sim.add(Echo, "server")

@@ -215,6 +215,7 @@ def test_partitions_that_begin_later_are_not_kept() -> None:
     assert fork(pings, run, 1.2, keep=True).schedule.decisions == (early, late)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("ask", "why"),
     [

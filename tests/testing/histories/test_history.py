@@ -32,6 +32,7 @@ values = st.recursive(
 )
 
 
+@pytest.mark.slow
 @given(st.sampled_from(list(OBJECTS)), st.randoms(use_true_random=True))
 def test_events_and_operations_are_the_same_history(name, random):
     events = small_histories.of_object(random, *OBJECTS[name][1:]).events
@@ -41,6 +42,7 @@ def test_events_and_operations_are_the_same_history(name, random):
     assert History(reversed(history.operations)) == history
 
 
+@pytest.mark.slow
 @settings(max_examples=15)  # `test_literals.py` has a thousand values as text
 @given(any_text(min_size=1) | st.integers(), any_text(min_size=1), values, values)
 def test_text_and_json_lines_give_the_history_back(process, function, argument, result):
@@ -59,6 +61,7 @@ def types(history):
     return [(type(each.argument), type(each.result), type(each.process)) for each in history]
 
 
+@pytest.mark.slow
 @given(any_text(max_size=30))
 def test_any_text_is_a_history_or_refused_with_its_line(text):
     for parse in (History.parse, History.parse_json_lines):

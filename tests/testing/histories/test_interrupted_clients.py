@@ -52,6 +52,7 @@ def statuses(recorder):
     return [operation.status for operation in recorder.history().operations]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", FAULTS)
 @pytest.mark.parametrize("work", WAYS)
 def test_the_operation_of_an_earlier_start_is_info(work, fault):

@@ -87,6 +87,7 @@ def test_a_spent_budget_is_unknown_and_says_so():
     assert linearizable(hard(), models.counter(), limit_s=0.0).valid is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("budget", [1, 2, 5, 20, 100, 4095, 4097])
 def test_no_budget_makes_a_wrong_answer(budget):
     right = of_map(100, 2, unknown=0.1)

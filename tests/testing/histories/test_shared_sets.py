@@ -7,13 +7,14 @@ import pytest
 
 from bloompy.testing.histories.shared_sets import toggled
 
+pytestmark = pytest.mark.slow
+
 
 class Colliding(int):
     def __hash__(self):
         return 1
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("make", "count"), [(int, 300), (str, 40), (Colliding, 40)])
 def test_sets_with_the_same_elements_are_equal_however_they_were_built(make, count):
     chance = random.Random(1)

@@ -37,6 +37,7 @@ def draw_of_set(chance, number):
     return ("add", number) if chance.random() < 0.7 else ("read", None)
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=2)
 def test_long_histories_of_sets(seeds):
     for seed in seeds:

@@ -55,6 +55,7 @@ ANOMALIES = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ANOMALIES)
 def test_each_anomaly_is_found_by_its_name(name):
     given, level = ANOMALIES[name]

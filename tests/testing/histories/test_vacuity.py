@@ -95,6 +95,7 @@ def test_the_sentence_counts_kinds_and_ends():
     assert histories.check_set(history).checked == sentence
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", CHECKERS)
 @pytest.mark.parametrize("status", ["info", "fail", None])
 def test_a_history_without_answers_fails(name, status):

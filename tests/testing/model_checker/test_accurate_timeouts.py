@@ -92,6 +92,7 @@ def test_the_option_is_suggested_exactly_if_it_helps(name):
     assert any(misses_goal(case, run) for run in RUNS) == (not passes)
 
 
+@pytest.mark.slow
 def test_the_option_changes_no_state_and_no_safety_check():
     def searched(**timeouts):
         model = case_of(DETECTOR).model(**timeouts)
@@ -160,6 +161,7 @@ class Echoed(Relayed):
         self.served <= (a.id for a in self.ask if a.until > self.now)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("program", "passes"), [(Stamped, False), (Restamped, True), (Relayed, False), (Echoed, True)])
 def test_a_message_is_only_in_time_if_its_deadline_is_fresh(program, passes):
     model = Model(loss=1, copies=2)
@@ -203,6 +205,7 @@ def test_one_hint_names_both_options_if_the_goal_needs_both(network):
     assert ("copies=2" in note) == (network == "fifo")  # A "bag" merges the copies.
 
 
+@pytest.mark.slow
 def test_the_option_is_not_suggested_without_a_complete_search():
     model = case_of(DETECTOR).model()
     notes = model.explore(max_states=60, walks=0).counterexample.notes

@@ -27,12 +27,14 @@ def contents(model, address, collection):
 # -- batches
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("dead_letters", ["fail", "drop"])
 @pytest.mark.parametrize("atomic", [False, True])
 def test_an_invariant_that_breaks_in_a_batch_is_a_failure(atomic, dead_letters):
     assert "one_seat" in own_counterexample(lambda: races.desk(races.CheckedDesk, batch=2, atomic=atomic, dead_letters=dead_letters)).what
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("network", ["bag", "fifo"])
 @pytest.mark.parametrize("senders", ["ab", "aa"])
 def test_equal_messages_share_a_tick(network, senders):
@@ -77,6 +79,7 @@ def pairs(program=Pairs, network="fifo", **options):
     return model
 
 
+@pytest.mark.slow
 def test_the_neighbours_of_a_lost_message_share_a_tick():
     assert set().union(*contents(pairs(), "b", "together")) == {(0, 1), (1, 2)}
     assert set().union(*contents(pairs(loss=1), "b", "together")) == {(0, 1), (1, 2), (0, 2)}
@@ -120,6 +123,7 @@ class Echo(Bloom):
         self.overtook <= (p.n for p in self.put if self.last and not self.echoed)
 
 
+@pytest.mark.slow
 def test_the_parts_of_a_failed_batch_run_before_what_they_send_to_their_node():
     def overtakers(batch):
         return set().union(*contents(races.cluster(Echo, "a", ("a", "put", (1,)), ("a", "put", (2,)), batch=batch), "a", "overtook"))
@@ -137,6 +141,7 @@ class Latest(Pairs):
         self.last <+- (i.n for i in self.item)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("network", "last_numbers"), [("fifo", {2}), ("bag", {0, 1, 2})])
 def test_a_failed_batch_is_split_in_the_order_of_arrival(network, last_numbers):
     assert {view["b"].last[()].n for view in pairs(Latest, network).explore().ended()} == last_numbers
@@ -253,6 +258,7 @@ def dice():
     return races.cluster(Dice, "a", ("a", "roll", (1,)), atomic=True, draws=[0.1, 0.9])
 
 
+@pytest.mark.slow
 def test_each_tick_of_an_atomic_step_draws_anew():
     assert dice().explore().ends == 8
 

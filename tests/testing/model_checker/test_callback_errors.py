@@ -87,6 +87,7 @@ def test_an_error_has_its_run(place, error_class, has_numpy, monkeypatch):
     assert len(counterexample) == (2 if place == "at_end" else 1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("place", ["always", "at_end", "every_step", "the when="])
 def test_an_error_in_a_walk_has_its_run(place, tmp_path):
     model = voting()
@@ -167,6 +168,7 @@ def means_false(view):
         return True
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("predicate", "holds"), [
     (asserts, True), (delegates, True), (returns_early, True), (lambda view: asserts(view), True),
     (forgets_to_return, False), (means_false, False), (lambda view: view["a"].votes.get(1), False),

@@ -7,6 +7,8 @@ import pytest
 from bloompy import exec_source
 from bloompy.testing.model_checker import Model
 
+pytestmark = pytest.mark.slow
+
 PROGRAM = """
 from bloompy import Bloom, interface, param, periodic, rule, table
 
@@ -65,7 +67,6 @@ CONDITIONS = {
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("condition", "skipped"), CONDITIONS.items())
 def test_the_doubt_names_the_real_duration(condition, skipped):
     model = Model(until_s=30, allow="batch")

@@ -41,6 +41,7 @@ def calling(network, copies=None, **params):
     return model
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("network", ["bag", "fifo"])
 @pytest.mark.parametrize("copies", [1, 2, 3])
 def test_the_bound_is_a_within_on_equal_messages(network, copies):
@@ -60,6 +61,7 @@ def test_a_search_suggests_the_bound_but_never_applies_it(network, counts):
     assert calling(network, 2, counts=counts).explore().ok
 
 
+@pytest.mark.slow
 def test_a_saved_failure_still_fails_beyond_the_bound():
     def model(copies):
         described = calling("bag", copies)

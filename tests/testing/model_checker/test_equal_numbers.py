@@ -152,6 +152,7 @@ def test_a_rule_sees_each_of_two_equal_values(way, wrapper):
         assert texts_in(carrying(way, values)) == set(map(repr, values))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("other_rows", [0, 63, 64, 1000])
 @pytest.mark.parametrize("values", in_both_orders(PAIRS), ids=repr)
 def test_one_value_sets_a_table_of_any_size_apart(values, other_rows):

@@ -308,6 +308,7 @@ def graph_kind(request, monkeypatch):
         monkeypatch.setattr("bloompy.testing.model_checker.search.numpy_state_graph.FEW_STATES", 0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("network", ["set", "bag", "fifo"])
 def test_loops_that_starve_a_message_or_a_timer_need_no_exact_check(monkeypatch, graph_kind, network):
     """`c` counts in a circle forever, while `a` has yet to send a message, or `b` to take it."""
@@ -321,6 +322,7 @@ def test_loops_that_starve_a_message_or_a_timer_need_no_exact_check(monkeypatch,
     assert first_failure(model) is None
 
 
+@pytest.mark.slow
 def test_a_goal_is_asked_once_for_all_states_that_look_the_same_to_it(graph_kind):
     views = []
     model = token_ring(5)
@@ -364,6 +366,7 @@ def test_a_deadline_is_exact(graph_kind, until_s, skew_s):
         assert (first_failure(model) is not None) == is_late
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("until_s", [4, math.inf])
 @pytest.mark.parametrize("skew_s", [1, 2])
 def test_numpy_knows_which_edges_advance_the_slowest_clock(monkeypatch, until_s, skew_s):

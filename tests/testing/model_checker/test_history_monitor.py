@@ -69,6 +69,7 @@ def test_the_monitor_agrees_with_linearizable(seeds, kind):
         assert verdicts[True, False] < verdicts[True, True] / 20
 
 
+@pytest.mark.slow
 @pytest.mark.campaign(size=60)
 def test_the_other_monitor_agrees_with_sequentially_consistent(seeds):
     monitors = {kind: SequentialConsistencyMonitor(model) for kind, (model, _) in KINDS.items()}

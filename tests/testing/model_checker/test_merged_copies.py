@@ -60,6 +60,7 @@ def test_a_protocol_that_retries_passes_and_says_what_that_proves(options, limit
     assert result.assumptions.startswith('The search assumed a "bag" network in which equal reply or request messages in flight merge')
 
 
+@pytest.mark.slow
 def test_second_searches_say_that_they_merge_too():
     result = answered(calls(allow=[])).explore()
     assert "and had only one copy of each reply or request message in flight" in str(result)
@@ -130,6 +131,7 @@ class Paying(Caller):
         self.paid <+- (self.paid.n + 1 for _ in self.pay)
 
 
+@pytest.mark.slow
 def test_a_message_that_is_sent_once_arrives_once_while_others_pile_up():
     model = answered(calls(program=Paying))
     model.always("paid once", lambda view: view["server"].paid[()].n < 2)
@@ -158,6 +160,7 @@ def test_a_goal_fails_in_the_first_states_or_with_merged_copies(pokes, is_merged
     assert_replays(counterexample, flapping(pokes))
 
 
+@pytest.mark.slow
 def test_a_sometimes_that_needs_two_copies_keeps_its_example():
     model = calls()
     model.sometimes("two", lambda view: len(view.sent("request")) == 2)

@@ -171,6 +171,7 @@ def test_messages_are_lost_and_repeated_as_often_as_allowed(network: str, values
     assert seen(pair(network, *values, **options)) == ends
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("network", "ends"), [("fifo", {(2, 1)}), ("bag", {(2, 1), (1, 2)})])
 @pytest.mark.parametrize("atomic", [False, True])
 def test_a_fifo_keeps_the_order_of_two_ticks(network: str, ends: Any, atomic: bool) -> None:
@@ -182,6 +183,7 @@ def test_a_fifo_keeps_the_order_of_two_ticks(network: str, ends: Any, atomic: bo
 # -- ticks
 
 
+@pytest.mark.slow
 def test_a_tick_for_what_is_pending_is_a_step_of_its_own_or_shared() -> None:
     apart = alone(Steps, 1, 2)
     apart.sometimes("one without two", lambda view: len(view["a"].one) == 1 and not len(view["a"].two))
@@ -419,6 +421,7 @@ def test_properties_read_rows_in_one_order_even_where_values_have_none(values: A
     assert len({tuple(CollectionView(declared, [(value,) for value in order])) for order in itertools.permutations(values)}) == 1
 
 
+@pytest.mark.slow
 def test_limits_are_told_and_how_far_an_exploration_is(monkeypatch: pytest.MonkeyPatch) -> None:
     found = pair("bag", "x", "y").explore(max_states=3)
     assert (found.states, found.complete, found.ok, "incomplete" in str(found)) == (3, False, False, True)
@@ -475,6 +478,7 @@ def asked(predicate: Any, **options: Any) -> None:
     model.explore()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("make", "match"), [
     (lambda: asked(lambda view: view["a"].go), "Sender.go may only have rows during a tick"),
     (lambda: asked(lambda view: view["b"].lost), "Last has no collection 'lost'"),

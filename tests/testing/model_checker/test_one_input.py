@@ -30,6 +30,7 @@ def passes(model, **options):
     return result.complete and result.counterexample is None
 
 
+@pytest.mark.slow
 @atomic_or_not
 @pytest.mark.parametrize("collection", ["add", "echo"])
 @pytest.mark.parametrize(("program", "is_right"), [(Journal, True), (BatchedJournal, False)])
@@ -116,6 +117,7 @@ def test_a_waiting_input_comes_before_a_message_of_the_node_to_itself():
     assert "one_holder" in model.explore().counterexample.what
 
 
+@pytest.mark.slow
 def test_endless_inputs_and_copies_do_not_fill_the_queue():
     model = Model(network="set", atomic=False, batch=2)
     model.add(SlowLock, "a")

@@ -104,6 +104,7 @@ def test_a_run_that_comes_back_to_its_first_state_has_met_its_eventually():
     assert first_failure(model).what == "told again: it may never happen"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("network", ["set", "bag", "fifo"])
 def test_knocks_that_need_not_come_do_not_wake_a_node(network):
     class Guest(Visitor):
@@ -151,6 +152,7 @@ def interchangeable_calls(retries):
     return model
 
 
+@pytest.mark.slow
 def test_a_reduction_hides_no_end_and_keeps_its_count():
     assert interchangeable_calls(retries=False).explore().counterexample is not None
     reduced = interchangeable_calls(retries=True).explore()
@@ -158,6 +160,7 @@ def test_a_reduction_hides_no_end_and_keeps_its_count():
     assert reduced.states < calls("at_end", retries=True, clients="ab").explore().states
 
 
+@pytest.mark.slow
 def test_a_reduced_search_says_so_if_it_could_not_check_all_ends(monkeypatch):
     monkeypatch.setattr(exploration, "MAX_UNREDUCED_STATES", 5)
     result = interchangeable_calls(retries=False).explore()
@@ -182,6 +185,7 @@ class Gossip(Bloom):
         self.tell <~ ((peer, k.rumour) for k in self.known for peer in self.peers)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("graph_kind")
 def test_messages_that_have_never_arrived_need_no_backward_search(monkeypatch):
     """Nearly every state of this model waits only for a message. A search from each of them would cost far more than the model."""

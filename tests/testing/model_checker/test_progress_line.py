@@ -30,6 +30,7 @@ def written_to(stream, monkeypatch, **options):
     return stream.getvalue()
 
 
+@pytest.mark.slow
 def test_a_terminal_has_one_line_that_is_erased_at_the_end(monkeypatch):
     output = written_to(Terminal(), monkeypatch)
     *updates, last = filter(None, output.split("\r"))
@@ -47,6 +48,7 @@ def test_nothing_is_shown_in_a_file_or_if_the_caller_decides(monkeypatch):
     assert reports
 
 
+@pytest.mark.slow
 def test_a_notebook_has_one_output_that_is_updated_and_emptied(monkeypatch):
     calls = []
 

@@ -145,6 +145,7 @@ def test_each_kind_of_failure_has_a_report_a_page_and_a_token(name, tmp_path):
     assert_replays(counterexample, make())
 
 
+@pytest.mark.slow
 def test_the_run_of_a_walk_is_explained_and_replayed():
     result = two_phase(4, Hasty).explore(max_states=10, walks=500)
     assert result.walks
@@ -201,6 +202,7 @@ def test_a_run_without_a_clock_shows_steps_and_no_seconds():
     assert re.findall(r"\d s\b", f"{counterexample}{counterexample.report()}{counterexample._repr_html_()}") == []
 
 
+@pytest.mark.slow
 def test_the_error_has_the_report_as_a_note_unless_building_it_fails():
     with pytest.raises(CounterexampleFound, match="^.BLM531. consistent: it does not hold\n") as raised:
         two_phase(3, Hasty).explore().raise_if_failed()
@@ -245,6 +247,7 @@ def test_after_a_repair_the_run_no_longer_fails():
     replay.raise_if_failed()
 
 
+@pytest.mark.slow
 def test_after_a_repair_a_step_is_no_longer_possible():
     replay = two_phase(3).replay(token_of(two_phase(3, Hasty)))
     assert (replay.failed, replay.impossible_step) == (False, 4)
@@ -320,6 +323,7 @@ def test_equal_values_have_the_same_text():
 GOOD = {"model": 1, "start": 0, "loop": None, "timers": False, "steps": [["tick", "a", ["put (1,)"], 0.5]]}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("token", "words"), [
     (None, "is not a replay token"),
     ("abc", "is not a replay token"),

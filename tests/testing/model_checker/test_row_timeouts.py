@@ -190,11 +190,13 @@ def test_a_timeout_ends_unless_it_gets_a_new_time_again_and_again(waiter, form):
         assert "never happen" in failure if form in RENEWED else not failure
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", UNCLEAR)
 def test_other_uses_of_the_clock_are_reported(waiter, form):
     assert clock_use(machine_of(waiter(UNCLEAR[form])())).unclear == ["Waiter.wait"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("early", "late"),
     [
@@ -225,6 +227,7 @@ def test_a_duplicate_does_not_conflict_with_its_aged_row(waiter, operator, renew
     assert "never happen" in failure if renews else not failure
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("beat_s", [0, 1])
 def test_a_deadline_does_not_wake_a_node_without_a_timer(waiter, beat_s):
     model = Model(allow="no clock")
@@ -274,6 +277,7 @@ def test_a_token_names_the_row_that_times_out(waiter):
     assert model(wait_s=1).replay(model().explore().counterexample.token).failed
 
 
+@pytest.mark.slow
 def test_interchangeable_nodes_may_time_out(waiter):
     program = waiter(
         ["self.note <~ (('a', self.me, self.now + 3) for t in self.touch)", "self.due <+- ((n.k, n.at) for n in self.note)", check()]

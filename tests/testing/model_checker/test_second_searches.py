@@ -181,6 +181,7 @@ def test_an_every_step_need_not_hold_across_a_tick_that_is_split():
     assert "did not check every_step('one by one')" in str(result)
 
 
+@pytest.mark.slow
 def test_a_surprised_predicate_does_not_hide_a_failure():
     def full_house(view):
         return len(view["d"].taken) < 3
@@ -213,6 +214,7 @@ def test_a_failure_that_needs_two_assumptions_gone_fails_the_model():
     assert "A second search tried real timers, larger batches, events between the steps of time and atomic=False" in notes[0]
 
 
+@pytest.mark.slow
 def test_a_crash_may_lose_the_request_of_a_client_to_its_own_node():
     result = races.diary().explore()
     assert result.counterexample.steps[0].text == "a gets the operation write 1 and crashes before the tick"
@@ -244,6 +246,7 @@ def test_a_client_goes_on_after_its_request_has_become_a_dead_letter(program):
     relaxed(model, ["no lost requests"]).explore().raise_if_failed()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("program", [races.Invoices, races.InvoicesWithQueue])
 def test_a_client_goes_on_after_its_request_has_become_a_dead_letter_at_another_node(program):
     counterexample = races.invoices(program).explore().counterexample
@@ -351,6 +354,7 @@ def test_an_input_may_come_with_the_first_tick(is_late):
     assert make().replay(counterexample.token).failed
 
 
+@pytest.mark.slow
 def test_a_thorough_search_finds_what_a_short_one_misses(monkeypatch):
     monkeypatch.setattr(second_search, "SHORT_SEARCH_WORK", 1)
     assert "with larger batches and atomic=False, only " in str(races.desk(races.CheckedDesk, atomic=True).explore(walks=0))

@@ -130,6 +130,7 @@ def calling(peers="bcd", limit=None, **options):
     return model
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("options", "is_cut"), [
     ({"in_flight": 2}, True),
     ({"in_flight": 2, "network": "fifo"}, True),

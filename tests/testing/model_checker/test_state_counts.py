@@ -14,6 +14,8 @@ from tests.testing.model_checker.models.chang_roberts import ring
 from tests.testing.model_checker.models.paxos import Forgetful, paxos
 from tests.testing.model_checker.models.two_phase import Hasty, two_phase
 
+pytestmark = pytest.mark.slow
+
 
 def commit(network: str, crash: str | None, *participants: str, loss: int = 0) -> Model:
     """One transaction of the standard library's two-phase commit, on which all vote yes when they are asked.
@@ -48,7 +50,6 @@ def in_doubt(crash: str | None, *timers: str, loss: int = 0) -> Model:
     return model
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("make", "states"), [
     *((partial(two_phase, managers), states) for managers, states in enumerate((12, 56, 288), 1)),
     pytest.param(partial(two_phase, 4), 1_568, marks=pytest.mark.slow),
@@ -69,7 +70,6 @@ def test_right_models_have_the_known_number_of_states(make: Any, states: int) ->
     assert (found.states, found.complete) == (states, True)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("crash", [None, "c", "p1"])
 def test_a_prepared_participant_learns_the_decision_although_a_message_is_lost_for_good(crash: str | None) -> None:
     found = in_doubt(crash, "c", "p1", loss=1).explore()
@@ -77,7 +77,6 @@ def test_a_prepared_participant_learns_the_decision_although_a_message_is_lost_f
     assert "lost messages" in found.coverage.partition(";")[0]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("size", "states"), [(2, 25), (3, 137), (4, 823)])
 def test_all_ways_to_begin_an_election_have_as_many_states_as_tlc_finds(size: int, states: int) -> None:
     found = [ring(runs).explore() for runs in product([False, True], repeat=size)]
@@ -86,7 +85,6 @@ def test_all_ways_to_begin_an_election_have_as_many_states_as_tlc_finds(size: in
     assert sum(each.states for each in found) == states
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("evaluator", ["codegen", "naive"])
 def test_each_evaluator_finds_the_same(evaluator: str) -> None:
     found = two_phase(3, evaluator=evaluator).explore()

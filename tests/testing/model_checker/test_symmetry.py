@@ -114,6 +114,7 @@ def senders(late: str = "", **inputs: dict[str, Any]) -> Model:
     return model
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("make", "names", "why"), [
     (lambda: two_phase(1), ("tm", "rm1"), "tm and rm1 are not interchangeable: one runs TransactionManager and the other ResourceManager"),
     (lambda: senders(p={"value": "a"}), ("a", "b"), r"the input go \('a',\) of p names an interchangeable node"),
@@ -209,6 +210,7 @@ def passing_on(rule: str, peers: dict[str, Any]) -> Model:
     return model
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("make", "why"), [
     (lambda: borrowers(lambda me: Borrower(me, amount=100 if me == "cy" else 1)), "bob has amount=1, and cy has amount=100. So in a tick for granted"),
     (lambda: borrowers(banned=("cy",)), r"lock has banned=\('cy',\). So in a tick for ask .* lock treats them differently"),
@@ -226,6 +228,7 @@ def test_a_rule_that_compares_names_fails_the_model() -> None:
         borrowers(lock=Alphabetical).explore().raise_if_failed()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("make", [
     lambda me: Borrower(me, label=me.upper()), lambda me: Borrower(me, peers=tuple(name for name in NAMES if name != me)),
 ])  # fmt: skip
@@ -265,6 +268,7 @@ def test_a_cluster_invariant_of_one_node_fails() -> None:
     assert borrowers(Watched).explore().counterexample is not None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", NAMES)
 def test_a_sometimes_of_one_node_comes_true_whichever_node_it_is(name: str) -> None:
     model = borrowers()
@@ -272,6 +276,7 @@ def test_a_sometimes_of_one_node_comes_true_whichever_node_it_is(name: str) -> N
     assert model.explore().ok
 
 
+@pytest.mark.slow
 def test_a_true_property_that_names_nodes_keeps_the_count() -> None:
     model = borrowers()
     model.always("not both", lambda view: not (view["ann"].took and view["cy"].took))

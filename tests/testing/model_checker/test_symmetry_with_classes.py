@@ -60,6 +60,7 @@ def test_a_name_that_makes_no_difference_is_allowed(wrap):
     assert winners(claims(wrap, inputs=(key, key))) == {wrap("x"), wrap("y")}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("place", ["input", "param"])
 def test_a_name_inside_a_value_that_tells_nodes_apart_is_rejected(wrap, place, monkeypatch):
     # In a large model, the difference is beyond the reach of the short check.

@@ -211,6 +211,7 @@ def test_the_text_of_a_run_leaves_out_idle_timers_and_the_instants_between():
     ]
 
 
+@pytest.mark.slow
 def test_a_walk_notices_a_missed_deadline_too():
     model = arriving(Retry, 2, until_s=50)
     result = model.explore(max_states=1, walks=50)
@@ -218,12 +219,14 @@ def test_a_walk_notices_a_missed_deadline_too():
     assert arriving(Retry, 2, until_s=50, delay_s=1).explore(max_states=1, walks=10).counterexample is None
 
 
+@pytest.mark.slow
 def test_without_a_horizon_a_goal_needs_no_deadline():
     assert arriving(Retry, None, until_s=math.inf, delay_s=1, skew_s=1, loss=2).explore().ok
     lost = arriving(Once, None, until_s=math.inf, delay_s=1, loss=1, clock=Retry).explore().counterexample
     assert lost.what == "arrives: it may never happen"
 
 
+@pytest.mark.slow
 def test_a_deadline_after_the_horizon_checks_nothing():
     with pytest.raises(NothingChecked, match="its deadline is never before until_s"):
         arriving(Retry, 4, until_s=4, delay_s=1).explore().raise_if_failed()
@@ -322,6 +325,7 @@ class Leases(Bloom):
         ((p.who, q.who) for p in self.lease for q in self.lease if p.who < q.who and max(p.start, q.start) <= self.now < min(p.end, q.end))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("until_s", [4, math.inf])
 @pytest.mark.parametrize(("second", "fails_at"), [((2, 3), None), ((1, 3), "it is 1 s")])
 def test_a_cluster_invariant_reads_the_slowest_clock(until_s, second, fails_at):
@@ -359,6 +363,7 @@ def with_nodes(program, *addresses, **options):
     return model
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("mistake", "words"), [
     (lambda: Model(until_s=-1), "until_s=-1 must be a number of seconds"),
     (lambda: Model(until_s="5"), "until_s='5' must be a number of seconds"),

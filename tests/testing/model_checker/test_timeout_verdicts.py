@@ -144,6 +144,7 @@ def test_a_timeout_that_cannot_end_is_named_with_the_call_that_helps(program, na
     assert "timeouts" not in summary(model)
 
 
+@pytest.mark.slow
 def test_a_condition_that_is_not_understood_is_named_by_its_rule():
     model = waiting(ByClock)
     model.timeouts()
@@ -235,6 +236,7 @@ def test_endless_timeouts_suggest_a_limit():
     assert "It would end however long it were" in repeated
 
 
+@pytest.mark.slow
 def test_an_aged_time_is_shown_as_long_ago(tmp_path):
     model = waiting(ByAge)
     model.timeouts()

@@ -264,6 +264,7 @@ def test_each_doubt_fails_the_test_and_names_the_way_to_allow_it(name):
     assert doubts(make(allow=set(MODEL_ALLOWS) - {name})) == [doubt]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["no timers", "no expiry"])
 def test_a_model_whose_timeouts_never_end_names_all_three_remedies(name):
     make, _ = DOUBTFUL[name]
@@ -434,6 +435,7 @@ class Tabled(Bloom):
     tell = table("to, text")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("network", ["bag", "fifo", "set"])
 @pytest.mark.parametrize("receiver", [Keeper, Tabled])
 def test_a_message_for_a_channel_that_the_receiver_lacks_is_a_counterexample(network, receiver):
@@ -458,6 +460,7 @@ def arrives(model, method):
     return then(model, "leads_to", "arrives", said, got) if method == "leads_to" else then(model, "at_end", "arrives", got)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("method", ["leads_to", "at_end"])
 def test_a_set_loses_messages_for_good_if_asked_and_only_a_retry_helps(method):
     assert doubts(arrives(talking("set", allow="no loss"), method)) == []

@@ -120,6 +120,7 @@ class Log(Bloom):
         self.saw <+- (repr(e.value) for _ in self.look for e in self.entry if e.value == (1, 7))
 
 
+@pytest.mark.slow
 def test_a_moved_machine_keeps_no_form_of_another_state(monkeypatch):
     def states():
         model = Model(allow="batch")

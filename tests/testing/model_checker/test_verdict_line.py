@@ -184,6 +184,7 @@ def test_a_single_node_has_no_network_faults():
     assert "proved; not checked: crashes" in found._repr_html_()
 
 
+@pytest.mark.slow
 def test_pytest_prints_one_line_for_each_test_however_many_there_are(pytester):
     pytester.makepyfile(f"""
         import pytest

@@ -141,6 +141,7 @@ def test_a_loop_over_a_view_still_gives_addresses():
     assert list(map(type, [*pickle.loads(pickle.dumps(list(view))), *dict(view)])) == [str] * 4
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("holds", [lambda node: node.is_fresh, lambda node: not node.terms, lambda node: not node.program.votes(n=1)])
 def test_the_search_and_its_report_notice_what_a_method_reads(holds):
     model = voters()
@@ -162,6 +163,7 @@ def test_a_node_that_is_down_has_its_durable_rows_and_its_defaults():
     assert {(node.votes[3].n, node.is_fresh, node.most, node.highest.value) for node in downs} == {(0, True, 7, None), (1, True, 7, None)}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("predicate", "words"), [
     (lambda view: view["a"].is_fresh, "reads 'state', which is not among its reads"),
     (lambda view: view["a"].votes.insert((1, 1)), "a view cannot insert rows of 'votes'"),

@@ -11,6 +11,7 @@ from tests.testing.model_checker.models.two_phase import Hasty, two_phase
 from tests.testing.model_checker.random_clusters import random_cluster
 
 
+@pytest.mark.slow
 def test_a_walk_finds_a_bug_beyond_the_limit_and_shortens_it():
     shortest = two_phase(4, Hasty).explore().counterexample
     result = two_phase(4, Hasty).explore(max_states=10, walks=500)
@@ -83,6 +84,7 @@ def test_an_incomplete_result_says_what_is_proved_and_what_is_only_tried():
     assert (result.ok, result.proved_depth, result.walks) == (False, 2, 7)
 
 
+@pytest.mark.slow
 def test_a_search_stops_before_it_takes_all_memory(monkeypatch):
     sizes = iter(range(0, 1 << 60, 1 << 50))
     monkeypatch.setattr(model_search, "own_memory_bytes", lambda: next(sizes))

@@ -35,6 +35,7 @@ def answering(method, within_s, beat_s=2.0, **options):
     return test
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("method", ["eventually", "leads_to"])
 @pytest.mark.parametrize(("beat_s", "within_s", "is_late"), [(2, 1.9, True), (2, 2, False), (2, 9, False), (0, 1, True), (0, 9, True)])
 def test_a_run_without_faults_fails_at_the_deadline(method, beat_s, within_s, is_late):

@@ -222,6 +222,7 @@ def test_a_costly_timeout_does_not_excuse_a_goal_that_it_cannot_change(allow):
     assert type(error) is NoProgress
 
 
+@pytest.mark.slow
 def test_a_lasting_goal_that_a_costly_timeout_could_end_is_doubtful():
     test = lending(lambda model: model.eventually_always("held", lambda view: bool(view["a"].lease)), lease_s=DAY_S, pulse_s=1)
     with pytest.raises(DoubtfulTest, match=r"eventually_always\('held'\) could still become false .* 86400 s \(the ttl_s of lease\)"):
@@ -230,6 +231,7 @@ def test_a_lasting_goal_that_a_costly_timeout_could_end_is_doubtful():
         random_faults(allow="long timeouts", **ONE_RUN)(test)()
 
 
+@pytest.mark.slow
 def test_a_flickering_goal_does_not_keep_a_run_going_until_a_costly_timeout():
     def describe(model):
         model.eventually_always("even", lambda view: not view["b"].released and all(p.no % 2 for p in view["a"].last_pulse))

@@ -101,6 +101,7 @@ def test_no_more_nodes_stay_down_than_the_model_allows(calls, crashed, staying_d
     assert len(run_once(test, schedule=crashes(crashed, down_s=100.0)).sim.up) == 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("point", ["tick", "before_sync", "in_sync", "after_sync"])
 def test_a_run_does_not_wait_for_the_work_of_a_node_that_stays_down(point):
     async def main(node):

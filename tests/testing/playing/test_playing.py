@@ -124,6 +124,7 @@ def test_when_is_true_in_the_state_before_the_input(model):
     model.always("only one", lambda view: len(view["a"].said) <= 1)
 
 
+@pytest.mark.slow
 def test_an_input_that_never_happens_is_doubtful():
     test = of_posts(lambda model: model.input("a", "say", (7,), when=lambda node: node.heard))
     with pytest.raises(DoubtfulTest, match=r"the input say \(7,\) at a .* never true"):
@@ -242,6 +243,7 @@ def test_shrinking_drops_inputs_and_the_report_explains_the_row():
     assert run_for_inspection(test, report.word)[1].failed
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("describe", "why"), [
     (lambda model: model.at_end("p", all_arrive), r"only @exhaustive can check at_end\('p'\)"),
     (lambda model: model.every_step("p", lambda before, after: True), "only @exhaustive can check every_step"),

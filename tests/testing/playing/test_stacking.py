@@ -133,6 +133,7 @@ def test_workers_play_a_model_unless_it_has_side_effects(pytester):
     result.stdout.fnmatch_lines(["*False*; in 2 processes", "*True*; in one process, because*"])
 
 
+@pytest.mark.slow
 def test_a_call_runs_the_searches_from_top_to_bottom():
     seen = {}
 
@@ -148,6 +149,7 @@ def test_a_call_runs_the_searches_from_top_to_bottom():
     assert list(seen) == [("x", 3, None), ("x", 1, None), ("y", 1, "z"), ("y", 2, "z"), ("u", 1, "v")]
 
 
+@pytest.mark.slow
 def test_a_notebook_shows_one_card_for_both_searches():
     @random_faults(**CALM)
     @exhaustive(until_s=0.25, allow=["one draw", "coarse steps"], skip="all arrive")

@@ -14,6 +14,8 @@ from tests.inspection.failures.judge.model_steps import ModelRecord
 from tests.inspection.failures.judge.verdict import judged_run, objections, recorded_run, whole_text
 from tests.testing.model_checker.test_reports import CASES
 
+pytestmark = pytest.mark.slow
+
 RUNS = {
     "amounts": (programs.bank("growing"),),
     "call": (programs.remote_call,),
@@ -87,7 +89,6 @@ def report_and_record(name):
     return text, record
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("name", "truth", "lie"), LIES)
 def test_a_lie_is_noticed(name, truth, lie):
     text, record = report_and_record(name)

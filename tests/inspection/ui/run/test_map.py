@@ -16,12 +16,13 @@ from tests.campaigns.seeds import Seeds
 from tests.inspection.ui.run.asking import answered
 from tests.sim.programs import Broadcast
 
+pytestmark = pytest.mark.slow
+
 
 def now(view: MapView) -> Any:
     return answered(view, "now")
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=1, regressions=[1])
 def test_the_map_has_the_routes_that_the_nodes_have(seeds: Seeds) -> None:
     for seed in seeds:
@@ -79,7 +80,6 @@ def test_what_makes_no_sense_changes_nothing() -> None:
     assert (sim.now, sim.network.partitions) == (1, [])
 
 
-@pytest.mark.slow
 def test_a_run_that_fails_on_the_map_says_so_and_stops() -> None:
     sim = wired()
     view = MapView(sim)

@@ -83,6 +83,7 @@ def test_it_ends_otherwise_without_the_fault_and_with_another() -> None:
     assert [one.node for one in silent.moments if one.kind == "crash"] == ["shop"]
 
 
+@pytest.mark.slow
 def test_a_test_that_waits_for_what_never_comes_in_a_fork_is_ended(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(step_limit, "_EXTRA_EVENTS", 200)
 
@@ -124,6 +125,7 @@ class Todo(Bloom):
 NOT_SAID = "ann sent tell(to='ben', text='buy milk') at 1 s, and it was lost"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("told", [False, True], ids=["says no", "says which"])
 @pytest.mark.parametrize(
     ("fault", "why", "would"),
@@ -186,6 +188,7 @@ def test_an_assert_begins_with_the_row_that_is_missing_and_the_late_message() ->
     assert "a sent told(to='b', item='pen', count=2) at 0 s, and it was still in flight" in lack.why_not
 
 
+@pytest.mark.slow
 def test_the_first_click_of_the_tour_tells_the_truth() -> None:
     """Its timer fires at the very time before which the depot is to crash."""
     lost = run_once(tour.test_order, schedule=Schedule((Decision("drop", ("shop", "depot", 2), True),)))

@@ -83,6 +83,7 @@ def behavior(test, *faults):
     return behavior_of(sim.trace.events, cluster_of(sim).program_of, ())
 
 
+@pytest.mark.slow
 def test_a_timeout_is_a_reaction_and_a_delay_is_not():
     faultless = behavior(relay)
     assert not reactions(behavior(relay, OmissionFault("a", "b", 5.0)), faultless)

@@ -35,6 +35,7 @@ def test_a_counterexample_is_found_in_few_runs(case: Case):
     assert len([one for one in found.faults if isinstance(one, CrashFault)]) <= case.crashes
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("case", cases(RIGHT))
 def test_right_programs_are_complete(case: Case):
     found = search(case)
@@ -55,6 +56,7 @@ def test_the_schedule_alone_gives_the_counterexample_again():
     assert "was lost" in str(found.sim.why_not("b", "log", "hello"))
 
 
+@pytest.mark.slow
 def test_each_fault_of_a_counterexample_is_needed():
     test = leading(Log)
     found = lineage_driven(test, end_of_faults_s=0.35, crashes=1)
@@ -126,6 +128,7 @@ class Watches(Bloom):
         self.well <= ((t.no,) for t in self.again if t.no > 2 for w in self.watched if w.address not in self.suspect)
 
 
+@pytest.mark.slow
 def test_what_kept_something_absent_is_support_as_well():
     def test(sim: Simulation) -> None:
         sim.add(Watches, "a")

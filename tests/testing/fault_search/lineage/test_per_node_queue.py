@@ -12,6 +12,8 @@ from bloompy.sim import Simulation
 from bloompy.testing.fault_search.lineage.fault_enumeration import FaultSetEnumerator, FaultSetFrontier
 from bloompy.testing.fault_search.lineage.fault_formulas import FaultBounds
 
+pytestmark = pytest.mark.slow
+
 
 class Gossip(Bloom):
     """Passes on the first rumor that it hears, and remembers the last. Both depend on the order of its inputs."""
@@ -61,7 +63,6 @@ def outcomes(seed: int, *, skips_states: bool) -> tuple[set, int]:
     return ends, runs
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=8)
 def test_the_search_reaches_the_outcomes_of_all_ordinary_runs(seeds):
     skipped_runs = 0

@@ -209,11 +209,13 @@ def peers(sim):
         sim.run(for_s=0.06)
 
 
+@pytest.mark.slow
 def test_a_cluster_has_a_leader_only_if_one_node_does_what_its_peers_do_not():
     assert campaign(members, runs=1, faults=Faults()).survey.has_leader
     assert not campaign(peers, runs=1, faults=Faults()).survey.has_leader
 
 
+@pytest.mark.slow
 def test_a_late_frame_of_a_race_arrives_just_after_other_input(monkeypatch):
     def just_after_input(sim):
         """Count the late frames that arrived within microseconds of an earlier tick of their receiver."""

@@ -13,6 +13,8 @@ from bloompy.testing.fault_search.running import replay
 from tests.bugs.consensus import snapshot_anchor
 from tests.testing.fault_search.nemesis.impatient_programs import TIMEOUTS_S, Caller, Lock, Payments, Voter, WithAge, WithTimers
 
+pytestmark = pytest.mark.slow
+
 PROGRAMS = [Payments, *TIMEOUTS_S]
 
 
@@ -55,7 +57,6 @@ def test_a_limit_of_a_log_with_terms_is_no_timeout():
     assert timeouts_of(sim.hosts.values())[-1].length_s == 1  # An election begins after 0.5 to 1 s.
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=2)
 def test_the_default_test_of_a_model_finds_the_bug_and_passes_the_repair(seeds):
     for program in seeds.cases(PROGRAMS):
@@ -64,7 +65,6 @@ def test_the_default_test_of_a_model_finds_the_bug_and_passes_the_repair(seeds):
         random_faults(given={"program": program, "repaired": True}, processes=1)(described)()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("timeout_s", [0.8, 40])
 def test_a_held_answer_arrives_between_a_retry_and_its_answer(timeout_s):
     def calling(model, repaired):
@@ -79,14 +79,12 @@ def test_a_held_answer_arrives_between_a_retry_and_its_answer(timeout_s):
     random_faults(given={"repaired": True}, processes=1)(calling)()
 
 
-@pytest.mark.slow
 def test_inputs_also_come_after_a_timeout_unless_the_test_gives_their_time():
     with pytest.raises(InvariantViolation, match="one_holder"):
         random_faults(processes=1)(locking)()
     random_faults(for_s=3, processes=1)(locking)()
 
 
-@pytest.mark.slow
 def test_a_failure_in_overtime_shrinks_and_replays_and_the_repair_keeps_its_times():
     test = partial(driven, program=WithAge)
     outcome = campaign(test, processes=1).failure.outcome
@@ -95,7 +93,6 @@ def test_a_failure_in_overtime_shrinks_and_replays_and_the_repair_keeps_its_time
     campaign(partial(test, repaired=True), runs=40, processes=1).check()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("program", "faults"),
     [(Voter, Faults.mix()), (WithTimers, Faults.mix(until_s=3)), (WithTimers, Faults(partitions=1, pauses=1, delay=0.2))],
@@ -104,7 +101,6 @@ def test_no_run_is_longer_without_a_long_timeout_or_with_limits_for_the_faults(p
     assert campaign(partial(driven, program=program), runs=30, faults=faults, processes=1).survey.longest_exposed_s == 3
 
 
-@pytest.mark.slow
 def test_a_callback_of_the_test_never_runs_in_overtime():
     def test(sim):
         sim.at(4, lambda: sim.is_calm or pytest.fail("the faults have not ended"))

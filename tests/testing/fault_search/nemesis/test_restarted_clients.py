@@ -16,6 +16,8 @@ from tests.bugs.clients.reused_number import Auction, Wire
 from tests.bugs.measuring import scenario_of
 from tests.testing.fault_search.nemesis.test_nemesis import EVERYTHING, by_the_clock, runs_of
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def echoes(monkeypatch):
@@ -58,7 +60,6 @@ def with_faults_by_hand(sim):
     sim.join()
 
 
-@pytest.mark.slow
 @pytest.mark.campaign(size=14)
 @pytest.mark.parametrize("faults", [EVERYTHING, Faults.mix(duplicate=0)], ids=["all faults", "no duplicates"])
 @pytest.mark.parametrize("test", [reading, with_faults_by_hand])
@@ -73,7 +74,6 @@ def test_every_run_repeats_from_its_schedule(test, faults, echoes, seeds):
     assert echoes or not seeds.are_fixed
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "faults",
     [Faults(crashes=1), Faults(crashes=2, duplicate=0.1, delay_s=(0.15, 0.25)), Faults(crashes=1, delay=0.5, delay_s=(0.3, 0.4), down_s=(0.1, 0.2))],
@@ -102,7 +102,6 @@ def test_a_spared_client_does_not_restart(echoes):
     assert all(sim["ann"].incarnation == 1 for sim in runs_of(reading, Faults.mix(spare="ann"), 12))
 
 
-@pytest.mark.slow
 def test_a_test_without_clients_keeps_its_faults(echoes, monkeypatch):
     def schedules():
         return [sim.schedule for sim in runs_of(by_the_clock, Faults.mix(crashes=2), 7)]
@@ -126,7 +125,6 @@ def test_a_client_in_rules_is_fragile_only_if_it_loses_its_counter(is_durable):
     assert campaign(test, runs=1).survey.fragile_clients == (set() if is_durable else {"writer"})
 
 
-@pytest.mark.slow
 def test_a_late_reply_shrinks_to_the_restart_and_the_frame():
     failure = campaign(scenario_of(reused_number), runs=100, faults=Faults.mix(), processes=1).failure
     assert sorted(fault.kind for fault in failure.outcome.schedule.faults) in (["crash"], ["crash", "duplicate"])
