@@ -69,7 +69,6 @@ def test_what_is_put_is_printed_until_it_is_deleted(run: Run, cluster: LocalClus
     assert (run("get", "t").output, run("get", "b").output) == ("(1, 'one')\n", "bytes\n")
 
 
-@pytest.mark.slow
 def test_addresses_do_as_well_with_the_secret(run: Run, cluster: LocalCluster) -> None:
     where = ",".join(cluster.addresses)
     assert run("--at", where, "--secret", cluster.secret, "put", "x", "1").exit_code == 0
