@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import fcntl
 import os
 import shutil
@@ -12,12 +13,16 @@ from pathlib import Path
 
 import pytest
 
+from bloompy import Bloom, table
 from bloompy.base.os_compat.disks import DiskStatus
 from bloompy.engine.rows.tick_types import DurableChanges
+from bloompy.errors import GroupMismatch
 from bloompy.runtime.stores import EmbeddedStore, StoreFull, checkpoint, disk_space, embedded, secure_erase
 from bloompy.runtime.stores import write_ahead_log as logs
+from bloompy.runtime.stores.durable_table_schemas import tables_of
+from bloompy.runtime.stores.members.group_identity import GroupIdentity, with_identity
 from bloompy.runtime.stores.memtable import Memtable
-from tests.runtime.stores.files import DATA, commit, erase, left, opened, placed, rows_in
+from tests.runtime.stores.files import DATA, commit, erase, failing, left, opened, placed, rows_in, to_former
 
 pytestmark = pytest.mark.usefixtures("no_leaked_descriptors")
 
@@ -194,3 +199,31 @@ def test_a_store_restarts_on_a_full_disk_unless_its_tables_must_change(store: Em
     assert after_a_crash(store) == rows(range(2, count))
     store.close()
     assert (os.listdir(Path(store.path).parent), rows_in(store.path)) == (["state.db"], rows(range(2, count)))
+
+
+def test_a_single_node_refuses_the_store_of_a_member_on_a_full_disk_too(tmp_path: Path) -> None:
+    class Shop(Bloom):
+        item = table("name -> price", durable=True)
+
+    path, as_member = tmp_path / "state.db", with_identity(tables_of(Shop))
+    with closing(opened(path, as_member)) as store:
+        store.write(GroupIdentity(1, 2, {}, is_replica=False).change())
+        store.sync()
+    with failing(embedded, "open_file", errno.ENOSPC):
+        with pytest.raises(GroupMismatch, match="is the store of partition 1 of 2, and not of a single node"):
+            opened(path, tables_of(Shop)).close()
+        opened(path, as_member).close()
+
+
+def test_a_store_whose_keys_must_be_upgraded_does_not_open_on_a_full_disk(tmp_path: Path) -> None:
+    path = tmp_path / "state.db"
+    with closing(opened(path)) as store:
+        commit(store, data=rows(range(3)))
+    to_former(path)
+    # A program that lacks the table upgrades the format of the file, but not the keys of that table.
+    for upgrading_tables in ({"other": DATA["data"]}, DATA):
+        with failing(embedded, "open_file", errno.ENOSPC), pytest.raises(StoreFull):
+            rows_in(path)
+        opened(path, upgrading_tables).close()
+    with failing(embedded, "open_file", errno.ENOSPC):
+        assert rows_in(path) == rows(range(3))

@@ -125,6 +125,7 @@ REFUSED = [
         ("Colour", "object"), ("Colour", "int"),
         ("Decimal", "float"), ("tuple[int, ...]", "tuple[int, int]"), ("tuple[int, int]", "tuple[int]"), ("tuple[int]", "frozenset[int]"),
         ("Literal['a', 'b']", "Literal['a']"), ("date", "str"), ("str", "lset"), ("Prices", "int | None"),
+        ("lset", "object"), ("lmax", "object"), ("lmax", "lmin"),
     ]],
     ("k -> a, b", "k -> a"), ("k -> a", "k, a"), ("k, a", "k -> a"), ("k -> a", "k -> b"), ("k -> a", "k -> a: int"),
 ]  # fmt: skip

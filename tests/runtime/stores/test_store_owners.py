@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import re
 from contextlib import closing, nullcontext
 from pathlib import Path
 
@@ -10,14 +11,18 @@ import pytest
 from msgspec.json import encode
 from msgspec.structs import replace
 
-from bloompy import Bloom, table
+from bloompy import Bloom, channel, rule, table
+from bloompy.base.limits import Limits
 from bloompy.errors import GroupMismatch, StoreError
+from bloompy.runtime.member_start import MemberStart
 from bloompy.runtime.stores import EmbeddedStore, MemoryStore
 from bloompy.runtime.stores.durable_table_schemas import tables_of
 from bloompy.runtime.stores.extension_notes import StoreExtensions
 from bloompy.runtime.stores.members.group_identity import FORMAT, IDENTITY, GroupIdentity, identity_in, with_identity
+from bloompy.runtime.stores.members.member_store import open_member_store
 from bloompy.runtime.stores.members.owner_file import OwnedStore
 from bloompy.runtime.stores.migration.program_identity import check_program
+from bloompy.stages import partitioned
 from tests.runtime.stores.files import DATA, commit, failing, opened, rows_in
 
 
@@ -60,6 +65,44 @@ def test_a_single_node_refuses_the_store_of_a_member(tmp_path: Path, partitions:
     with pytest.raises(GroupMismatch, match=f"is the store of {owner}, and not of a single node") if owner else nullcontext():
         opened(path, tables_of(Shop)).close()
     opened(path, as_member).close()
+
+
+class Stock(Bloom):
+    put = channel("@server, name, price")
+    item = table("name -> price", durable=True)
+
+    @rule
+    def keep(self):
+        self.item <= ((p.name, p.price) for p in self.put)
+
+
+SplitStock = partitioned(Stock, by="put.name")
+
+
+def open_as_member(store: EmbeddedStore | MemoryStore, group: str, member: str) -> None:
+    """Open a store as a member of `SplitStock` does when it starts, and close it again."""
+    start = MemberStart(SplitStock(me=group), member, joins=None, adopt=False)
+    start.join(member, Limits())
+    open_member_store(store, start, adopt=False)
+    store.close()
+
+
+def test_a_group_of_one_node_may_move_to_another_address_without_adopting_its_store() -> None:
+    store = MemoryStore()
+    open_as_member(store, "a:1", "a:1")
+    open_as_member(store, "b:1", "b:1")
+    with pytest.raises(GroupMismatch, match="has partition 1 of 1, but this member is partition 1 of 2"):
+        open_as_member(store, "b:1/c:1", "b:1")
+
+
+@pytest.mark.parametrize("is_file", [True, False])
+def test_a_partition_names_the_store_that_it_refuses(tmp_path: Path, is_file: bool) -> None:
+    path = tmp_path / "state.db"
+    store, name = (EmbeddedStore(path), str(path)) if is_file else (MemoryStore(), "the store")
+    open_as_member(store, "a:1/b:1", "a:1")
+    for group, member, reason in [("a:1/b:1", "b:1", "has partition 1 of 2"), ("a:1/c:1", "a:1", "belongs to the group a:1/b:1")]:
+        with pytest.raises(GroupMismatch, match=re.escape(f"{name} {reason}")):
+            open_as_member(store, group, member)
 
 
 def test_an_identity_that_this_version_cannot_read_is_refused() -> None:
