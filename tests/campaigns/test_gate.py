@@ -136,10 +136,11 @@ def test_subtest(subtests):
 
 
 def test_the_limits_name_only_tests_that_exist_and_may_leave_the_gate():
-    functions = {function_of(test) for test in read_limits(LIMITS)}
-    files = {function.partition("::")[0] for function in functions}
-    sources = {file: (ROOT / file).read_text(encoding="utf-8") for file in files if (ROOT / file).exists()}
-    assert [function for function in functions if f"def {function.rpartition('::')[2]}(" not in sources.get(function.partition("::")[0], "")] == []
+    # A class may inherit its tests, so only its own name is checked.
+    named = {tuple(function_of(test).split("::")[:2]) for test in read_limits(LIMITS)}
+    sources = {file: (ROOT / file).read_text(encoding="utf-8") for file in dict(named) if (ROOT / file).exists()}
+    defined = {(file, name) for file, source in sources.items() for name in re.findall(r"\b(?:def|class) (\w+)", source)}
+    assert named - defined == set(), "delete their lines from tests/gate.txt"
     assert list(filter(is_always_in_gate, read_limits(LIMITS))) == []
 
 
