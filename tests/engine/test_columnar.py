@@ -157,6 +157,13 @@ def test_rows_like_them_that_columns_take(name, rows):
     assert is_on_columns(filled(name, {"a": rows}))
 
 
+@pytest.mark.parametrize("constant", [2**62 + 1, 2**63, -(2**70)])
+@pytest.mark.parametrize("query", ["((r.x, r.y) for r in self.a if r.x != {})", "((r.x, {}) for r in self.a)"])
+def test_constants_may_be_too_large_for_a_column_of_ints(query, constant):
+    text = f"large = param({constant})\na, out = table('x, y'), scratch('x, y')\nself.out <= {query.format('self.large')}"
+    assert is_on_columns(filled(text, {"a": [(1, 2), (3, 4)]}))
+
+
 def test_many_rounds_of_few_rows_are_left_to_python(at_once):
     reached = program(REACHED)()
     reached.a.insert(*((i, i + 1) for i in range(100)))

@@ -67,6 +67,20 @@ def test_a_traceback_shows_the_expression_with_carets_and_the_rows_at_hand(path)
     assert caught.value.__notes__ == [f"in rule P.rules at {path}:{LINES['self.small <= (']}", "  x = Row(k='zero', v=0)"]
 
 
+@pytest.mark.parametrize(
+    ("query", "notes"),
+    [
+        ("((k, 10 // v) for k, v in self.t)", ["  k = 'ab'", "  v = 0"]),
+        ("((x.k, 10 // n) for x in self.t for n in [x.v])", ["  x = Row(k='ab', v=0)", "  n = 0"]),
+    ],
+)
+def test_an_error_shows_variables_that_hold_no_row_as_plain_values(query, notes):
+    program = written(f"t, out = table('k -> v'), scratch('k, q')\nself.out <= {query}")()
+    with pytest.raises(ZeroDivisionError) as caught:
+        after(program, "t.insert(('ab', 0))")
+    assert caught.value.__notes__[1:] == notes
+
+
 @pytest.mark.parametrize(("rows", "name"), [("(x.k, 1)", "x"), ("[(x.k, y) for x in self.t]", "y")])
 def test_a_rule_without_the_for_of_a_name_says_how_to_write_it(rows, name):
     program = exec_source(PROGRAM.replace("self.never <= (", f"self.small <= {rows}\n        self.never <= (").split("p = P()")[0])["P"]()

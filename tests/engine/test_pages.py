@@ -8,7 +8,7 @@ from uuid import UUID
 
 import pytest
 
-from bloompy import Bloom, agg, bootstrap, channel, interface, invariant, param, row, rule, scratch, table
+from bloompy import Bloom, agg, bootstrap, channel, exec_source, interface, invariant, param, row, rule, scratch, table
 from bloompy.engine.rows import ordered_index, packed_pages
 from bloompy.errors import InvariantViolation, UnorderableValues
 from bloompy.program import machine_of
@@ -157,6 +157,35 @@ def test_an_index_can_sort_uuids():
     assert ordered_index.is_plain(UUID(int=1))
     assert ordered_index.is_plain((1, UUID(int=1)))
     assert not ordered_index.is_plain((UUID(int=1), frozenset()))
+
+
+def test_rules_from_two_modules_get_indexes_on_their_own_functions_of_the_same_name():
+    source = """
+from bloompy import rule, scratch
+
+def weight(name):
+    return {sign} * name
+
+class P(Base):
+    {view} = scratch("weight")
+
+    @rule
+    def fill_{view}(self):
+        self.{view} <= (w for a in self.ask for w in sorted(weight(i.name) for i in self.item)[:1])
+"""
+    program_class = Names
+    for view, sign in ("rising", 2), ("falling", -2):
+        program_class = exec_source(source.format(view=view, sign=sign), {"__name__": view, "Base": program_class})["P"]
+    lines = []
+    for size in 50, 500:
+        program = program_class()
+        program.item.insert(*((None, name) for name in range(1, size + 1)))
+        asked(program, "weights", None)
+        assert [view.rows() for view in (program.heaviest, program.rising, program.falling)] == [{(-size,)}, {(2,)}, {(-2 * size,)}]
+        program.item.insert((None, 0))
+        program.ask.insert(("weights", None))
+        lines.append(lines_run_by(program.tick))
+    assert lines[1] < 1.5 * lines[0]
 
 
 def test_an_index_follows_a_changed_function(monkeypatch):

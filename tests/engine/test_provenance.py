@@ -9,6 +9,7 @@ import pytest
 
 from bloompy import Bloom, Node, Row, agg, exec_source, param, row, rule, scratch, table
 from bloompy.engine.incremental.evaluator import IncrementalEvaluator
+from bloompy.engine.provenance.recursion_ranks import recursive_groups
 from bloompy.errors import UsageError
 from bloompy.program import machine_of
 from tests.engine.text_programs import after, written
@@ -352,3 +353,19 @@ def test_why_follows_a_row_past_a_deletion_by_a_key_of_any_length(schema: str) -
     program.tick()
     program.tick()
     assert "dropping" in str(program.why_not("kept", (1, 2, 3)))
+
+
+def test_only_collections_that_depend_on_themselves_within_a_tick_count_as_recursive() -> None:
+    """To explain one row of a recursive view, a running node computes the whole view. For any other view it looks up only that row."""
+    program = written("""
+        given, later = table("n"), table("n")
+        plain, own, even, odd = (scratch("n") for _ in range(4))
+        self.plain <= self.given
+        self.later <+ (x.n + 1 for x in self.later if x.n < 5)
+        self.own <= self.plain
+        self.own <= (x.n - 1 for x in self.own if x.n > 0)
+        self.even <= self.plain
+        self.even <= (x.n - 1 for x in self.odd if x.n > 0)
+        self.odd <= (x.n - 1 for x in self.even if x.n > 0)
+    """).program_ir
+    assert recursive_groups(program.rules, program.schemas) == {"own": {"own"}, "even": {"even", "odd"}, "odd": {"even", "odd"}}

@@ -11,7 +11,7 @@ from bloompy.engine.incremental import evaluator as incremental_evaluator
 from bloompy.engine.incremental.evaluator import IncrementalEvaluator
 from bloompy.program import machine_of
 from tests.campaigns.seeds import Seeds
-from tests.engine.text_programs import written
+from tests.engine.text_programs import after, written
 from tests.random.campaign import case
 from tests.random.compare import Side
 from tests.random.compiling import compiled
@@ -61,3 +61,24 @@ def test_reads_made_before_stay_as_they_are_and_what_was_staged_into_a_view_is_m
     program.tick()
     assert not machine_of(program).evaluator.reset()
     assert len(program.s) == 1
+
+
+@pytest.mark.parametrize(
+    "rules",
+    [
+        "self.out <= ((x.g, agg.sum(x.v)) for x in self.t)",
+        "self.kept <= ((x.g, agg.sum(x.v)) for x in self.t)",
+        "self.most <= ((x.g, x.v) for x in self.t)",
+        "self.place <= ((x.v, agg.rank(x.v)) for x in self.t)\nself.out <= ((p.v, p.rank) for p in self.place if p.rank < 2)",
+    ],
+    ids=["an aggregate", "an aggregate in a table", "a lattice", "the top rows"],
+)
+def test_a_view_remembers_no_row_from_before_a_reset(rules: str) -> None:
+    declared = "t, kept, out, most, place = table('g, v'), table('g, v'), scratch('g, v'), scratch('g -> v: lmax'), scratch('v -> rank')"
+    program = written(f"{declared}\n{rules}")
+    used, new = after(program(), "t.insert(*((v % 2, v) for v in range(40)))"), program()
+    assert machine_of(used).evaluator.reset()
+    assert not any(len(getattr(used, name)) for name in ("kept", "out", "most", "place"))
+    for change in ("", "t.insert(*((0, v) for v in range(10, 30)))", "t.delete((0, 10), (0, 29))"):
+        rows = [[getattr(each, name).rows() for name in ("kept", "out", "most", "place")] for each in (after(used, change), after(new, change))]
+        assert rows[0] == rows[1]

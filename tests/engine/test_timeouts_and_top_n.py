@@ -116,6 +116,19 @@ def test_the_time_of_a_timer_finds_the_rows_that_a_scan_would(condition):
     assert ("await x of item" in str(fast.explain())) == (condition != "b.time + 5 < x.due")
 
 
+@pytest.mark.parametrize("condition", ["x.at + 2 * x.wait < self.now", "x.at / 2 <= self.now", "self.now - x.at > (x.wait if x.wait else 5)"])
+def test_a_due_time_that_is_computed_from_columns_gets_an_index(condition):
+    cls = written(f"""
+    item, due = table("k -> at, wait"), scratch("k")
+    self.due <= (x.k for x in self.item if {condition})
+    """)
+    program = after(cls(), "item.insert(('soon', 4, 1), ('late', 40, 1))")
+    assert not program.due
+    program.tick(now=10)
+    assert program.due.rows() == {("soon",)}
+    assert "await x of item" in str(program.explain())
+
+
 @pytest.mark.slow
 def test_deadlines_that_are_put_off_again_and_again_take_no_room():
     held: dict[int, float] = {}

@@ -59,6 +59,12 @@ class Configured(programs.Store):
     setting = table("name", durable=True)
 
 
+class Preset(Configured):
+    @bootstrap
+    def presetting(self):
+        self.setting <= [("strict",)]
+
+
 Split = programs.Split
 Both = programs.Both
 SplitCents = partitioned(Cents, by="put.key")
@@ -67,6 +73,7 @@ SplitModular = partitioned(Modular, by="put.key")
 SplitConfigured = partitioned(Configured, by="put.key", everywhere="setting")
 BothCents = partitioned(replicated(Cents, **programs.LOG), by="put.key")
 BothSeeded = partitioned(replicated(Seeded, **programs.LOG), by="put.key")
+BothPreset = partitioned(replicated(Preset, **programs.LOG), by="put.key", everywhere="setting")
 BothModular = partitioned(replicated(Modular, **programs.LOG), by="put.key")
 IN_CENTS = {key: 100 * value for key, value in ITEMS.items()}
 
@@ -163,6 +170,16 @@ def test_a_copied_table_that_the_first_partition_still_lacks_keeps_its_rows(tmp_
     with Group(tmp_path / "new") as group:
         group.start(SplitConfigured)
         assert [len(node.program.setting) for node in group.nodes.values()] == [1, 1, 1]
+
+
+def test_rows_cannot_move_while_only_some_partitions_have_run_their_bootstrap_rules(tmp_path: Path) -> None:
+    with Group.new(tmp_path / "old", partitions=2) as group:
+        group.start(Both, group.members[0])
+        group.start(BothPreset, group.members[1])
+        group.fill()
+        done("group", "backup", f"{__name__}:BothPreset", tmp_path / "backup", "--group", group.address)
+    output = refused("group", "restore", f"{__name__}:BothPreset", tmp_path / "backup", "--partitions", 3, "--into", tmp_path / "new")
+    assert "partition 1 of 2 has not run @bootstrap" in output
 
 
 def test_an_earlier_class_cannot_drop_what_a_migration_has_filled(tmp_path: Path) -> None:

@@ -87,6 +87,22 @@ def test_a_lost_reply_comes_again_after_a_restart_of_all_replicas():
     assert set(group.count) == {("k", 2)}
 
 
+@pytest.mark.slow
+def test_copies_of_a_call_in_one_entry_count_once():
+    sim, group, client = with_client(trace=False)
+    result(sim, add(client))
+    leader = group.leader
+    sim.link("client", leader.address).duplicate = 1.0
+    # The leader takes long to commit an insert, so all copies of the call wait for the next entry.
+    for member in followers(group):
+        sim.link(member.address, leader.address).latency_s = 0.2
+    leader.count.insert(("other", 0))
+    sim.run(for_s=0.01)
+    assert result(sim, add(client)).times == 2
+    sim.run(for_s=0.5)
+    assert leader.count["k"].times == 2
+
+
 def test_a_restarted_client_is_another_caller():
     sim, _, client = with_client()
     result(sim, add(client))

@@ -140,6 +140,23 @@ def test_calls_that_wait_for_each_other_do_not_fill_the_window():
         wait_for(sim, replies, PARTIES, 0.5)
 
 
+@pytest.mark.slow
+def test_a_full_member_tells_a_client_which_calls_it_has_refused(monkeypatch):
+    monkeypatch.setattr(call_window, "WINDOW_CALLS", 10**9)
+    receipts = []
+    slow_down = GroupCalls._slow_down
+    monkeypatch.setattr(GroupCalls, "_slow_down", lambda calls, receipt: (receipts.append(receipt), slow_down(calls, receipt)))
+    with closing(Simulation(row_cost_s=1e-4, trace=False)) as sim:
+        sim.add(Replicated, "group")
+        sim.run(for_s=0.1)
+        replies = []
+        for client in range(3):
+            start_burst(sim, f"client{client}", FULL_CALLS, replies)
+        wait_for(sim, replies, 3 * FULL_CALLS, 10)
+    assert any(receipt.refused for receipt in receipts)
+    assert all(set(receipt.refused) <= set(receipt.arrived) for receipt in receipts)
+
+
 def test_a_busy_receipt_keeps_its_format_and_ends_no_call_of_an_earlier_client():
     kept = b"\x96\x07\xa4busy\xa0\x90\x92\x01\x02\x91\x02"
     assert msgspec.msgpack.encode(BusyReceipt(7, BUSY, "", [], [1, 2], [2])) == kept

@@ -391,6 +391,32 @@ def test_a_replica_gets_back_all_tables_with_timers_and_lifetimes(way, snapshots
 
 
 @pytest.mark.slow
+def test_a_follower_does_not_see_the_changes_that_are_still_pending_at_the_leader(monkeypatch):
+    monkeypatch.setattr(ticks, "MAX_FOLLOW_UPS", 2)
+    sim, group = started(replicated(Everything), trace=False)
+    laps = {group.leader: {}, followers(group)[0]: {}}
+    group.running.insert((True,))
+
+    def has_ten_entries():
+        for member, by_entry in laps.items():
+            by_entry[member._host.replica.state.progress.number] = member.laps.count
+        return all(len(by_entry) >= 10 for by_entry in laps.values())
+
+    sim.run_until(has_ten_entries)
+    at_leader, at_follower = laps.values()
+    common = sorted(at_leader.keys() & at_follower.keys())
+    assert at_leader[common[-1]] > 0
+    assert [at_follower[number] for number in common] == [at_leader[number] for number in common]
+
+
+def test_a_follower_keeps_its_views_ready_for_a_takeover_although_nobody_reads_them():
+    sim, group = started(replicated(Everything), trace=False)
+    group.plain.insert(("a", 1), ("b", 2))
+    sim.run(for_s=0.5)
+    assert [list(user_machine(member).evaluator.read("total").values()) for member in followers(group)] == [[(3,)]] * 2
+
+
+@pytest.mark.slow
 def test_a_snapshot_holds_pending_changes_and_messages_to_the_program_itself(snapshots):
     sim, group = started(replicated(Everything, keep=0), trace=False, latency_s=0.04)
     sim.run(for_s=0.5)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import enum
 from dataclasses import dataclass
 from datetime import timedelta
 
@@ -14,6 +15,7 @@ from bloompy.runtime.groups.program_version import ProgramVersion
 from bloompy_paxos import replicated
 from bloompy_paxos.replication.determinism import check_deterministic
 from bloompy_paxos.replication.errors import NotReplicable
+from bloompy_paxos.replication.state.catalog import DeclaredTables
 from tests.groups.replicated_programs import Tallies, Tally
 
 SOURCE = """
@@ -185,3 +187,18 @@ def test_the_version_shows_any_difference_in_a_param(make):
     first, equal, other = (ProgramVersion.of(Configured("g", setting=make(number))) for number in (1, 1, 2))
     assert first == equal
     assert first.differences(other) == "another value of setting"
+
+
+def layout_with_enum(members):
+    """Return the layout of a table whose column is an enum with these members."""
+    source = 'from bloompy import Bloom, table\nclass P(Bloom):\n    painted = table("key -> colour: Colour", durable=True)\n'
+    program = exec_source(source, {"__name__": __name__, "Colour": enum.Enum("Colour", members)})["P"]
+    return DeclaredTables(program, None, "a replica").layouts["painted"]
+
+
+@pytest.mark.parametrize(("value", "other"), [(1, 2), ("red", "blue")])
+def test_the_layout_of_a_table_depends_on_the_values_of_an_enum_and_not_on_their_names(value, other):
+    layout = layout_with_enum({"RED": value})
+    assert layout_with_enum({"CRIMSON": value}) == layout
+    assert layout_with_enum({"RED": other}) != layout
+    assert layout_with_enum({"RED": value, "BLUE": other}) != layout

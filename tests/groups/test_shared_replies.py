@@ -96,6 +96,20 @@ def test_calls_still_share_their_reply_at_the_next_leader(program, expected):
     assert share in expected
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("has_new_leader", [False, True])
+def test_requests_that_a_prompt_program_has_ignored_do_not_make_a_shared_reply_ambiguous(has_new_leader):
+    site = Site(replicated(Prompt))
+    site.outcomes(site.pay(5))
+    # A call reuses the record of the call that ended last. Calls for other accounts end later, so the ignored requests keep their records.
+    others = [site.client.call("pay", ("bank", "client", timeout_s, -1), reply="paid", timeout_s=timeout_s) for timeout_s in (0.3, 1.0)]
+    assert site.outcomes(site.pay(-1, timeout_s=0.2), others[0]) == [CallTimeout, CallTimeout]
+    assert site.outcomes(site.pay(-2, timeout_s=0.2), others[1]) == [CallTimeout, CallTimeout]
+    if has_new_leader:
+        site.bank.leader.crash()
+    assert site.outcomes(site.pay(1, share_reply=True)) == [100]
+
+
 def test_a_majority_for_one_value_answers_all_votes():
     class Voting(Wire):
         vote = table("client, account, voter, choice")

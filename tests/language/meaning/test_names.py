@@ -115,6 +115,42 @@ def test_what_stands_follows_a_name_that_changes(evaluator: str, form: str) -> N
     assert p.small.rows() == {(8,)}
 
 
+@pytest.mark.parametrize(("column", "value", "number"), [("Number", "{}", "a.n"), ("Number | None", "{}", "a.n"), ("tuple[Number, ...]", "({},)", "a.n[0]")])
+@pytest.mark.parametrize("class_name", ["Number", "Special"])
+def test_a_view_follows_a_name_that_a_method_of_a_value_in_a_column_reads(column: str, value: str, number: str, class_name: str) -> None:
+    names = exec_source(f"""
+from dataclasses import dataclass
+from bloompy import Bloom, rule, scratch, table
+
+LIMIT = SPECIAL_LIMIT = 5
+
+@dataclass(frozen=True)
+class Number:
+    x: int
+    def is_small(self): return self.x < LIMIT
+
+class Special(Number):
+    def is_small(self): return self.x < SPECIAL_LIMIT
+
+class P(Bloom):
+    a = table("k -> n: {column}")
+    small = scratch("k")
+
+    @rule
+    def rules(self):
+        self.small <= (a.k for a in self.a if {number}.is_small())
+
+p = P()
+p.a.insert(("seven", {value.format(f"{class_name}(7)")}))
+""")
+    p = names["p"]
+    p.tick()
+    assert not p.small
+    names["LIMIT" if class_name == "Number" else "SPECIAL_LIMIT"] = 10
+    p.tick()
+    assert p.small.rows() == {("seven",)}
+
+
 # --- what it costs --------------------------------------------------------------------------------------------------
 
 def program_with(below: Callable[[int], bool], **names: Any) -> Any:

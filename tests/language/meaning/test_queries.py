@@ -70,6 +70,25 @@ def answered(p):
     return p
 
 
+def test_a_pattern_takes_a_set_apart_in_sorted_order(evaluator):
+    class P(Bloom):
+        given = table("sets")
+        flat = scratch("first, second")
+        nested = scratch("first, second")
+        starred = scratch("first, second")
+
+        @rule
+        def unpacking(self):
+            self.flat <= ((a, b) for g in self.given for a, b in g.sets)
+            self.nested <= ((a, b) for g in self.given for _, (a, b) in enumerate(g.sets))
+            self.starred <= ((a, rest[0]) for g in self.given for a, *rest in g.sets)
+
+    p = P(evaluator=evaluator)
+    p.given.insert(((frozenset({1, 8}),),))  # Python iterates over this set as 8, 1.
+    p.tick()
+    assert p.flat.rows() == p.nested.rows() == p.starred.rows() == {(1, 8)}
+
+
 def test_constants_of_the_tick_and_chance_that_a_seed_decides(evaluator):
     class P(Bloom):
         seen = table("me, now, step, rand")
