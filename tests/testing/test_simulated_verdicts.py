@@ -247,6 +247,27 @@ def test_the_verdict_names_a_check_that_allow_switches_off(name):
     assert f'(allow="{name}")' in verdict_of(random_faults(runs=1, faults=Faults(), allow=name)(test))
 
 
+class Lottery(Post):
+    drawn = table("number")
+
+    @rule
+    def draw(self):
+        self.drawn <= (self.rand for _ in self.say)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("program", "is_random"), [(Post, False), (Lottery, True)])
+def test_a_proof_by_lineage_names_its_seed_only_if_a_rule_draws_a_random_number(program, is_random):
+    def test(sim):
+        for name in "ab":
+            sim.add(program, name)
+        sim["a"].say.insert(1)
+        sim.run(until=2)
+        lineage.expect(sim, "b", "heard", 1)
+
+    assert ("random choices other than those of seed=7" in by_lineage(test, seed=7, end_of_faults_s=0.7)) == is_random
+
+
 @pytest.mark.slow
 def test_a_campaign_that_nothing_narrows_names_nothing():
     def describe(model):

@@ -450,6 +450,22 @@ def test_the_campaign_goes_on_without_a_worker_that(fate: str, monkeypatch: pyte
     assert {"dies": f"died in the run with seed {RARE_SEED}", "hangs": "no worker process answered"}[fate] in together.why_one_process
 
 
+@pytest.mark.slow
+def test_a_worker_does_not_run_the_signal_handlers_of_its_parent() -> None:
+    parent = os.getpid()
+
+    def terminate_worker() -> None:
+        if os.getpid() != parent:
+            signal.raise_signal(signal.SIGTERM)
+
+    previous = signal.signal(signal.SIGTERM, lambda *_: None)
+    try:
+        result = campaign(with_rare_step(terminate_worker), runs=RARE_SEED + 1, faults=FAULTS, processes=2)
+    finally:
+        signal.signal(signal.SIGTERM, previous)
+    assert f"died in the run with seed {RARE_SEED}" in result.why_one_process
+
+
 def test_the_campaign_goes_on_if_it_cannot_fork(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "fork", mock.Mock(side_effect=BlockingIOError("no more processes")))
     result = campaign(echoes, runs=12, faults=FAULTS, processes=2)

@@ -120,6 +120,39 @@ def test_a_node_stays_down_only_as_long_as_the_test_allows(forever, down_s):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("is_one_way", [False, True])
+@pytest.mark.parametrize("share", [0, 1])
+def test_a_partition_shrinks_and_keeps_its_direction_even_if_the_test_allows_only_the_other(share, is_one_way):
+    def test(sim):
+        sender, receiver = (sim.add(Ping, name) for name in "ab")
+        sim.run(for_s=1)
+        sender.put.insert(("b", "text"))
+        sim.run(for_s=1)
+        assert receiver.got
+
+    original = Decision("partition", (0,), [0.123, 1.789, ["a"], ["b"], is_one_way])
+    [fault] = faults_of(shrunk(test, original, faults=Faults(partitions=1, one_way=share)))
+    assert fault.value[:2] != original.value[:2]
+    assert fault.value[-1] == is_one_way
+
+
+@pytest.mark.slow
+def test_one_fault_remains_if_the_others_only_make_up_for_a_pause():
+    """Neither the pause nor any of the faults can be left out alone."""
+
+    def test(sim):
+        sender, receiver = (sim.add(Ping, name) for name in "ab")
+        pause_s = sim.integer(0, 9)
+        sim.run(for_s=pause_s)
+        for text in "123":
+            sender.put.insert(("b", text))
+            sim.run(for_s=1)
+        assert (pause_s, len(receiver.got)) not in ((9, 0), (0, 2))
+
+    assert faults_of(shrunk(test, *draws(9), *drops(1, 2, 3), faults=Faults(drop=0.1))) == drops(1)
+
+
+@pytest.mark.slow
 def test_only_the_variations_that_the_failure_needs_remain():
     def test(sim):
         sender = sim.add(Ping, "a")

@@ -125,3 +125,14 @@ def test_endless_inputs_and_copies_do_not_fill_the_queue():
     model.input("a", "want", ("x",), ("x",), times=None)
     model.input("b", "say", ("a", "x"))
     assert passes(model, max_states=2_000)
+
+
+@pytest.mark.parametrize("duplication", [0, 1])
+def test_a_step_with_several_messages_mentions_a_duplicate_only_if_there_is_one(duplication):
+    model = model_of(Journal, batch=3, duplication=duplication, atomic=True)
+    model.add(Teller, "b")
+    model.input("b", "say", ("a", "x"), ("a", "y"))
+    model.always("few", lambda view: len(view["a"].entry) < 2 + duplication)
+    last = model.explore().counterexample.steps[-1].text
+    assert last.count("the network has duplicated") == duplication, last
+    assert "still in flight" not in last

@@ -146,6 +146,17 @@ def test_each_kind_of_failure_has_a_report_a_page_and_a_token(name, tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(("make", "remarks"), [
+    (CASES["loop"][0], ["From step 1 on, the steps repeat forever."]),
+    (lambda: requiring(telling(Small, "x"), "eventually", lambda view: "y" in view["b"].kept), ["Nothing more has to happen."]),
+    (CASES["error"][0], []),
+], ids=["loop", "rest", "error"])
+def test_the_page_says_how_a_run_that_misses_its_goal_goes_on(make, remarks, tmp_path):
+    page = make().explore().counterexample.save(tmp_path / "run.html").read_text(encoding="utf-8")
+    assert re.findall(r"From step \d+ on, the steps repeat forever\.|Nothing more has to happen\.", page) == remarks
+
+
+@pytest.mark.slow
 def test_the_run_of_a_walk_is_explained_and_replayed():
     result = two_phase(4, Hasty).explore(max_states=10, walks=500)
     assert result.walks

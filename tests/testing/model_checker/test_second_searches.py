@@ -448,3 +448,28 @@ def test_a_first_tick_with_an_input_may_differ_only_in_the_order_of_its_messages
     for searched, first_words in ((model, {"start"}), (relaxed(model, ["batch"]), {"start", "word"})):
         views = searched.explore().views()
         assert {row.word for view in views for row in view["b"].first} == first_words
+
+
+class BatchSizes(Bloom):
+    __batch__ = "all"
+    put = interface.input("item")
+    sizes = table("count")
+
+    @rule
+    def measure(self):
+        self.sizes <= (len(self.put) for _ in self.put)
+
+
+def surprised_by_batches(kind):
+    """Return a model with a predicate of this kind, which raises a KeyError once two inputs have shared a tick."""
+    model = races.cluster(BatchSizes, "a", ("a", "put", (1,)), ("a", "put", (2,)), atomic=True)
+    model.at_end("measured", lambda view: len(view["a"].sizes) > 0)
+    getattr(model, kind)("small", lambda view: all({1: True}[row.count] for row in view["a"].sizes))
+    return model
+
+
+def test_a_second_search_drops_a_property_that_it_surprises_but_never_a_limit():
+    """Without its limit, a model may have infinitely many states."""
+    assert "did not check always('small')" in str(surprised_by_batches("always").explore())
+    with pytest.raises(KeyError):
+        surprised_by_batches("within").explore()

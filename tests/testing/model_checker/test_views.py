@@ -190,3 +190,17 @@ def test_what_a_view_cannot_do(predicate, words):
 def test_an_input_that_no_node_could_get_is_rejected(rows, operation, words):
     with pytest.raises(UsageError, match=words):
         voters().input("a", "ask", *rows, operation=operation)
+
+
+class Directory(Bloom):
+    entry = table("id -> name, kind, size")
+
+
+@pytest.mark.parametrize("column", ["name", "kind", "size"])
+def test_a_column_of_keyed_rows_is_never_mistaken_for_an_attribute_of_the_collection(column):
+    model = Model(allow="no properties")
+    model.add(Directory, "a")
+    model.input("a", "entry", (1, "notes", "file", 7))
+    [view] = model.explore().ended()
+    with pytest.raises(AttributeError, match=rf"write entry\[id\]\.{column}"):
+        getattr(view["a"].entry, column)

@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+import signal
+
 import pytest
 
+from bloompy import Bloom, interface, rule, table
 from bloompy.errors import IncompleteExploration, UsageError
+from bloompy.testing.model_checker import Model
 from bloompy.testing.model_checker.search import model_search
+from bloompy.testing.model_checker.search.random_walks import RandomWalker
 from tests.testing.model_checker.models.paxos import Forgetful, paxos
 from tests.testing.model_checker.models.two_phase import Hasty, two_phase
 from tests.testing.model_checker.random_clusters import random_cluster
@@ -18,6 +23,52 @@ def test_a_walk_finds_a_bug_beyond_the_limit_and_shortens_it():
     assert (result.states, result.counterexample.what, len(result.counterexample)) == (10, shortest.what, len(shortest))
     assert "a random walk found this run" in str(result.counterexample)
     assert two_phase(4, Hasty).explore(max_states=10, walks=0).counterexample is None
+
+
+class Keeper(Bloom):
+    put = interface.input("item")
+    kept = table("item")
+
+    @rule
+    def keep(self):
+        self.kept <= self.put  # noqa: B015
+
+
+def with_two_bugs():
+    """Return a model that fails once it has the items 1 to 3. Which property fails depends on whether it also has the item 0."""
+
+    def items(view):
+        return {row.item for row in view["a"].kept}
+
+    model = Model(atomic=True)
+    model.add(Keeper, "a")
+    for item in range(4):
+        model.input("a", "put", (item,))
+    model.always("not three", lambda view: items(view) != {1, 2, 3})
+    model.always("not four", lambda view: items(view) != {0, 1, 2, 3})
+    return model
+
+
+@pytest.mark.slow
+def test_shortening_a_walk_does_not_swap_its_failure_for_another():
+    counterexamples = [with_two_bugs().explore(max_states=1, walks=1, seed=seed).counterexample for seed in range(8)]
+    assert {(found.what.partition(":")[0], len(found)) for found in counterexamples} == {("not three", 3), ("not four", 4)}
+
+
+def test_ctrl_c_stops_the_shortening_of_a_walk_after_the_current_attempt(monkeypatch):
+    repeat = RandomWalker._repeat
+    attempts = []
+
+    def interrupted(walker, start, actions):
+        attempts.append(actions)
+        if len(attempts) == 1:
+            signal.raise_signal(signal.SIGINT)
+        return repeat(walker, start, actions)
+
+    monkeypatch.setattr(RandomWalker, "_repeat", interrupted)
+    with pytest.raises(KeyboardInterrupt):
+        with_two_bugs().explore(max_states=1, walks=1)
+    assert len(attempts) == 1
 
 
 @pytest.mark.slow

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from itertools import chain, combinations
+from types import SimpleNamespace
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from bloompy.testing.fault_search.lineage.derivations import _postorder
 from bloompy.testing.fault_search.lineage.fault_formulas import (
     CrashFault,
     FaultBounds,
@@ -132,3 +134,12 @@ def test_the_latest_cuts_have_no_needless_fault_and_no_other_cut_begins_later(tr
     for other in ALL:
         if len(crashed_nodes(other)) <= 1 and not truth(tree, other):
             assert min(fault.time for fault in other) <= min(fault.time for fault in cuts[0])
+
+
+def test_a_premise_that_many_facts_share_is_visited_once():
+    """Each fact follows from the two before it, so the number of paths to the first fact grows exponentially."""
+
+    def derivations_of(number):
+        return (SimpleNamespace(premises=range(max(number - 2, 0), number)),)
+
+    assert [fact for fact, _ in _postorder(12, derivations_of)] == list(range(13))

@@ -4,10 +4,12 @@ from functools import partial
 
 import pytest
 
+from bloompy import Bloom, param, periodic, rule, table
 from bloompy.errors import ClusterViolation, InvariantViolation
 from bloompy.sim import Faults, Simulation
 from bloompy.testing import random_faults
 from bloompy.testing.fault_search.campaign import campaign
+from bloompy.testing.fault_search.nemesis import fault_planner
 from bloompy.testing.fault_search.nemesis.timeout_lengths import timeouts_of
 from bloompy.testing.fault_search.running import replay
 from tests.bugs.consensus import snapshot_anchor
@@ -77,6 +79,28 @@ def test_a_held_answer_arrives_between_a_retry_and_its_answer(timeout_s):
     with pytest.raises(ClusterViolation, match="answers match"):
         random_faults(given={"repaired": False}, faults=only_delays, processes=1)(calling)()
     random_faults(given={"repaired": True}, processes=1)(calling)()
+
+
+@pytest.mark.parametrize("period_s", [2, 5])
+def test_an_outlasting_fault_lasts_until_the_next_beat_can_notice_the_timeout(period_s, monkeypatch):
+    # A period counts as a timeout, too. With these settings, the faults that aim at it are shorter than the lease.
+    monkeypatch.setattr(fault_planner, "_OUTLAST_FACTORS", {1.1: 1})
+    monkeypatch.setattr(fault_planner, "_SPREAD_INPUTS_CHANCE", 0)
+
+    class Lease(Bloom):
+        lease_s = param(10.0)
+        beat = periodic(period_s)
+        expired = table("at: float")
+
+        @rule
+        def expire(self):
+            self.expired <= (self.now for _ in self.beat if self.now > self.lease_s)
+
+    test = random_faults(lambda model: model.add(Lease, "a"))
+    planner = fault_planner.FaultPlanner(campaign(test, runs=1, faults=Faults()).survey, Faults.mix())
+    lengths_s = [planner.as_outlasting(planner.plan(seed, ()), seed).outlast_s for seed in range(30)]
+    for_the_lease = [length_s for length_s in lengths_s if length_s > 10]
+    assert min(for_the_lease) > 10 + period_s
 
 
 def test_inputs_also_come_after_a_timeout_unless_the_test_gives_their_time():
