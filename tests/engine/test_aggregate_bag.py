@@ -10,7 +10,8 @@ from typing import Any
 
 import pytest
 
-from bloompy.engine.rows.aggregate_bag import SMALL, AggregateBag, take_out
+from bloompy.engine.rows.aggregate_bag import SMALL, AggregateBag
+from bloompy.engine.rows.value_removal import take_out
 from bloompy.values.aggregates import AGGREGATES
 from tests.campaigns.seeds import Seeds
 

@@ -12,7 +12,7 @@ Begin with these modules:
 The other modules have special purposes:
 
 - `deadlines.py` orders rows by deadline, and `sorted_partition.py` orders them by rank.
-- `aggregate_bag.py` and `partial_aggregates.py` hold the state of aggregates.
+- `aggregate_bag.py`, `sortable_values.py` and `partial_aggregates.py` hold the state of aggregates, and `value_removal.py` serves them.
 - `packed_pages.py` stores rows compactly.
 - `scan_progress.py` and `lazy_rows.py` let an existence test read only a few rows of a long bucket.
 - `rule_tally.py` counts rows, and `selectivity_estimate.py` samples them.

@@ -4,8 +4,8 @@ A group starts as a plain list, and stays a list while it is small: scanning a f
 When a larger group changes, the evaluator turns its list into an `AggregateBag`. Adding or removing a value then takes O(log n).
 Common aggregates, such as `min` and `sum`, have *shortcuts* (see `_SHORTCUTS`), which also take O(log n).
 
-The shortcuts do not work for values of mixed types, or for values that cannot be sorted. In those cases, the bag passes all its values to
-the functions of `bloompy.agg`, which define the correct result.
+The shortcuts need scalars of one type, or tuples of such scalars. The bag keeps any other values in `SortableValues`, which still finds a
+minimum or maximum quickly. For the remaining cases, it passes all values to the functions of `bloompy.agg`, which define the result.
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ from typing import Any
 
 from sortedcontainers import SortedList  # type: ignore[import-untyped]  # it has no annotations
 
+from bloompy.engine.rows.sortable_values import SortableValues
 from bloompy.engine.rows.stale_views import StaleViews
 from bloompy.values.aggregates import AGGREGATES
 from bloompy.values.deterministic_sorting import is_negative_zero
@@ -28,10 +29,8 @@ SMALL = 32
 _LONG = 1000
 """For more than this many values, a `SortedList` is faster than a plain sorted list."""
 _SCALARS = frozenset({int, str, bytes, bool, float, type(None)})
-_EXACT_TYPES = frozenset({int, str, bytes, bool, type(None)})
-"""Two equal values of one of these types are interchangeable. That is not true for floats: 0.0 equals -0.0."""
 _MIXED = object()
-"""The value of `_shape` once a bag has switched from counts to a plain list, for example because its values have different types."""
+"""The value of `_shape` once a bag has switched from counts to `SortableValues`, for example because its values have different types."""
 
 type Sorted = list[Any] | SortedList
 
@@ -41,7 +40,7 @@ class AggregateBag:
 
     The *shape* of a value is its type, or for a tuple the types of its items. The bag normally stores a count for each distinct value.
     This requires all values to have the same shape, and to be scalars or tuples of scalars. As soon as a value does not fit, the bag
-    switches to a plain list of all values.
+    switches to `SortableValues`.
 
     Args:
         values: the initial values.
@@ -53,7 +52,7 @@ class AggregateBag:
         self._length = 0
         self._shape: Any = None
         self._counts: dict[Any, int] = {}  # how often each distinct value occurs
-        self._values: list[Any] | None = None  # all values once the bag has stopped counting them; None until then
+        self._values: SortableValues | None = None  # all values once the bag has stopped counting them; None until then
         self._orders: dict[bool, Sorted] = {}  # the cached results of `ordered`, by `paired`; updated on each change
         self._sum: int | Fraction | None = None  # the cached result of `total`; updated on each change
         for value in values:
@@ -72,8 +71,8 @@ class AggregateBag:
         # A scalar of the bag's type always fits, unless it is a float. Only other values need the checks.
         if type(value) is not self._shape or self._shape is float:
             if self._values is None and not self._fits(value):
-                # Stop counting, and keep all values in a list from now on.
-                self._values = [*self, value]
+                # Stop counting, and keep each value from now on.
+                self._values = SortableValues([*self, value])
                 self._counts = {}
                 self._orders = {}
                 self._sum = None
@@ -81,7 +80,7 @@ class AggregateBag:
                 self._length += 1
                 return
             if self._values is not None:
-                self._values.append(value)
+                self._values.add(value)
                 self._length += 1
                 return
         counts = self._counts
@@ -100,7 +99,7 @@ class AggregateBag:
         """Remove one occurrence of a value. Raise StaleViews if the bag does not have it."""
         self._length -= 1
         if self._values is not None:
-            take_out(self._values, value)
+            self._values.remove(value)
             return
         try:
             count = self._counts[value]
@@ -123,7 +122,9 @@ class AggregateBag:
         """Return the value of a built-in aggregate. The result is the same as that of `AGGREGATES[name](list(self))`."""
         if name == "count":
             return self._length
-        if self._values is None and name in _SHORTCUTS:
+        if self._values is not None:
+            return self._values.aggregate(name)
+        if name in _SHORTCUTS:
             result = _SHORTCUTS[name](self)
             if result is not None:
                 return result
@@ -218,54 +219,6 @@ def _insert_sorted(order: Sorted, sort_key: Any) -> Sorted:
         return order
     insort(order, sort_key)
     return order if len(order) <= _LONG else SortedList(order)
-
-
-def take_out(values: list[Any], value: Any) -> None:
-    """Remove one occurrence of a value from a list, in O(n). Among equal items, such as 1 and 1.0, prefer an exact match.
-
-    Raises:
-        StaleViews: the list does not have the value.
-    """
-    try:
-        position = values.index(value)
-    except ValueError:  # The value contains a recomputed NaN. That is a new object, so no item equals the value.
-        position = -1
-    if position < 0 or not _is_exact_match(values[position], value):
-        try:
-            position = _best_position(values, value)
-        except ValueError:  # The values cannot be compared, like the arrays of numpy. Only the very same object matches.
-            position = _identical_position(values, value)
-        if position < 0:
-            raise StaleViews("a group lacks a value that its rule has lost")
-    del values[position]
-
-
-def _is_exact_match(value: Any, other: Any) -> bool:
-    """Return True if two equal values are known to be interchangeable. This check is quick, and may return False when in doubt."""
-    kind = type(value)
-    if value is other or kind is not type(other):
-        return value is other
-    return kind in _EXACT_TYPES or (kind is tuple and all(map(_is_exact_match, value, other, strict=True)))
-
-
-def _identical_position(values: list[Any], value: Any) -> int:
-    """Return the position of the item that is the same object as the value, or -1 if there is none."""
-    return next((i for i, item in enumerate(values) if item is value), -1)
-
-
-def _best_position(values: list[Any], value: Any) -> int:
-    """Return the position of the item that best matches the value, or -1 if none does.
-
-    An item with the same type and `repr` is best. The next choice is the first equal item.
-    """
-    text = repr(value)
-    first_equal = -1
-    for i, item in enumerate(values):
-        if item is value or (type(item) is type(value) and repr(item) == text):
-            return i
-        if first_equal < 0 and item == value:
-            first_equal = i
-    return first_equal
 
 
 # --- shortcuts: each returns the value of an aggregate, or None if it does not work for the bag's values ---------

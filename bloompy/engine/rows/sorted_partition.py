@@ -11,9 +11,9 @@ from collections.abc import Iterable, Iterator, Sequence
 from operator import itemgetter
 from typing import Any
 
-from bloompy.engine.rows.aggregate_bag import take_out
 from bloompy.engine.rows.stale_views import StaleViews
 from bloompy.engine.rows.tick_types import PlainRow
+from bloompy.engine.rows.value_removal import take_out
 
 type Binding = tuple[PlainRow, Any]
 """One entry of a ranking: a pair of the result row's non-aggregate columns and the sort key."""

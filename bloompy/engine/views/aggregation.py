@@ -13,11 +13,12 @@ from collections.abc import Iterable, Iterator
 from typing import Any
 
 from bloompy.engine.rows import packed_pages
-from bloompy.engine.rows.aggregate_bag import SMALL, AggregateBag, take_out
+from bloompy.engine.rows.aggregate_bag import SMALL, AggregateBag
 from bloompy.engine.rows.packed_pages import PackedPages
 from bloompy.engine.rows.stale_views import StaleViews
 from bloompy.engine.rows.summing_bag import SUMMING_AGGREGATES, SummingBag
 from bloompy.engine.rows.tick_types import PlainRow
+from bloompy.engine.rows.value_removal import take_out
 from bloompy.engine.rule_codegen.single_rule_runner import Groups, RuleRunner
 from bloompy.language.analysis.dependencies import expressions, ranks_rows
 from bloompy.language.ir.nodes import Aggregate

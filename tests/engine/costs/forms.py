@@ -147,6 +147,8 @@ _BY_COST = {
         form("sum", value="sum(b.k for b in self.b(g=a.g))", covers="sum(y.v for y in self.d)"),
         form("max", value="max((b.k for b in self.b), default=0)", covers="max((y.v for y in self.d), default=0)"),
         form("min of a group", value="min(b.k for b in self.b(g=a.g))"),
+        form("min with key", value="min(self.b(g=a.g), key=lambda b: -b.k).k", covers="min(self.d, key=lambda y: y.v)"),
+        form("min of nested tuples", value="min((b.k, (b.g,)) for b in self.b(g=a.g))[0]"),
         form("property", value="self.most", members="@property\ndef most(self):\n    return len(self.b)", covers="self.majority"),
         *map(aggregate, ["count()", "count_distinct(b.k)", "sum(b.k)", "avg(b.k)", "min(b.k)", "max(b.k)", "choose(b.k)"]),
         *map(aggregate, ["argmin(b.k, -b.k)", "argmax(b.k, -b.k)", "any(b.k > 1)", "all(b.k > 1)"]),
@@ -157,8 +159,6 @@ _BY_COST = {
         form("compared with sum", "if sum(b.k for b in self.b(g=a.g)) > -a.k"),
     ],
     "any other aggregate, or a set": [
-        form("min with key", value="min(self.b(g=a.g), key=lambda b: -b.k).k", covers="min(self.d, key=lambda y: y.v)"),
-        form("min of nested tuples", value="min((b.k, (b.g,)) for b in self.b(g=a.g))[0]"),
         form("sum of mixed numbers", value="int(sum(b.k if b.k % 4 < 2 else b.k / 1 for b in self.b(g=a.g)))"),
         form("set", value="size({b.k for b in self.b(g=a.g)})", covers="{… for …}"),
         aggregate("collect(b.k)", value="len(d.v)"),
