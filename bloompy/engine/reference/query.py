@@ -172,10 +172,7 @@ class NestedLoopQuery:
 
     def _implementation(self, node: Aggregate) -> Callable[[list[Any]], Any]:
         """Return the function that computes a built-in or user-defined aggregate from a list of values."""
-        if not node.user:
-            return AGGREGATES[node.function]
-        function: Callable[[list[Any]], Any] = self.scope.closure.get(node.function) or self.scope.globals[node.function]
-        return function
+        return self.scope.aggregate(node.function) if node.user else AGGREGATES[node.function]
 
     def _ranked(self, bindings: list[Names], context: QueryContext) -> Iterator[PlainRow]:
         """Yield one row for each binding, for a head with `agg.rank`. Unlike other aggregates, `rank` does not combine rows."""

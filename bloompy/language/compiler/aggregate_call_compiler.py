@@ -59,6 +59,11 @@ def is_aggregate(value: Any) -> bool:
     return is_builtin(value) or getattr(value, "__bloompy_aggregate__", False) is True
 
 
+def call(query: QueryBindings, node: ast.Call, callee: Any) -> nodes.Aggregate:
+    """Compile a call of any aggregate, which may be named with its module or class, as in `stats.spread(x)`."""
+    return builtin(query, node, callee.__name__) if is_builtin(callee) else _user(query, node, ast.unparse(node.func))
+
+
 def builtin(query: QueryBindings, node: ast.Call, name: str) -> nodes.Aggregate:
     """Compile the call `agg.<name>(…)` of a built-in aggregate.
 
@@ -104,9 +109,12 @@ def builtin(query: QueryBindings, node: ast.Call, name: str) -> nodes.Aggregate:
     return nodes.Aggregate(name, tuple(arguments), False, query.span(node))
 
 
-def user(query: QueryBindings, node: ast.Call, name: str) -> nodes.Aggregate:
+def _user(query: QueryBindings, node: ast.Call, name: str) -> nodes.Aggregate:
     """Compile a call of a user's function that is marked `@aggregate`."""
     _check_place(query, node, name)
+    if name.startswith(f"{query.names.self_name}."):
+        hint = "define it outside the class, and call it without `self`"
+        raise AggregateError(f"the aggregate {name} belongs to the class", query.span(node.func), hint=hint)
     if node.keywords or any(isinstance(argument, ast.Starred) for argument in node.args) or not node.args:
         raise AggregateError(
             f"the aggregate {name} takes one or more positional arguments, without * or keywords",

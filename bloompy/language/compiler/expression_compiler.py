@@ -340,6 +340,8 @@ class ExpressionCompiler(QueryBindings):
                 return self.get(node, function)
             if aggregate_call_compiler.is_module(self.names.object_of(function.value, {**self.rows, **self.values})):
                 return aggregate_call_compiler.builtin(self, node, function.attr)
+            if aggregate_call_compiler.is_aggregate(callee := self.names.object_of(function, {**self.rows, **self.values})):
+                return aggregate_call_compiler.call(self, node, callee)
             template, parts = expression_templates.split(node, self)
             return nodes.Python(template, parts, self.span(node), self._growth(function))
         if isinstance(function, ast.Name) and function.id not in self.rows and function.id not in self.values:
@@ -363,10 +365,8 @@ class ExpressionCompiler(QueryBindings):
         if builtin is not None and not scalar_subqueries.takes_set(node, builtin):
             return scalar_subqueries.read(self, node, builtin)
         if callee is not MISSING and callable(callee):
-            if aggregate_call_compiler.is_builtin(callee):
-                return aggregate_call_compiler.builtin(self, node, callee.__name__)
             if aggregate_call_compiler.is_aggregate(callee):
-                return aggregate_call_compiler.user(self, node, function.id)
+                return aggregate_call_compiler.call(self, node, callee)
             self._check_scalar_aggregate(node, function, callee)
         template, parts = expression_templates.split(node, self, self.name(function, called=True))
         return nodes.Python(template, parts, self.span(node), growth_of(callee))

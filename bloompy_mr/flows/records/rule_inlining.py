@@ -200,7 +200,7 @@ def _common_scope(rule: Rule, inner: Rule, scopes: Mapping[str, Scope]) -> str |
 def _globals(rule: Rule) -> set[str]:
     """Return the global names that a rule uses, including user-defined aggregates."""
     names = {node.name for node in expressions(rule.query) if isinstance(node, Global)}
-    return names | {node.function for node in expressions(rule.query) if isinstance(node, Aggregate) and node.user}
+    return names | {node.function.partition(".")[0] for node in expressions(rule.query) if isinstance(node, Aggregate) and node.user}
 
 
 def _lookup_global(name: str, scope: Scope) -> Any:

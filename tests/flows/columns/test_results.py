@@ -54,6 +54,9 @@ from bloompy_mr import Flow, files
 def spelled(values):
     return " ".join(sorted(map(repr, values)))
 
+class Texts:
+    spelled = staticmethod(spelled)
+
 class Query(Flow, records=True):
     data = files({path!r}, {columns!r})
     middle = scratch("key, other -> value")
@@ -138,6 +141,15 @@ def random_output(random):
         ("id -> a, v, w", f"(r.id, {a}, {random_rank(random)} + r.id, {random_rank(random)}) for r in self.data"),
         ("v, a ->", f"({random_rank(random)}, {a}) for r in self.data if r.small > 1"),
     ])  # fmt: skip
+
+
+def test_an_aggregate_may_be_named_with_its_class_or_module(tmp_path):
+    query = flow_class(tmp_path, "a -> v", "(r.flag, Texts.spelled(r.small)) for r in self.data")
+    expected = sorted(rows_of_tick(query))
+    for client in (None, InProcess(tmp_path / "tasks", pickled=True)):
+        flow = query()
+        flow.run(small=0, workers=2, split_bytes=2_000, on=client)
+        assert list(flow.out) == expected
 
 
 def contents(path):

@@ -8,6 +8,7 @@ import math
 from functools import cache
 from inspect import isfunction
 from pathlib import Path
+from types import ModuleType
 
 import pytest
 from attrs import frozen
@@ -204,3 +205,50 @@ def test_every_aggregate_has_all_that_a_new_one_needs() -> None:
     assert functions - {"aggregate"} == set(ARGUMENTS) == {*AGGREGATES, "rank"}
     texts = {file: (Path(__file__).parents[3] / file).read_text(encoding="utf-8") for file in NAMED_IN}
     assert not [f"{file} lacks {name}" for name in AGGREGATES for file, form in NAMED_IN.items() if form.format(name) not in texts[file]]
+
+
+STATS = """
+from bloompy import agg, aggregate
+
+total = agg.sum
+
+@aggregate
+def spread(values):
+    return max(values) - min(values)
+
+class Kinds:
+    spread = staticmethod(spread)
+
+def fill(self):
+    self.result <= ((s.key, Kinds.spread(s.value)) for s in self.sample)
+"""
+
+
+@pytest.mark.parametrize(
+    ("statement", "expected"),
+    [
+        ("self.result <= ((s.key, stats.spread(s.value)) for s in self.sample)", 5),
+        ("self.result <= ((s.key, stats.Kinds.spread(s.value) + agg.count()) for s in self.sample)", 7),
+        ("self.result <= ((s.key, stats.total(s.value)) for s in self.sample)", 9),
+        ("if self.sample: self.result <= ((s.key, stats.spread(s.value)) for s in self.sample)", 5),
+        ("stats.fill(self)", 5),
+    ],
+)
+def test_an_aggregate_may_be_named_with_its_module(statement, expected, evaluator):
+    stats = ModuleType("stats")
+    vars(stats).update(exec_source(STATS))
+    source = f"""
+from bloompy import Bloom, agg, rule, scratch, table
+
+class P(Bloom):
+    sample = table("key, value")
+    result = scratch("key -> value")
+
+    @rule
+    def compute(self):
+        {statement}
+"""
+    p = exec_source(source, {"stats": stats})["P"](evaluator=evaluator)
+    p.sample.insert(("a", 2), ("a", 7))
+    p.tick()
+    assert list(p.result) == [("a", expected)]

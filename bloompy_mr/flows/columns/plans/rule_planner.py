@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from datetime import timedelta
 from decimal import Decimal
-from functools import partial
+from functools import partial, reduce
 from itertools import count
 from typing import Any, NamedTuple, cast
 
@@ -426,7 +426,8 @@ class _ColumnPlanner:
             return node.function, checked
         self._tables.in_python[f"{'' if node.user else 'agg.'}{node.function}(…)"] = None
         if node.user:
-            decorated = self._tables.context.scope(node.function)
+            first_name, *attributes = node.function.split(".")
+            decorated = reduce(getattr, attributes, self._tables.context.scope(first_name))
             return partial_of(node.function, getattr(decorated, "__wrapped__", decorated)), values
         return partial_of(node.function), values
 
