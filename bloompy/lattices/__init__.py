@@ -8,7 +8,7 @@
 
 A lattice is a class that says how to merge two values. The values themselves are plain immutable Python values, or a `Map` or `Bag`.
 Merging is associative, commutative and idempotent. So the result is the same if values arrive in another order, or arrive twice.
-`bloompy.testing.laws` checks these three laws.
+A program checks these three laws on the first values of a user's lattice, and `bloompy.testing.laws` checks them on generated ones.
 
 Lattices have these costs:
 
@@ -27,6 +27,7 @@ The modules are:
 
 - `base` defines the class `Lattice`.
 - `kinds` has the built-in lattices, and `values` has `Map` and `Bag`.
+- `law_checks` checks a user's lattice while a program runs.
 - `monotone_functions` declares which functions are monotone.
 
 This folder may import only `base`, `errors` and `values`.
