@@ -69,6 +69,11 @@ def stored_name(cls: type) -> str:
     return cls.__qualname__.rpartition("<locals>.")[2]
 
 
+def field_name(cls: type, field: str) -> str:
+    """Return the name under which a store records the annotation of a field."""
+    return f"{stored_name(cls)}.{field}"
+
+
 def declared_classes(annotation: Any, *, with_subclasses: bool = True) -> list[type]:
     """Return the classes that a type declares, apart from those of Python and bloompy."""
     classes: dict[type, None] = {}

@@ -13,10 +13,11 @@ from typing import Any
 
 import msgspec
 
-from bloompy.errors import WireError
+from bloompy.errors import StoreError, WireError
 from bloompy.runtime.stores import storable_rows
 from bloompy.runtime.stores.canonical_key_bytes import key_bytes, new_key_bytes, row_bytes
-from bloompy.runtime.stores.migration.schema_changes import SchemaMigration
+from bloompy.runtime.stores.migration.field_changes import ambiguity_check
+from bloompy.runtime.stores.migration.schema_changes import MIGRATION_HINT, SchemaMigration
 from bloompy.runtime.transports.value_codec import unpack
 from bloompy.schema import Key, PlainRow, Schema
 from bloompy_paxos.replication.state.catalog import Catalog, CatalogTable, DeclaredTables, with_copied_tables
@@ -126,6 +127,9 @@ class ForeignTable:
         self._conversion = conversion
         self._old = None if conversion is None else OwnTable(table, conversion.name, conversion.old)
         self._may_merge_keys = may_merge_keys
+        # A class that only this version declares may be the base to which a field has been widened.
+        writers_classes = {text.partition("[")[0] for text in table.layout.classes}
+        self._ambiguity_in = None if conversion is None else ambiguity_check(conversion.old, writers_classes)
         self._canonical_keys: dict[Key, bytes] = {}  # if keys may merge: the key in `rows` for each key that this version has read
 
     def keep(self, change: Change) -> dict[bytes, bytes | None]:
@@ -159,6 +163,8 @@ class ForeignTable:
         conversion = self._conversion
         if conversion is None or self._old is None:
             return {}
+        if self._ambiguity_in is not None and change.rows and (problem := self._ambiguity_in(change.rows)):
+            raise StoreError(f"{conversion.store_name}: a row of {self.name!r} {problem}", hint=MIGRATION_HINT)
         moved: dict[Key, PlainRow | None] = {}
         for old_key, old_row in self._old.decode(change).items():
             if old_row is None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
+from functools import partial
 
 from bloompy.base.version import version
 from bloompy.errors import StoreError
@@ -15,6 +16,7 @@ from bloompy.runtime.stores.canonical_key_bytes import key_bytes
 from bloompy.runtime.stores.change_codec import Encoded
 from bloompy.runtime.stores.main_file import FORMAT, RESTORE_HINT, MainFile
 from bloompy.runtime.stores.migration.class_keys import key_repairs
+from bloompy.runtime.stores.migration.field_changes import NOTE, field_repairs, with_field_note
 from bloompy.runtime.stores.migration.key_upgrade import rekeyed
 from bloompy.runtime.stores.migration.schema_changes import SchemaMigration
 from bloompy.runtime.stores.migration.table_renames import Notes, StoredTable, TableOrigin, TableRenamePlan, plan
@@ -59,10 +61,12 @@ class StoreCatalog:
         for table in rename_plan.tables:
             if table.source and numbers[table.source] in self._main.seal.former:
                 self._rekey(numbers[table.source], table, recovered)
+        if repairs := self._field_repairs(rename_plan, numbers, notes, adopt):
+            self._main.place(repairs)
         numbers |= self._apply_plan(rename_plan, numbers)
         if repairs := self._key_repairs(tables, numbers, notes):
             self._main.place(repairs)
-        new_notes = {**rename_plan.notes, "bloompy": version()}
+        new_notes = {**with_field_note(rename_plan.notes, tables), "bloompy": version()}
         if new_notes != notes:
             self._write_notes(new_notes)
         return {name: numbers[name] for name in tables}
@@ -79,7 +83,24 @@ class StoreCatalog:
         ignored: Notes = {"order": {}, "migrations": {}}
         if rename_plan.changed or rename_plan.moved or notes | rename_plan.notes | ignored != notes | ignored:
             return None
-        return None if self._key_repairs(tables, numbers, notes) else {name: numbers[name] for name in tables}
+        # A missing note about fields can wait, but an outdated one would misdescribe the rows that are stored from now on.
+        if NOTE in notes and with_field_note(notes, tables) != notes:
+            return None
+        if self._field_repairs(rename_plan, numbers, notes, adopt) or self._key_repairs(tables, numbers, notes):
+            return None
+        return {name: numbers[name] for name in tables}
+
+    def _field_repairs(self, rename_plan: TableRenamePlan, numbers: Mapping[str, int], notes: Notes, adopt: bool) -> Encoded:
+        """Return the changes that keep the classes of stored values, if fields have been widened."""
+        return {
+            (numbers[table.source], key): row
+            for table in rename_plan.tables
+            if table.source
+            for key, row in field_repairs(self._path, table, partial(self._rows_by_key, numbers[table.source]), notes, adopt).items()
+        }
+
+    def _rows_by_key(self, number: int) -> dict[bytes, bytes]:
+        return {key: row for key, row, _ in self._main.rows(number)}
 
     def _key_repairs(self, tables: Mapping[str, Schema], numbers: Mapping[str, int], notes: Notes) -> Encoded:
         """Return the changes that give all keys with classes their current bytes."""

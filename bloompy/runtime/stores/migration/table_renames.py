@@ -37,6 +37,7 @@ type Notes = dict[str, Any]
 - "order": for each table, its schema, and the names of its columns in the order of a row. The text of a schema has the key first, but a
   `Row` class may have it anywhere.
 - "migrations": for each migration, the checksums of its rules in the last program that had it.
+- "fields": for each table, the annotations of those fields of its classes that name other classes. `field_changes.py` keeps this note.
 """
 
 

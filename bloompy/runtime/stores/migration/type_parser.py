@@ -17,7 +17,7 @@ import re
 import types
 import typing
 import uuid
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 import attrs
@@ -64,6 +64,14 @@ def stored_schema(text: str, declared: Schema) -> Schema:
         return by_text[written] if written in by_text else _build_type(_parse_type(written), names)
 
     return parse_schema(text, resolve)
+
+
+def stored_type(text: str, classes: Iterable[type]) -> Any:
+    """Parse the result of `plain_type_text`, which may name these classes. Return None if it names another class."""
+    try:
+        return _build_type(_parse_type(text), {**_STANDARD_TYPES, **{cls.__name__: cls for cls in classes}})
+    except LookupError, SyntaxError, TypeError, ValueError:
+        return None
 
 
 def plain_text(schema: Schema) -> str:

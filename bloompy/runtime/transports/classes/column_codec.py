@@ -14,7 +14,7 @@ from bloompy.base.human_readable_text import short_repr
 from bloompy.errors import UsageError, WireError
 from bloompy.runtime.transports.classes.class_table import ClassTable
 from bloompy.runtime.transports.classes.tagged_form import TaggedReader, TaggedWriter
-from bloompy.runtime.transports.classes.untagged_check import untagged_check
+from bloompy.runtime.transports.classes.untagged_check import needs_tag, untagged_check
 from bloompy.runtime.transports.classes.untagged_reader import UntaggedReader, added_fields
 from bloompy.runtime.transports.value_codec import ENCODER, TAGGED, equals_plain_tuple, pack
 from bloompy.schema import Column, PlainRow
@@ -133,7 +133,8 @@ class ClassColumnCodec:
         if self._classes.runs_user_code or not written_classes <= self._tried_classes:
             hash(self._tagged_reader.unpack(tagged))
             self._tried_classes |= written_classes
-        if record_class(kind) is not None and (self._decode_untagged is None or kind not in self._named_records):
+        record = record_class(kind)
+        if record is not None and (self._decode_untagged is None or kind not in self._named_records or needs_tag(record)):
             self._always_tagged.add(kind)
         return tagged
 
@@ -202,11 +203,14 @@ def _with_sorted_sets(value: Any) -> Any:
 
 
 def _is_unchanged(value: Any, decoded: Any) -> bool:
-    """Return whether a value has come back. Unlike `==`, this also compares the fields that `==` ignores, and takes NaN for NaN."""
+    """Return whether a value has come back, and would for any reader that accepts it.
+
+    Unlike `==`, this also compares the fields that `==` ignores, and takes NaN for NaN.
+    """
     if type(value) in SCALARS and value == decoded:
         return True
     if (record := record_class(type(value))) is not None:
-        if type(decoded) is not type(value):
+        if type(decoded) is not type(value) or needs_tag(record):
             return False
         with suppress(Exception):
             has_same_fields = all(_is_unchanged(getattr(value, name), getattr(decoded, name)) for name in record.names)

@@ -20,7 +20,7 @@ from types import CodeType
 from typing import Any
 from uuid import UUID
 
-from msgspec import inspect
+from msgspec import Struct, inspect
 
 from bloompy.runtime.transports.value_codec import ENCODER
 from bloompy.schema import PlainRow
@@ -63,6 +63,13 @@ def untagged_check(annotation: Any, position: int, otherwise: Packer) -> Packer 
         return generator.packer(inspect.type_info(annotation), position, otherwise)
     except TypeError, NameError, OverflowError, RuntimeError:  # msgspec raises the last two for some enums.
         return None
+
+
+def needs_tag(record: RecordClass) -> bool:
+    """Return whether a class inherits from another class of records. A reader may declare that base, and would take the value for one."""
+    if record.is_struct and record.cls.__struct_config__.tag is not None:
+        return False  # It names its class itself.
+    return any(record_class(base) is not None for base in record.cls.__mro__[1:] if base is not Struct)
 
 
 @lru_cache(maxsize=256)
@@ -180,7 +187,7 @@ class _CheckGenerator:
             raise TypeError("msgspec makes instances that cannot be hashed")
         tests = [self._is(record.cls, value), *(self._part_test(field.type, f"{value}.{field.name}") for field in info.fields)]
         loses_fields = record.is_attrs and any(name.startswith("_") for name in record.names)  # msgspec skips these fields.
-        if loses_fields or record.has_own("__eq__") or (record.is_struct and record.post_init is not None):
+        if loses_fields or needs_tag(record) or record.has_own("__eq__") or (record.is_struct and record.post_init is not None):
             return "False"
         if record.post_init is not None and not _only_validates(record):
             tests.append(f"{self._post_init_test(record)}({value})")

@@ -86,8 +86,7 @@ class UntaggedReader:
         """Return the class of a record, judged by the names of its fields. `named` has the classes in the type at this place."""
         records = [record for record in map(record_class, self._classes.current()) if record is not None and _has_tag(record, written)]
         expected = [record for record in records if record.cls in named]
-        matching = [record for record in records if written.keys() - {_tag_field(record)} == _written_names(record).keys()]
-        matching = list(filter(self._can_be_made, matching))
+        matching = self._with_these_fields(written)
         subclasses = [record for record in matching if not set(record.cls.__mro__).isdisjoint(named)]
         candidates = [record for record in matching if record in expected] or subclasses
         if len(candidates) == 1:
@@ -103,6 +102,12 @@ class UntaggedReader:
         similar = [record for record in expected if not written.keys().isdisjoint(_written_names(record))]
         return next(iter(fitting or (matching if len(matching) == 1 else similar)), None)
 
+    def _with_these_fields(self, written: dict[Any, Any]) -> list[RecordClass]:
+        """Return the declared classes that would write exactly the keys of this map."""
+        records = [record for record in map(record_class, self._classes.current()) if record is not None and _has_tag(record, written)]
+        matching = [record for record in records if written.keys() - {_tag_field(record)} == _written_names(record).keys()]
+        return list(filter(self._can_be_made, matching))
+
     def _can_be_made(self, record: RecordClass) -> bool:
         try:
             self._classes.fields_of(record.cls)
@@ -111,9 +116,14 @@ class UntaggedReader:
         return True
 
     def _instance(self, annotation: Any, parts: dict[str, Any], depth: int) -> Any:
+        cls = class_of(annotation)
         types = field_types(annotation)
-        values = {name: self.read(part, types[name], depth - 1) for name, part in parts.items()}
-        return self._classes.fields_of(class_of(annotation)).restore(values, self._is_committed)
+        values = {name: self._read_field(cls, name, part, types[name], depth - 1) for name, part in parts.items()}
+        return self._classes.fields_of(cls).restore(values, self._is_committed)
+
+    def _read_field(self, cls: type, name: str, written: Any, annotation: Any, depth: int) -> Any:
+        """Read the field `name` of an instance of `cls`. The readers in `former_types` override this."""
+        return self.read(written, annotation, depth)
 
 
 def added_fields(bases: list[type], classes: list[type]) -> set[str]:
