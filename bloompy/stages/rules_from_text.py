@@ -87,7 +87,8 @@ def _span_near(program: Program, near: str, caller: Span) -> Span:
     spans |= {rule.label: rule.span for rule in reversed(program.rules)}  # reversed, so that the first statement of a method wins
     spans |= {collection.name: collection.span for collection in program.collections}
     if not isinstance(near, str) or near not in spans:
-        hint = did_you_mean(str(near), list(spans), 'name a collection, or a rule method as "Class.method"')
+        names = [*(rule.label for rule in program.rules), *program.suggestible_names]
+        hint = did_you_mean(str(near), names, 'name a collection, or a rule method as "Class.method"')
         raise StageError(f"near={near!r:.200}: {program.name} has no such collection or rule", caller, hint=hint)
     return spans[near] if spans[near].line else caller
 

@@ -383,7 +383,7 @@ def _checked_items(program: type[Bloom], inputs: Inputs, nodes: Sequence[str]) -
     for name, rows in inputs.items():
         declared = program.program_ir.by_name
         if name not in declared:
-            hint = did_you_mean(name, declared, "name an input, a channel or a table of the program")
+            hint = did_you_mean(name, program.program_ir.suggestible_names, "name an input, a channel or a table of the program")
             raise UsageError(f"{program.__qualname__} has no collection {name!r:.80}", hint=hint)
         schema = declared[name].schema
         for unchecked_row in rows:

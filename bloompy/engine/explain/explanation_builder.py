@@ -58,6 +58,7 @@ from bloompy.language.compiler.quoting.written_forms import WrittenForms
 from bloompy.language.ir.inlined_subqueries import is_inlined_subquery
 from bloompy.language.ir.nodes import Clause, Condition, Exists, Expression, Member, Program, Python, RowVariable, Rule, Scan, Variable
 from bloompy.language.ir.printer import expression_text
+from bloompy.language.ir.program import suggestible
 from bloompy.language.ir.rewrite import rebuild
 from bloompy.language.ir.rules import ORDERED_ROW, Page
 from bloompy.language.ir.walk import free_names, has_aggregate, target_names, walk
@@ -182,7 +183,7 @@ class _ExplanationBuilder:
         strata = [stratum for stratum in strata if stratum.rules or any(relation.name == part for relation in stratum.relations)]
         inputs = tuple(relation for relation in complete.given if relation.name == part)
         if not strata and not inputs:
-            valid_names = [*self.lowered.relations, *(rule.label.rpartition(".")[2] for rule in complete.rules)]
+            valid_names = [*self.program.suggestible_names, *suggestible(rule.label.rpartition(".")[2] for rule in complete.rules)]
             hint = did_you_mean(part, valid_names, "explain() without an argument shows them all")
             raise UsageError(f"{self.program.name} has no collection or rule {part!r}", hint=hint)
         return evolve(complete, part=part, given=inputs, strata=tuple(strata), notes=())

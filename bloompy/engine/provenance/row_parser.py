@@ -9,6 +9,7 @@ from typing import Any
 from bloompy.base.comma_splitting import between_commas
 from bloompy.base.human_readable_text import closest
 from bloompy.errors import UsageError
+from bloompy.language.ir.program import suggestible
 from bloompy.schema import Schema
 
 
@@ -32,9 +33,7 @@ def row_of_text(schemas: Mapping[str, Schema], collection: str, text: str) -> An
 def schema_named(schemas: Mapping[str, Schema], collection: str) -> Schema:
     """Return the schema of a collection. If there is no such collection, raise a `UsageError` that lists the valid names."""
     if collection not in schemas:
-        # A name with ":" belongs to a local variable of a rule method, so do not suggest it.
-        names = [name for name in schemas if ":" not in name]
-        raise UsageError(f"there is no collection {collection!r}", hint=unknown_name_hint(collection, names))
+        raise UsageError(f"there is no collection {collection!r}", hint=unknown_name_hint(collection, suggestible(schemas)))
     return schemas[collection]
 
 

@@ -20,7 +20,7 @@ from bloompy.engine.provenance.multi_node_rules import LatestDerivations
 from bloompy.engine.provenance.replay import BatchRecorder, Replay
 from bloompy.engine.rows.tick_types import PlainRow
 from bloompy.errors import UsageError
-from bloompy.language.ir.program import shown_name
+from bloompy.language.ir.program import shown_name, suggestible
 from bloompy.schema import Row, Schema
 
 _LARGE_LIMIT = 200
@@ -260,8 +260,7 @@ def schema_of(prover: Prover | Machine, collection: str) -> Schema:
     """
     declared = prover.program.by_name.get(collection)
     if declared is None:
-        # A name with ":" belongs to a local variable of a rule method, so do not suggest it.
-        names = [other.name for other in prover.program.collections if ":" not in other.name]
+        names = prover.program.suggestible_names
         raise UsageError(f"{prover.program.name} has no collection {collection!r}", hint=f"it has {', '.join(names)}")
     return declared.schema
 
@@ -337,6 +336,6 @@ def resolve_question(machine: Machine, name_or_row: Any, row: Any) -> tuple[str,
     containing = [name for name in names if machine.row(name, machine.program.schemas[name].key_of(row)) == row]
     names = containing or names
     if len(names) != 1:
-        candidates = ", ".join(names) or "no collection of this program"
+        candidates = ", ".join(suggestible(names)) or "no collection of this program"
         raise UsageError(f"{row!r} may belong to {candidates}", hint='write why("collection", row)')
     return names[0], row

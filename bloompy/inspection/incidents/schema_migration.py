@@ -13,7 +13,7 @@ from attrs import evolve, frozen
 from bloompy.base.human_readable_text import did_you_mean
 from bloompy.engine.rows.tick_types import Expiry, KeyChange, TickBatch
 from bloompy.errors import UsageError
-from bloompy.language.ir.program import Program
+from bloompy.language.ir.program import Program, suggestible
 from bloompy.runtime.recording.header import CollectionShape, RecordingHeader, shapes_of
 from bloompy.runtime.recording.records import Rows, TickRecord
 from bloompy.runtime.recording.window import Window
@@ -66,7 +66,7 @@ def _check_names(argument: str, names: Iterable[str], valid_names: list[str], wh
     """Raise UsageError if one of the names that the user passed in `argument` is not valid. `whose` says which programs were searched."""
     for name in names:
         if name not in valid_names:
-            hint = did_you_mean(name, valid_names, 'write "collection" or "collection.column"')
+            hint = did_you_mean(name, suggestible(valid_names), 'write "collection" or "collection.column"')
             raise UsageError(f"{argument} names {name!r}, which is not in the {whose} programs", hint=hint)
 
 

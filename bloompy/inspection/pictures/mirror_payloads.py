@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from bloompy.language.analysis.generated_collections import MIRROR
 from bloompy.language.ir.nodes import Program
+from bloompy.language.ir.program import MIRROR
 
 type Rows = Mapping[str, Sequence[Any]]
 """The rows of a frame, by channel."""

@@ -73,7 +73,9 @@ class RoleTracker:
             if source := next(usual, None) if wanted is None else _named_source(program, wanted):
                 self._sources[node] = source
         if wanted and not self._sources:
-            known = sorted({name for program in programs.values() for name, _ in _sources_by_name(program)})
+            suggestible = {name for program in programs.values() for name in program.suggestible_names}
+            sources = (pair for program in programs.values() for pair in _sources_by_name(program))
+            known = sorted({name for name, source in sources if source.collection.name in suggestible})
             hint = did_you_mean(wanted, known, 'write "collection.column", such as "state.term"')
             raise UsageError(f"a picture's role={wanted!r} is not a column, table or view of any node", hint=hint)
         # The rows of each node's source by key, after each tick that changed them.

@@ -16,6 +16,7 @@ from bloompy.base.human_readable_text import did_you_mean
 from bloompy.errors import UsageError
 from bloompy.inspection.pictures.tables import of_interest
 from bloompy.language.declarations.inner_programs import ModuleDeclaration
+from bloompy.language.ir.program import suggestible
 
 if TYPE_CHECKING:
     from bloompy.language.ir.nodes import Program
@@ -41,7 +42,8 @@ def _declared_names(cls: type[Any], prefix: str, known: Collection[str]) -> Iter
         for pattern in patterns:
             matches = [prefix + name for name in own_names if fnmatchcase(name, pattern)]
             if not matches:
-                hint = did_you_mean(pattern, own_names, 'write the name of a table or channel, such as "heartbeat" or "log.peer"')
+                advice = 'write the name of a table or channel, such as "heartbeat" or "log.peer"'
+                hint = did_you_mean(pattern, suggestible(own_names), advice)
                 raise UsageError(f"{base.__name__}.__noise__ names {pattern!r}, but the class has no such collection", hint=hint)
             yield from matches
     for name, member in cls._declared.items():

@@ -21,6 +21,7 @@ from bloompy.errors import UsageError
 from bloompy.language.compiler.quoting.one_line_source import rule_source_text
 from bloompy.language.ir.nodes import Program, Rule
 from bloompy.language.ir.printer import rule_text
+from bloompy.language.ir.program import suggestible
 
 
 @frozen
@@ -112,7 +113,7 @@ def became(program: type[Any] | Program, part: str | None = None) -> Became:
     ir: Program = program if isinstance(program, Program) else program.program_ir
     statements = tuple(sorted(_statements(ir, part), key=lambda statement: bool(statement.module)))
     if part is not None and not statements:
-        names = [*(collection.name for collection in ir.collections), *(rule.label.rpartition(".")[2] for rule in ir.rules)]
+        names = [*ir.suggestible_names, *suggestible(rule.label.rpartition(".")[2] for rule in ir.rules)]
         raise UsageError(f"{ir.name} has no rules for {part!r}", hint=did_you_mean(part, names, "name a collection or a rule method"))
     return Became(ir.name, statements)
 

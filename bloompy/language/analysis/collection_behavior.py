@@ -29,10 +29,11 @@ from attrs import define, evolve, field, frozen
 from bloompy.base.source_span import Span
 from bloompy.language.analysis.count_thresholds import threshold_counts
 from bloompy.language.analysis.dependencies import Reference, aggregates, expressions, ranks_rows, references
-from bloompy.language.analysis.generated_collections import MIRROR, is_seen
+from bloompy.language.analysis.generated_collections import is_seen
 from bloompy.language.analysis.lattice_deltas import elementwise_scans
 from bloompy.language.ir.equality_condition_classes import column_of
 from bloompy.language.ir.nodes import Aggregate, Condition, Const, Member, Program, Rule, Scan
+from bloompy.language.ir.program import MIRROR
 from bloompy.language.ir.walk import has_aggregate, walk
 
 type Trait = Literal["grows", "changes", "passes", "repeats", "later"]

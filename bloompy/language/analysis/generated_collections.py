@@ -14,10 +14,7 @@ from attrs import evolve, frozen
 from bloompy.base.source_span import Span
 from bloompy.language.analysis.dependencies import references
 from bloompy.language.ir.nodes import Collection, Program, Rule
-from bloompy.language.ir.program import as_identifier
-
-MIRROR = "Mirror"
-"""The name of the class of mirror modules, as it appears in `Collection.owner`."""
+from bloompy.language.ir.program import MIRROR, as_identifier
 
 _MIRROR_INTERFACE = frozenset({"show", "seen", "came"})
 """The collections that form the interface of a mirror. Its other collections are internal."""

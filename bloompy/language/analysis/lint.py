@@ -15,7 +15,6 @@ from bloompy.base.source_span import UNKNOWN, Span
 from bloompy.base.user_code.ownership import is_our_file
 from bloompy.language.analysis.collection_behavior import CONSTANT, TRANSIENT_TRAITS, CollectionBehaviors
 from bloompy.language.analysis.dependencies import Reference, references
-from bloompy.language.analysis.generated_collections import MIRROR
 from bloompy.language.analysis.interfaces import abstract_modules, fed_inputs
 from bloompy.language.analysis.lost_duplicates import LostDuplicates, find_lost_duplicates
 from bloompy.language.analysis.missing_timers import REMEDY, describe_unwoken, unwoken_timeouts
@@ -29,6 +28,7 @@ from bloompy.language.analysis.unbounded_recursion import endless
 from bloompy.language.compiler.symbol_table import shown
 from bloompy.language.ir.aggregate_kinds import OF_SETS
 from bloompy.language.ir.nodes import Aggregate, Collection, Condition, Const, Program, Rule, Scan
+from bloompy.language.ir.program import MIRROR
 from bloompy.language.ir.walk import walk
 
 type Level = Literal["warning", "note"]

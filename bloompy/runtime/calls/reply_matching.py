@@ -309,5 +309,6 @@ class PendingCalls:
             UsageError: if there is no such collection.
         """
         if name not in self._program.by_name:
-            raise UsageError(f"{self._program.name} has no collection {name!r}", hint=f"it has {', '.join(self._program.by_name)}")
+            hint = f"it has {', '.join(self._program.suggestible_names)}"
+            raise UsageError(f"{self._program.name} has no collection {name!r}", hint=hint)
         return self._program.by_name[name]

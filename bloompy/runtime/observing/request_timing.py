@@ -157,7 +157,7 @@ def _channel_schema(place: str, program: Program, name: str) -> Schema:
     """Return the schema of a channel. Raise UsageError, beginning with `place`, if the program has no such channel."""
     declared = program.by_name.get(name)
     if declared is None or declared.kind != "channel":
-        channels = ", ".join(collection.name for collection in program.collections if collection.kind == "channel") or "none"
+        channels = ", ".join(other for other in program.suggestible_names if program.by_name[other].kind == "channel") or "none"
         raise UsageError(f"{place}: {name!r} is not one of its channels", hint=f"its channels are: {channels}")
     return declared.schema
 

@@ -47,7 +47,7 @@ def frame_of_collection(events: Sequence[Event], programs: Mapping[str, Program]
     schemas = [program.schemas[collection] for program in programs.values() if collection in program.schemas]
     rows = [(event, row) for event in events for row in _rows_of(event, programs, only=collection)]
     if not schemas and not rows:
-        known = {name for program in programs.values() for name in program.schemas}
+        known = {name for program in programs.values() for name in program.suggestible_names}
         hint = did_you_mean(collection, sorted(known), 'give the full name, such as "kvs.put"')
         raise UsageError(f"to_pandas({collection!r:.80}): no node of the trace has this collection", hint=hint)
     columns = {column.name: column for schema in schemas for column in schema.columns[: schema.shown]}

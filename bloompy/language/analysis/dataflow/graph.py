@@ -27,6 +27,7 @@ from bloompy.language.analysis.generated_collections import SourceProgram
 from bloompy.language.analysis.order import Point, order
 from bloompy.language.analysis.written_migrations import without_migration_bookkeeping
 from bloompy.language.ir.nodes import Program
+from bloompy.language.ir.program import suggestible
 
 __all__ = ["Dataflow"]
 
@@ -107,7 +108,7 @@ class Dataflow(DataflowGraph):
             raise UsageError(f"around() got steps={steps!r}, which is not an integer", hint="pass one collection, and a number of arrows")
         names = self._collection_names()
         if name not in names:
-            declared = [known for known in names if known.rpartition(":")[2].replace(".", "").isidentifier()]
+            declared = suggestible(names)
             hint = _name_hint(name, declared, declared)
             if name in self._selectors():
                 hint = f"{name} is a class, module or method: use .part({name!r}), or --part"

@@ -258,7 +258,7 @@ def _parsed_key(program: Program, text: str) -> tuple[str, PartitionKey]:
         raise _with_alternatives(NotPartitionable(f'by={text!r:.80} is not of the form "collection.column"'), program)
     name = match["collection"]
     if name not in program.by_name:
-        hint = did_you_mean(name, program.by_name, "`bloompy check` lists the choices")
+        hint = did_you_mean(name, program.suggestible_names, "`bloompy check` lists the choices")
         raise NotPartitionable(f"by={text!r}: {program.name} has no collection {name!r}", hint=hint)
     schema = program.schemas[name]
     if match["column"] not in schema.index:
@@ -291,7 +291,7 @@ def _checked_key(search: KeySearch, name: str, key: PartitionKey) -> PartitionKe
 def _checked_broadcast(program: Program, name: str) -> str:
     """Return a name from `everywhere=`. Raise NotPartitionable unless the caller can fill this collection."""
     if not isinstance(name, str) or name not in program.by_name:
-        hint = did_you_mean(str(name), program.by_name, "name an input or a table")
+        hint = did_you_mean(str(name), program.suggestible_names, "name an input or a table")
         raise NotPartitionable(f"everywhere={name!r:.80}: {program.name} has no such collection", hint=hint)
     collection = program.by_name[name]
     if collection.kind not in ("input", "table", "scratch") or is_filled_by_node(collection):

@@ -133,7 +133,9 @@ class StateReader:
         """Return the rows of one channel that are in flight in a state. Raise UsageError if no node has such a channel."""
         channels = self._space.channels
         if channel not in channels:
-            hint = did_you_mean(channel, channels, f"the channels are {', '.join(channels) or 'none'}")
+            declared = {name for automaton in self._space.automata for name in automaton.program.suggestible_names}
+            names = [name for name in channels if name in declared]
+            hint = did_you_mean(channel, names, f"the channels are {', '.join(names) or 'none'}")
             raise UsageError(f"a property reads view.sent({channel!r}), but no node has such a channel", hint=hint)
         self._space.channels_read.add(channel)
         self.reads.channels.add(channel)

@@ -193,7 +193,7 @@ class NodeView:
         return any(full_name.startswith(prefix) for full_name in self._program.by_name)
 
     def _unknown(self, name: str) -> _UnknownName:
-        return _UnknownName(f"{self._program.name} has no collection {name!r}", hint=f"it has {', '.join(self._program.by_name)}")
+        return _UnknownName(f"{self._program.name} has no collection {name!r}", hint=f"it has {', '.join(self._program.suggestible_names)}")
 
     def _new_collection(self, declared: Declared) -> CollectionView:
         """Return a collection's view. Raise UsageError if the property may not read it, or if its rows exist only during a tick."""
