@@ -25,13 +25,14 @@ def check_partial_blocks(cls: type[ProgramClass]) -> None:
 
     This covers inherited methods too, because a subclass that fills a scratch from a timer makes its readers need no request.
     """
-    failing = {(rule.scope, rule.statement) for rule in cls.program_ir.rules if rule.required_if is not None}
+    rules = cls.program_ir.rules
+    failing = {(rule.scope, rule.statement, lookup) for rule in rules if rule.requirement for lookup in rule.requirement.in_values}
     errors = []
     for name, declaration in cls._declared.items():
         if isinstance(declaration, RuleMethod) and not is_our_file(declaration.function.__code__.co_filename):
             method = compiled_method(cls, name)
             for block in method.partial_blocks:
-                if not (block.statements and all((method.rules[0].scope, number) in failing for number in block.statements)):
+                if not (block.statements and all((method.rules[0].scope, number, block.lookup) in failing for number in block.statements)):
                     errors.append(MisleadingRule(block.message, block.span, hint=block.hint))
     raise_all(errors)
 

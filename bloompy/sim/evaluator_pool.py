@@ -46,6 +46,7 @@ class EvaluatorPool:
         """Take back the evaluator of a machine. After that, reading the machine's rows raises NodeStopped. The simulation calls this."""
         evaluator = machine.release(partial(node_stopped, reason, hint="look at it before the simulation is closed, or restart it"))
         if type(evaluator) is IncrementalEvaluator and evaluator.reset():
+            evaluator.environment.excuses.reset()
             self._keep(evaluator)
 
     def _keep(self, evaluator: IncrementalEvaluator) -> None:

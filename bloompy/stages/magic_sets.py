@@ -169,7 +169,7 @@ class _MagicSetsRewrite:
                 # A recursive rule may ask exactly the question that guards it. A new rule for that question would add nothing, so skip it.
                 if query.head != tuple(_question_field(scratch, i) for i in range(len(query.head))):
                     kind: Any = "rule" if rule.kind == "invariant" else rule.kind
-                    rules.append(evolve(rule, kind=kind, head=scratch.name, operator="<=", by_key=False, query=query, required_if=None))
+                    rules.append(evolve(rule, kind=kind, head=scratch.name, operator="<=", by_key=False, query=query, requirement=None))
         new_collections = [self._question_scratch(pattern) for pattern in patterns]
         # Questions from Python code get a separate input collection, because ticks are slower if Python inserts into a scratch that rules
         # also fill.

@@ -22,6 +22,7 @@ from bloompy.base.markup import html_markup
 from bloompy.base.markup.value_format import display_width, one_line
 from bloompy.base.plain_text import fitted_to_stdout
 from bloompy.engine.explain.explanation import duration
+from bloompy.engine.planning.row_checks import CHECK
 from bloompy.language.ir.nodes import Aggregate
 from bloompy.language.ir.program import plain_name
 from bloompy.language.ir.walk import walk
@@ -377,6 +378,8 @@ def _display_name(name: str) -> str:
     """Return the name under which the user knows a collection, given its internal name."""
     if name.startswith(INVARIANT):
         return "invariants"
+    if name.startswith(CHECK):
+        return "missing rows"
     return f"{plain_name(root(name))}, next tick" if NEXT in name else plain_name(root(name))
 
 

@@ -37,8 +37,11 @@ _GENERAL_REMEDY = 'Use only what docs/flows.md lists under "Rules by columns"'
 
 
 def root(name: str) -> str:
-    """Return the name of the user's collection for an internal name. That is the text before the first `'`."""
-    return name.partition("'")[0]
+    """Return the name of the user's collection for an internal name. That is the text before the first `'`.
+
+    It is empty for a collection that the user doesn't know, such as the engine's checks, whose names begin with `·`.
+    """
+    return "" if name.startswith("·") else name.partition("'")[0]
 
 
 def filled(names: Iterable[str]) -> list[str]:

@@ -5,10 +5,11 @@ Collections that cannot change from tick to tick are computed only once.
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 
 from attrs import evolve, frozen
 
+from bloompy.engine.planning.row_checks import RowCheck
 from bloompy.engine.rows.pending_changes import PendingChanges
 from bloompy.language.analysis.dependencies import references
 from bloompy.language.ir.nodes import Program, Rule
@@ -32,6 +33,7 @@ class FlowTickLoop:
         wanted: the collections that are read after the last tick.
         keyed: the data sets that have no hidden position column. Their files may contain a row twice, so duplicates must be removed.
         data_sets: the names of all data sets.
+        checks: the views of `program` that have the rows which its statements lack.
     """
 
     program: Program
@@ -39,6 +41,7 @@ class FlowTickLoop:
     keyed: frozenset[str]
     data_sets: Collection[str]
     setting: FlowRunContext
+    checks: Sequence[RowCheck]
 
     def run(self, held: dict[str, CollectionData], ticks: int) -> dict[str, CollectionData]:
         """Run the flow on the data sets in `held`, for `ticks` ticks (at least one).
@@ -52,12 +55,13 @@ class FlowTickLoop:
         evaluation = FlowEvaluation(held, evolve(self.setting, input_cache=TableCache()) if ticks > 1 else self.setting)
         for tick in range(1, ticks + 1):
             last = tick == ticks
-            wanted = (self.wanted if last else frozenset()) | self.tables
+            wanted = (self.wanted if last else frozenset()) | self.wanted_in_each_tick
             part = self.short(normalize(self.program, wanted, self.keyed, first=tick == 1, changes=not last), wanted, small)
             # If `<=` rules also fill a table, its old rows are stored under `name + BEFORE`. A generated rule copies them to the table.
             initial = {name + BEFORE if name + BEFORE in part.collections else name: data for name, data in rows.items()}
             evaluation = evaluation.following(changing, initial)
             evaluation.run(part, wanted)
+            self._check_rows(evaluation)
             rows = {name: evaluation.held[name] for name in self.tables}
             if not last:
                 for name, rules in self._changes(first=tick == 1).items():
@@ -66,6 +70,17 @@ class FlowTickLoop:
                     now = rows.get(name) or CollectionData.of(self.program.by_name[name], [])
                     rows[name] = self._next(name, now, rules, evaluation)
         return evaluation.held
+
+    def _check_rows(self, evaluation: FlowEvaluation) -> None:
+        """Raise MissingRow if a statement has lacked a row in this tick."""
+        for check in self.checks:
+            misses = evaluation.held[check.name].rows(self.setting.work_directory)
+            self.setting.environment.excuses.check(check.statement, check.requirement, map(check.miss, misses))
+
+    @property
+    def wanted_in_each_tick(self) -> frozenset[str]:
+        """The names of the tables, and of the views with missing rows."""
+        return self.tables | {check.name for check in self.checks}
 
     def begun(self, held: dict[str, CollectionData]) -> dict[str, CollectionData]:
         """Return `held` with the suffix `READ` added to the name of each large data set in `keyed`.
@@ -88,7 +103,7 @@ class FlowTickLoop:
     @property
     def first(self) -> NormalForm:
         """The normal form of the first tick, including its changes for the next tick. `explain` describes this form."""
-        return normalize(self.program, self.wanted | self.tables, self.keyed, changes=True)
+        return normalize(self.program, self.wanted | self.wanted_in_each_tick, self.keyed, changes=True)
 
     def partition_filter(self, name: str) -> IsNeeded:
         """Return a function that says which partitions of a data set the rules need."""
@@ -96,7 +111,7 @@ class FlowTickLoop:
 
     def _all_rules(self) -> list[Rule]:
         """Return the rules that any tick may evaluate. Inlining has brought the conditions of later rules to the scans of data sets."""
-        program = self.short(self.first, self.wanted | self.tables, frozenset())
+        program = self.short(self.first, self.wanted | self.wanted_in_each_tick, frozenset())
         return [rule for part in program.parts for head in part for rule in head.rules]
 
     @property

@@ -47,14 +47,17 @@ def replayed(
     machine = machine_of(replica)
     machine.restore({name: list(rows) for name, rows in (state | log).items()})
     machine.look_ahead()
+    machine.excuses.ignored = "all"  # The group has decided these entries, perhaps with a release that required fewer rows.
     machine.run(machine.batch({}, 0.0))
     for slot, entry in enumerate(entries, applied + 1):
         # A NameNode may need more ticks for commands that depend on each other.
         _settle(machine)
+        is_decided = slot <= applied + len(entries) - undecided
+        machine.excuses.ignored = "all" if is_decided else "standing"
         try:
             _learn(machine, slot, entry)
         except Exception as error:  # The user's rules and classes may raise anything.
-            if isinstance(error, LOCAL_ERRORS) or slot <= applied + len(entries) - undecided or not users_classes(program):
+            if isinstance(error, LOCAL_ERRORS) or is_decided or not users_classes(program):
                 raise
             _learn(machine, slot, NO_OP)
     _settle(machine)
@@ -70,6 +73,7 @@ def with_snapshot_installed(program: type[Bloom], tables: Tables, parameters: Ma
     start = {**tables, "log.truncated": [(slot,) for slot, _ in tables["log.applied"]]}
     machine = machine_of(program(**(parameters or {})))
     machine.restore({name: list(start.get(name, ())) for name in names})
+    machine.excuses.ignored = "all"
     machine.run(machine.batch({}, 0.0))
     _settle(machine)
     return {**tables, **{name: [tuple(row) for row in machine.rows(name)] for name in names}}

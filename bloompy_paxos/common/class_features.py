@@ -10,7 +10,11 @@ CLASS = "class:"
 VERDICTS = "verdicts"
 """The feature with which a log entry can fail (`rules/wings/verdicts.py`). Only replicas of a user's class announce it."""
 REQUIRED_ROWS = "required-rows"
-"""The feature with which a log entry can raise `MissingRow`. Only replicas of a class that has such a statement announce it."""
+"""The feature with which a request can raise `MissingRow` for a table. Only replicas of a class that has such a statement announce it."""
+ALL_REQUIRED_ROWS = "all-required-rows"
+"""The same for all other lookups that require their rows."""
+FAILURE_FEATURES = (VERDICTS, REQUIRED_ROWS, ALL_REQUIRED_ROWS)
+"""The features that only make entries of a user's class fail. Our own classes understand them without announcing them."""
 EXACT_PUTS = "exact-puts"
 """The feature with which an `ExtensibleStore` rejects a put that would leave an equal value of another type, as 0 for False."""
 

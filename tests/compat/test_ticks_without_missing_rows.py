@@ -42,12 +42,13 @@ def test_a_class_that_cannot_lack_a_row_needs_no_feature_of_the_log():
 
 def test_a_recording_replays_as_its_release_ran_it(tmp_path):
     bank = Bank("bank")
-    machine_of(bank).require_rows(False)
+    machine_of(bank).excuses.ignored = "all"
     recorded = Stepped(bank, tmp_path)
     pay_a_stranger(recorded.machine)
     recorded.flush()
     [window] = recorded.tape.windows()
-    assert first_difference(window, instance_of(Bank, evolve(window.header, version="0.7.0"))) is None
+    for version in ("0.7.0", "0.8.0"):
+        assert first_difference(window, instance_of(Bank, evolve(window.header, version=version))) is None
     assert isinstance(first_difference(window, instance_of(Bank, window.header)).error, MissingRow)
 
 

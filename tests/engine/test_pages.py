@@ -30,7 +30,7 @@ def paging(packed):
         ask = interface.input("form, group, after, n")
         fail = interface.input("no")
         by_value = scratch("value, group, name")
-        mark = scratch("group -> after")  # A lookup in a view drops an item, where one in a table would fail the request.
+        mark = scratch("group -> after")
         page = scratch("form, group, after, n -> items")
 
         @invariant
@@ -61,7 +61,8 @@ def paging(packed):
             self.page <= (row(a, items=tuple(sorted(str(i.name) for i in self.item if str(i.name).startswith(str(a.group)))[:a.n]))
                           for a in self.ask(form=11))
             self.page <= (row(a, items=tuple(sorted(v for v in self.by_value if v.value > a.group)[:a.n])) for a in self.ask(form=12))
-            self.page <= (row(a, items=tuple(sorted((i.group, self.mark[i.value].after) for i in self.item if i.group >= a.group)[:a.n]))
+            self.page <= (row(a, items=tuple(sorted((i.group, self.mark[i.value].after) for i in self.item
+                                                   if i.group >= a.group and i.value in self.mark)[:a.n]))
                           for a in self.ask(form=13))
             self.page <= (row(a, items=()) for a in self.ask(form=14)
                           if any(c.after in sorted(i.name for i in self.item(group=c.group))[:a.n] for c in self.cursor))

@@ -178,4 +178,4 @@ def test_a_context_covers_the_fields_that_comparisons_ignore() -> None:
     """A context has `span`, and the part of `made` that errors show. The generator doesn't read the other fields."""
     node_classes = [cls for cls in (*vars(rules).values(), *get_args(Step), Deadline) if isinstance(cls, type) and attrs.has(cls)]
     ignored = {field.name for cls in (*node_classes, LoweredRule, DeclaredRelation) for field in attrs.fields(cls) if not field.eq}
-    assert ignored == {"span", "made", "once", "taken", "required_if"}
+    assert ignored == {"span", "made", "once", "taken", "requirement"}

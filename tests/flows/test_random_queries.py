@@ -166,7 +166,7 @@ class Query(Flow, records=True):
 
 
 @pytest.mark.campaign(size=40)
-def test_queries_give_the_rows_of_a_tick(seeds, tmp_path, monkeypatch):
+def test_queries_give_the_rows_of_a_tick(seeds, tmp_path, monkeypatch, lacking_statements):
     counts = Counter()
     numbers = count()
     monkeypatch.setattr(FlowJobRunner, "_connected", lambda self, reduces: self._client or InProcess(tmp_path / f"tasks-{next(numbers)}"))
@@ -179,14 +179,18 @@ def test_queries_give_the_rows_of_a_tick(seeds, tmp_path, monkeypatch):
             warnings.simplefilter("ignore", SyntaxWarning)
             query = imported(directory / "random_query.py").Query
         expected = query(evaluator="naive") if seed % 8 == 0 else query()
+        lacking_statements.clear()
         expected.tick()
+        lacking_in_tick = set(lacking_statements)
         counts["with rows"] += bool(len(expected.out))
         for way, client in [("threads", None), ("tasks", InProcess(directory / "tasks", pickled=seed % 5 == 0))]:
             for name, values in LIMITS.items():
                 monkeypatch.setattr(f"bloompy_mr.{name}", random.choice(values))
             flow = query()
+            lacking_statements.clear()
             steps = flow.run(small=random.choice([1, 400, 2_500]), split_bytes=random.choice([600, 1 << 20]), on=client).steps
             assert Counter(map(repr, flow.out)) == Counter(map(repr, expected.out)), f"seed {seed}, in {way}\n{text}"
+            assert lacking_statements == lacking_in_tick, f"seed {seed}, in {way}\n{text}"
             counts[way] += steps[-1].by_columns
             counts[steps[-1].why_by_rows[:90]] += 1
     print(counts)

@@ -1,4 +1,4 @@
-"""Random programs whose statements handle requests, and look up values in every place where a missing row fails the tick or doesn't."""
+"""Random programs whose statements handle requests or read only tables, and look up values in every place where a missing row fails the tick or doesn't."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tests.random.streams import DOMAIN
 
 
 def random_requests(random: Random) -> Source:
-    """Return a program with a few views, and one to three statements that need a request."""
+    """Return a program with a few views, and one to three statements, most of which need a request."""
     writer = _RequestWriter(random)
     writer.request_tables()
     for _ in range(random.choice([1, 1, 2, 3])):
@@ -37,7 +37,7 @@ class _RequestWriter(Writer):
     def handler(self) -> None:
         """Add a statement whose loop over requests stands anywhere among its loops, and whose guards may come last."""
         scope = Scope()
-        request = self.random.choice([self._requests[0], *self._requests])
+        request = self._edges if self._often(0.25) else self.random.choice([self._requests[0], *self._requests])
         sources = [request, *self.random.sample([self._edges, *self._keyed], self.random.choice([0, 0, 1]))]
         self.random.shuffle(sources)
         self._guards: list[str] = []
@@ -89,7 +89,7 @@ class _RequestWriter(Writer):
             f"(self.t0[{second}].b if {second} not in self.t0 else {first})" if self._often(0.2) else f"({first} or {looked_up})",
             f"sum(self.t0[h].b for h in ({second}, {first})) % {DOMAIN}",
             f"self.t0.get({second}, (0, {looked_up})).b",
-            f"int(any(self.t0[h.a].b > {second} for h in self.e))",
+            f"int(any(h.a in self.t0 and self.t0[h.a].b > {second} for h in self.e))",
         ])  # fmt: skip
 
     def _looked_up(self, scope: Scope, depth: int, guard_share: float) -> str:

@@ -16,6 +16,7 @@ from bloompy.base.interrupts import InterruptHold
 from bloompy.engine.evaluator_protocols import Evaluator, LookaheadEvaluator, TallyEvaluator, set_look_ahead, tally_of
 from bloompy.engine.incremental.evaluator import IncrementalEvaluator
 from bloompy.engine.provenance.timeline import CollectionTimeline, RowsAtTick
+from bloompy.engine.rows.missing_rows import Excuses
 from bloompy.engine.rows.rule_tally import RuleCounts, RuleTally
 from bloompy.engine.rows.tick_types import AFTER_COMMIT, Commit, DurableChanges, Environment, PendingKeyChange, PlainRow, Tick, TickBatch
 from bloompy.errors import InvariantViolation
@@ -185,7 +186,8 @@ class Replay:
         self.batches = batches
         self.first = batches[0].step if resumed else 0
         self._ticks_before_first_batch = self.first - 1 if resumed else 0
-        self.environment = evolve(environment, debug=False, profile=False)
+        # These ticks have committed, perhaps with an excuse for a missing row that has since been withdrawn.
+        self.environment = evolve(environment, debug=False, profile=False, excuses=Excuses("all"))
         self.restored = {name: [tuple(row) for row in rows] for name, rows in restored.items()}
         self.ticks: list[Tick] = []
         self.timelines = {collection.name: CollectionTimeline(collection.schema.key_of) for collection in program.collections}

@@ -154,7 +154,11 @@ class Naive:
         self.environment = environment
         self.on_violation: Callable[[InvariantViolation], None] | None = None
         self._queries = {id(rule): NestedLoopQuery(rule, program, environment) for rule in program.rules}
-        self._row_checks = [RequiredRowsCheck(rule, program, environment) for rule in program.rules if rule.required_if is not None]
+        self._row_checks = {
+            id(rule): [RequiredRowsCheck(rule, requirement, program, environment) for requirement in rule.requirement.in_force()]
+            for rule in program.rules
+            if rule.requirement
+        }
         self._strata = strata(program)
         self._exact_tables = exact_tables(program)
         self._staged: frozenset[str] = frozenset()  # the collections that have received transient rows from outside
@@ -244,8 +248,9 @@ class Naive:
 
         # (b) Apply the `<=` rules until they derive no new rows. Only then is it certain that a row is missing.
         self._derive_all(self._active_rules(), facts, batch)
-        for row_check in self._row_checks:
-            row_check.check_statement(facts.rows, batch)
+        for rule in self._active_rules():
+            for row_check in self._row_checks.get(id(rule), ()):
+                row_check.check_statement(facts.rows, batch)
 
         # (c) Evaluate the invariants, and the right sides of `<+`, `<-`, `<+-` and `<~`.
         right_sides = {id(rule): self._rows(rule, facts, batch) for rule in self._active_rules() if self._is_right_side(rule)}

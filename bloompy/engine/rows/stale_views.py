@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import traceback
 
+from bloompy.errors import MissingRow
+
 _BOOKKEEPING_PACKAGES = ("bloompy.engine.rows.", "bloompy.engine.views.", "bloompy.engine.incremental.")
 """These packages evaluate no expression of a rule, and look up none of the user's names."""
 
@@ -27,6 +29,8 @@ def is_engine_bug(error: Exception) -> bool:
     A rule can raise anything. So code that tries another way after a rule has failed must catch every `Exception`.
     It must raise these errors again or warn of them. Otherwise the other way would hide the bug.
     """
+    if isinstance(error, MissingRow):
+        return False
     *_, (innermost_frame, _) = traceback.walk_tb(error.__traceback__)
     module = str(innermost_frame.f_globals.get("__name__"))
     if isinstance(error, AssertionError):

@@ -114,8 +114,8 @@ def _compiled(source: str) -> CodeType:
 class TickFunctionWriter:
     """Writes the tick function of a program. The constructor chooses variables and cause bits; call `generate` once, and then `compile`.
 
-    The writer numbers updates as the evaluator's agenda does: first the components, then the sinks of invariants, then the targets of
-    `<+`, `<-` and `<+-`, and then the channels.
+    The writer numbers updates as the evaluator's agenda does: first the components, then the sinks of checks and invariants, then the
+    targets of `<+`, `<-` and `<+-`, and then the channels.
 
     Args:
         lowered: the program.
@@ -508,10 +508,10 @@ class TickFunctionWriter:
 
         `number` is the number of the first of their updates.
         """
-        for _, parts in self.lowered.invariants:
+        for _, parts in (*self.lowered.row_checks, *self.lowered.invariants):
             for part in parts:
                 if part in self.names:
-                    # Any row is a violation, which the general path will report.
+                    # Any row is an error, which the general path will report.
                     self._add([part], [], [self.names[part]], "raise _Unusual")
                 else:
                     self._general_update(number, [part], [])

@@ -116,8 +116,11 @@ class WindowRerun:
         # did not look ahead. If today's rules cannot bear its rows, the next tick shows that.
         self._evaluator.look_ahead(has_failed)
         self._evaluator.on_violation = None if has_failed else self._on_violation
+        excuses = self._evaluator.environment.excuses
+        lacked_row = isinstance(recorded, FailedTickRecord) and recorded.error.startswith("MissingRow:")
         try:
-            tick = self._evaluator.tick(recorded.batch)
+            with excuses.ignoring("nothing" if lacked_row else excuses.ignored):
+                tick = self._evaluator.tick(recorded.batch)
         except Exception as error:  # rules may raise anything, and the report shows the error
             if isinstance(recorded, FailedTickRecord) and recorded.error.startswith(f"{type(error).__name__}:"):
                 self.failed.append(recorded)

@@ -152,7 +152,8 @@ class _IdleTick:
         while added:
             chosen.update(map(id, added))
             names |= _heads(added) | {read.collection for rule in added for read in self._reads(rule)}
-            names |= {test.collection for rule in added for test in rule.required_if or ()}
+            requirements = (each for rule in added if rule.requirement for each in rule.requirement.in_force())
+            names |= {test.collection for requirement in requirements for test in (*requirement.tests, *requirement.waived_if)}
             added = [rule for rule in candidates if rule.head in names and rule.operator != "<~" and id(rule) not in chosen]
         return [rule for rule in self._rules if id(rule) in chosen], names
 

@@ -17,6 +17,7 @@ class PartialBlock:
 
     Attributes:
         span, message, hint: the parts of the error.
+        lookup: the place of the lookup.
         statements: the numbers of the statements that use the lookup. The block is correct if all of them raise `MissingRow`.
             The tuple is empty if one of them can't, for example because it has the lookup in a condition.
     """
@@ -24,6 +25,7 @@ class PartialBlock:
     span: Span
     message: str
     hint: str
+    lookup: Span
     statements: tuple[int, ...] = ()
 
 

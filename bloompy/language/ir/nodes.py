@@ -21,6 +21,7 @@ from bloompy.language.ir.rules import Operator as Operator
 from bloompy.language.ir.rules import Page as Page
 from bloompy.language.ir.rules import Parameter as Parameter
 from bloompy.language.ir.rules import Python as Python
+from bloompy.language.ir.rules import Requirement as Requirement
 from bloompy.language.ir.rules import RowVariable as RowVariable
 from bloompy.language.ir.rules import Rule as Rule
 from bloompy.language.ir.rules import Scan as Scan

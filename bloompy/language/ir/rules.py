@@ -135,7 +135,7 @@ class Member:
 class Lookup:
     """`self.collection[key]`: the row with this key. If evaluation reaches the lookup and there is no such row, the binding is dropped.
 
-    If the rule has `required_if`, the tick may also fail.
+    If the rule's `Requirement` names the lookup, the tick also fails.
     """
 
     collection: str
@@ -339,6 +339,33 @@ type Operator = Literal["<=", "<+", "<-", "<+-", "<~", "="]
 
 
 @frozen
+class Requirement:
+    """The lookups of a statement that fail the tick with `MissingRow` if they find no row. `analysis/required_rows.py` chooses them.
+
+    A lookup is named by its span, and may be in the statement itself or in one of its subqueries.
+
+    Attributes:
+        in_values: the lookups that need their row when the head or the source of a `for` reaches them.
+        in_conditions: those that need it when a condition reaches them.
+        tests: the rows are needed only in a tick in which all these tests hold.
+        is_standing: whether the statement needs no event, so that a node may have no input to blame for a missing row.
+        waived_if: while one of these tests holds, a missing row fails no tick. Only a replica's rules have any.
+        earlier: what release 0.8.0 required of the statement, which decides the outcome of the log entries that it has written.
+    """
+
+    in_values: tuple[Span, ...]
+    in_conditions: tuple[Span, ...] = ()
+    tests: tuple[Member, ...] = ()
+    is_standing: bool = False
+    waived_if: tuple[Member, ...] = ()
+    earlier: Requirement | None = None
+
+    def in_force(self) -> tuple[Requirement, ...]:
+        """Return the requirements to check. One that can't be waived covers the earlier one."""
+        return (self, self.earlier) if self.waived_if and self.earlier else (self,)
+
+
+@frozen
 class Rule:
     """One statement, of the form `head operator query`.
 
@@ -359,8 +386,7 @@ class Rule:
             The label and span of a rewritten rule are still those of the original.
         taken: the rules that were inlined into this one. This rule originally read their head collections, and now contains their clauses
             instead.
-        required_if: None if a missing row only drops its binding. Otherwise, a lookup that supplies a value raises `MissingRow` in a tick
-            in which all these tests hold. `analysis/required_rows.py` sets this attribute.
+        requirement: the lookups that must find their rows, or None if every missing row only drops its binding.
     """
 
     label: str
@@ -375,7 +401,7 @@ class Rule:
     span: Span = _span()
     made: tuple[str, ...] = field(default=(), eq=False, repr=False)
     taken: tuple[Rule, ...] = field(default=(), eq=False, repr=False)
-    required_if: tuple[Member, ...] | None = field(default=None, eq=False, repr=False)
+    requirement: Requirement | None = field(default=None, eq=False, repr=False)
 
     @property
     def place(self) -> str:

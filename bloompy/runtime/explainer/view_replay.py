@@ -14,6 +14,7 @@ from attrs import evolve
 from bloompy.engine.incremental.evaluator import IncrementalEvaluator
 from bloompy.engine.machine import Machine
 from bloompy.engine.planning.rule_lowering import START
+from bloompy.engine.rows.missing_rows import Excuses
 from bloompy.engine.rows.staged_changes import StagedChanges
 from bloompy.engine.rows.tick_types import KeyChange, TickBatch
 from bloompy.errors import UsageError
@@ -127,7 +128,7 @@ class ViewReplayer:
         """
         tables = {name: rows for name, rows in snapshot.tables.items() if name in self._tables}
         if self._evaluator is None:
-            environment = evolve(self._machine.environment, debug=False, profile=False)
+            environment = evolve(self._machine.environment, debug=False, profile=False, excuses=Excuses("all"))
             self._evaluator = IncrementalEvaluator(self._machine.program, environment, brief=True, explains=True)
             # Ignore violated invariants. Every recorded tick has committed, so the node only logged its violations and carried on.
             self._evaluator.on_violation = lambda violation: None

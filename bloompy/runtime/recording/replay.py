@@ -40,7 +40,8 @@ def instance_of(cls: type[Bloom], header: RecordingHeader, **options: Any) -> Bl
     Bloom.__init__(program, **{"me": header.group or header.address, **options}, **own)
     # The node has drawn these params of inner modules, which no constructor takes.
     set_params(program, {name: value for name, value in parameters.items() if name not in own})
-    machine_of(program).require_rows(version_key(header.version) >= (0, 8))
+    # The node may have excused a standing statement, and an earlier release has required fewer rows.
+    machine_of(program).excuses.ignored = "standing" if version_key(header.version) >= (0, 9) else "all"
     return program
 
 

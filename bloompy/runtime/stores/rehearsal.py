@@ -82,9 +82,10 @@ def _run(machine: Machine, batch: TickBatch) -> Mapping[str, list[PlainRow]]:
         for name, rows in change.upserted.items():
             check_storable_rows(RowCodec(name, machine.program.schemas[name]), rows)
 
-    try:
-        return machine.run(batch, check_storable).sent
-    except Exception:  # The user's rules may raise anything.
-        if batch.empty:
-            raise
-    return machine.run(machine.batch({}, batch.now), check_storable).sent
+    with machine.excuses.ignoring("standing"):  # The real tick reports such a statement, and goes on.
+        try:
+            return machine.run(batch, check_storable).sent
+        except Exception:  # The user's rules may raise anything.
+            if batch.empty:
+                raise
+        return machine.run(machine.batch({}, batch.now), check_storable).sent

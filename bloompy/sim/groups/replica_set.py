@@ -88,6 +88,7 @@ class ReplicaSetHost(SimHost):
             check_messages_in_ticks(self.machine)  # A replica may get this evaluator from the pool later.
             check_stored_rows_ahead(self.machine)
         self.machine.evaluator.on_violation = lambda violation: None  # The replicas report it.
+        self.machine.excuses.ignored = "all"  # It only repeats ticks that have committed.
         self.machine.intercept = self._pass_on
         hold_interrupts_in_inserts(self.machine)
         self.machine.on_stage = lambda: None  # This tells the program that it must not tick by itself.

@@ -49,7 +49,7 @@ class InputReplay(InputTicks):
     def __init__(self, membership: Membership, adopt: bool) -> None:
         program = membership.program.program_ir
         super().__init__(membership, RowCodecs(program), tick_rows=1)
-        self.machine.require_rows(False)
+        self.machine.excuses.ignored = "all"  # The release that wrote the log had no `MissingRow`.
         self.progress = InputProgress()
         self._adopt = adopt
         self._is_adopted = False  # the log was written for other rules or params
@@ -276,4 +276,4 @@ class InputReplay(InputTicks):
     def end(self) -> None:
         """Leave the machine empty, and ready for new input."""
         self.machine.forget()
-        self.machine.require_rows(True)
+        self.machine.excuses.ignored = "nothing"

@@ -26,7 +26,7 @@ from tests.flows.harness import imported, written
 from tests.flows.inprocess import InProcess
 from tests.misleading import misleading_rules_accepted
 
-pytestmark = pytest.mark.usefixtures("misleading_rules")  # A run checks the generated comparisons again.
+pytestmark = pytest.mark.usefixtures("misleading_rules", "lacking_statements")  # A run checks the generated comparisons again.
 
 VALUES = {
     "small: int": list(range(1, 7)),

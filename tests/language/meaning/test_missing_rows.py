@@ -1,4 +1,4 @@
-"""A request that lacks a row fails as a whole. `missing_rows.txt` has the places where a lookup fails the tick, and those where it is a join."""
+"""A tick that lacks a row fails as a whole. `missing_rows.txt` has the places where a lookup fails the tick, and those where it is a join."""
 
 from __future__ import annotations
 
@@ -68,8 +68,11 @@ def outcome_of(shop: Bloom) -> object:
     shop.account.insert(("ann", 5))
     shop.price.insert(("tea", 3))
     shop.cart.insert(("ann", "tea"), ("ann", "soap"))
-    for now in range(3):
-        shop.tick(now=now)
+    try:
+        for now in range(3):
+            shop.tick(now=now)
+    except MissingRow as error:
+        return error.message
     shop.pay.insert(("ann", "zed"))
     shop.order.insert("tea")
     shop.given.insert("zed")
@@ -115,7 +118,7 @@ def test_the_error_names_the_table_the_key_the_line_and_the_remedies(evaluator):
     error = caught.value
     assert (error.collection, error.key) == ("account", "zed")
     assert "self.account[p.dst]" in error.span.text
-    assert error.message == f"account has no row with the key 'zed', but the request needs its value at {error.span}"
+    assert error.message == f"account has no row with the key 'zed', but a rule needs its value at {error.span}"
     assert error.hint == "test `key in self.account` first, loop over `self.account(key)`, or declare account with a default="
     bank.tick()
     assert bank.account.rows() == {("ann", 100)}

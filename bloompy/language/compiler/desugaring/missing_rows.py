@@ -13,7 +13,7 @@ from bloompy.base.source_span import Span, line_text
 from bloompy.base.syntax_trees import copied
 from bloompy.errors import RuleError
 from bloompy.language.analysis.dependencies import expressions
-from bloompy.language.analysis.required_rows import head_values, must_have_row
+from bloompy.language.analysis.required_rows import head_values
 from bloompy.language.compiler.compiled_method import PartialBlock
 from bloompy.language.compiler.desugaring.paths import Assignment, Path, Test, clauses_of, conjuncts
 from bloompy.language.compiler.desugaring.shapes import holds_queries, reads_collections
@@ -66,7 +66,8 @@ class MissingRows:
             place = (names.span(assignment.at), lookup.span)
             if place not in names.partial_blocks and self._applies_without(rule, lookup, assignment):
                 message = f"{line_text(rule.span, place[0].file)} applies even if {assignment.name} finds no row"
-                names.partial_blocks[place] = PartialBlock(place[0], names.as_written(message), names.as_written(remedy(names, lookup)))
+                hint = names.as_written(remedy(names, lookup))
+                names.partial_blocks[place] = PartialBlock(place[0], names.as_written(message), hint, lookup.span)
             self._uses.setdefault(place, []).extend(self._failing_statements(rule, lookup))
             if place in names.partial_blocks:
                 uses = self._uses[place]
@@ -83,6 +84,5 @@ class MissingRows:
         """Return an item for each use of a lookup in a rule: the number of the statement if it may raise MissingRow, or else None."""
         sources = (clause.source for clause in rule.query.body if isinstance(clause, nodes.Iterate))
         values = {id(node) for value in (*head_values(rule.query), *sources) for node in walk(value)}
-        may_fail = must_have_row(self._names.collections[lookup.collection])
         uses = (node for node in expressions(rule.query) if isinstance(node, nodes.Lookup) and node.span == lookup.span)
-        return [rule.statement if may_fail and id(node) in values else None for node in uses]
+        return [rule.statement if id(node) in values else None for node in uses]

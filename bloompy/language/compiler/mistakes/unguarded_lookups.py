@@ -24,7 +24,9 @@ from attrs import evolve, field, frozen
 
 from bloompy.base.source_span import Span, without_calls
 from bloompy.base.syntax_trees import all_nodes
-from bloompy.language.analysis.dependencies import expressions
+from bloompy.base.user_code.ownership import is_our_file
+from bloompy.language.analysis.dependencies import expressions, references
+from bloompy.language.analysis.required_rows import head_values
 from bloompy.language.compiler.hidden_temporaries import ASKED, source_text
 from bloompy.language.compiler.mistakes.suspicious_code import refuse_at
 from bloompy.language.compiler.symbol_table import MethodNames, shown
@@ -32,9 +34,9 @@ from bloompy.language.ir import nodes
 from bloompy.language.ir.ast_templates import hole, parsed
 from bloompy.language.ir.equality_condition_classes import EquivalenceClasses, column, equalities
 from bloompy.language.ir.lookup_key_expressions import columns_of
-from bloompy.language.ir.walk import parts
+from bloompy.language.ir.walk import bound_names, free_names, parts
 
-type Way = Literal["", "invariant", "all", "not", "if", "or", "else"]
+type Way = Literal["", "invariant", "all", "any", "not", "if", "or", "else"]
 """The construct that makes a skipped result surprising, such as the `not` in `not self.c[k].v`.
 
 We call such a construct a *way*. The value "" means that the skip is not surprising.
@@ -58,6 +60,7 @@ _MESSAGE_ENDS: dict[Way, str] = {
     "invariant": "so the invariant reports no violation",
     "else": "neither in this branch, nor in an `else` or after a `continue` or `return`",
     "all": "even in the last condition of all(…)",
+    "any": "so `any(…)` is false for that item, as if it had been tested",
     "not": "even under `not`",
     "if": "not even from the `else` part",
     "or": "even if the part after `or` is true",
@@ -73,7 +76,8 @@ def check_rows(names: MethodNames, rules: Sequence[nodes.Rule], is_invariant: bo
             continue  # It only repeats the first clauses of another rule.
         for lookup in _uncertain_lookups(names, rule.query):
             query = _QueryWithoutRow(names.collections[lookup.collection], lookup, rule.head in violation_heads)
-            way = evolve(query, else_conditions=names.else_conditions.get(rule.statement, ())).surprise(rule.query)
+            query = evolve(query, else_conditions=names.else_conditions.get(rule.statement, ()), denied=_denied_lookups(rule))
+            way = query.surprise(rule.query)
             if way and lookup.span not in reported and (node := _syntax_of(names, lookup)) is not None:
                 reported.add(lookup.span)
                 message = f"if {source_text(names, node)} finds no row, the query derives nothing, {_MESSAGE_ENDS[way]}"
@@ -161,6 +165,15 @@ def _uncertain_lookups(names: MethodNames, query: nodes.Select) -> Iterator[node
             yield lookup
 
 
+def _denied_lookups(rule: nodes.Rule) -> list[Span]:
+    """Return the places of the reads whose absence can give a rule a result, because they are negated or their truth is a value."""
+    if is_our_file(rule.span.file):
+        return []  # A guard would change the checksums of stored groups.
+    # Without the head's aggregates, the cause of each read is its own.
+    query = evolve(rule.query, head=tuple(head_values(rule.query)))
+    return [read.span for read in references(evolve(rule, query=query), {}) if read.cause in ("negation", "value")]
+
+
 def _tests_for_items(names: MethodNames, query: nodes.Select, lookup: nodes.Lookup) -> bool:
     """Return whether a query tests or counts the rows whose `min` or `max` the lookup gives. Its author has then thought of none."""
     bodies = {subquery.collection.name: subquery.query.body for subquery in names.subquery_temporaries}
@@ -213,6 +226,7 @@ class _QueryWithoutRow:
         row: the lookup that finds nothing.
         violates: whether the query finds violations of an invariant. Then any skipped result hides a violation.
         else_conditions: the places of the conditions that lead to an `else` or past a `continue`.
+        denied: the result of `_denied_lookups`.
         assumed: the truth of some conditions.
         in_subquery: whether the clause being evaluated is inside `any(…)` or `all(…)`.
         before: the clauses that come before the clause being evaluated.
@@ -223,6 +237,7 @@ class _QueryWithoutRow:
     row: nodes.Lookup
     violates: bool
     else_conditions: Collection[Span] = ()
+    denied: Collection[Span] = ()
     assumed: Mapping[nodes.Expression, bool] = field(factory=dict)
     in_subquery: bool = False
     before: tuple[nodes.Clause, ...] = ()
@@ -298,6 +313,8 @@ class _QueryWithoutRow:
                     body = (*body[:-1], evolve(last, test=_with_explicit_not(last.test)))
                 # In `not any(…)`, a skipped row can only make the condition true. The invariant then reports more violations, not fewer.
                 inner = evolve(self, violates=self.violates and not negated, else_conditions=(), in_subquery=True)
+                if not self.violates and inner.tests_item_by_row(body):
+                    self.ways.add("any")
                 # The subquery can always be empty. It can have rows only if something passes its body.
                 return frozenset({(None, negated), (None, negated != inner.can_pass(body))})
             case nodes.Const(value):
@@ -305,6 +322,15 @@ class _QueryWithoutRow:
             case nodes.Python(template):
                 return self.template_outcomes(parsed(template), expression)
         return _needing_all(self.outcomes(part) for part in parts(expression))
+
+    def tests_item_by_row(self, body: Sequence[nodes.Clause]) -> bool:
+        """Return whether the last condition of a denied `any(…)` reaches the missing row, whose key depends on the item."""
+        *clauses, last = body
+        if self.row.span not in self.denied or bound_names(clauses).isdisjoint(free_names(self.row.key)):
+            return False
+        if not (isinstance(last, nodes.Condition) and self.can_pass(clauses)):
+            return False
+        return any(way is not None for way, _ in evolve(self, before=(*self.before, *clauses)).outcomes(last.test))
 
     def template_outcomes(self, node: ast.AST, python: nodes.Python) -> frozenset[Outcome]:
         """Return the outcomes of one node in the template of a plain Python expression.

@@ -11,7 +11,7 @@ from tests.language.compiler.judge.declarations import Declaration
 
 
 class MissingRow(Exception):
-    """A lookup found no row, or `min` or `max` got no item. `is_required` is false for a row of a scratch or an input."""
+    """A lookup found no row, or `min` or `max` got no item. `is_required` is false if that only followed from an earlier condition."""
 
     def __init__(self, is_required: bool) -> None:
         self.is_required = is_required
@@ -72,7 +72,7 @@ class StandIn:
         if key in self:
             return self.get(key)
         if self._declaration.default is None:
-            raise MissingRow(self._declaration.kind == "table")
+            raise MissingRow(is_required=True)
         return self._row(*self._key(key), self._declaration.default)
 
     def __getattr__(self, column: str) -> Any:

@@ -67,6 +67,9 @@ def judge(text: str, seed: int, compiler: Callable[[str], tuple[type[Bloom], lis
         ticks[step] = ticks[step] | {name: set() for name in INPUTS}
         expected = _until_error(python_ticks(text, ticks))
         actual = _until_error(compiled_ticks(program(), ticks))
+    if isinstance(actual.error, MissingRow) and _may_fail(expected, step := len(actual.ticks)):
+        # A statement over tables has failed, as it may. No later tick would get further.
+        expected, actual = _Run(expected.ticks[:step], None), _Run(actual.ticks, None)
     judgement = _compared(text, ticks, expected, actual)
     if refusals and not judgement.is_failure:
         judgement = Judgement(Verdict.MISLEADING, refusals[0])
