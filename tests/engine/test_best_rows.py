@@ -179,6 +179,7 @@ def outcome(function, *arguments):
         return UnorderableValues
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", VALUES)
 @pytest.mark.parametrize("name", ["min", "max", "argmin", "argmax"])
 def test_a_sorted_bag_has_the_results_and_errors_of_a_list(name, kind, monkeypatch):

@@ -150,6 +150,7 @@ def completed(excerpt, body):
     return "\n".join(lines) + "\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("title", CASES)
 def test_the_lines_in_the_hint_give_each_meaning(title):
     body, *expected = CASES[title]

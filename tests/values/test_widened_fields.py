@@ -127,6 +127,7 @@ def test_a_store_keeps_the_class(case, tmp_path):
     assert stored(tmp_path / "s.db", wide) == [value, value]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("columns", ["no -> value: Entry", "no -> value: Entry | None", "no, value: Entry"])
 @pytest.mark.parametrize("case", ["to a base with the same fields", "to a union of enums"])
 def test_a_simulated_disk_keeps_the_class(case, columns):
