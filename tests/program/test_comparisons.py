@@ -4,11 +4,14 @@ import copy
 import dataclasses
 import enum
 import inspect
+import io
+import pdb
 import pickle
+import sys
 import warnings
 from collections import UserList
 from contextlib import nullcontext
-from unittest import mock  # noqa: F401  # The pairs below name it.
+from unittest import TestCase, mock  # noqa: F401  # The pairs below name `mock`.
 
 import pytest
 
@@ -192,12 +195,43 @@ def test_collections_compare_their_rows_or_object(nodes_by_kind, own_kind, other
 
 
 @pytest.mark.parametrize("pair", [*REFUSED.strip().splitlines(), "a.inner, b.inner"])
-def test_a_search_or_a_library_may_compare_anything(nodes_by_kind, pair):
+def test_a_comparison_that_cannot_be_true_is_an_error_whoever_makes_it_for_the_test(nodes_by_kind, pair):
     a, b, _ = nodes_by_kind["simulation"]
     left, right = eval(pair, {**globals(), "a": a, "b": b})
-    for is_equal in (lambda: left in [right], lambda: [right].count(left), lambda: UserList([left]) == [right]):
-        with pytest.warns(RuntimeWarning):
-            assert not is_equal()
+    comparisons = [
+        lambda: left not in [right],
+        lambda: [right].count(left),
+        lambda: UserList([left]) == [right],
+        lambda: TestCase().assertNotEqual(left, right),  # noqa: PT009
+        lambda: TestCase().assertNotIn(left, [right]),  # noqa: PT009
+    ]
+    for compare in comparisons:
+        with pytest.raises(UsageError):
+            compare()
+
+
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize("tool", ["_pytest.assertion.util", "pdb", "_pydevd_bundle.pydevd_xml", "IPython.core.completer", "jedi"])
+def test_a_tool_may_compare_and_read_anything(nodes_by_kind, tool):
+    a, b, _ = nodes_by_kind["simulation"]
+    names = {**globals(), "__name__": tool, "a": a, "b": b}
+    for pair in [*REFUSED.strip().splitlines(), "a.inner, b.inner"]:
+        assert eval(f"(lambda left, right: left == right or UserList([left]) == [right])({pair})", names) is False
+    assert eval("a.phase.name, len({a.task, b.task}), a.phase in {1}", names) == ("phase", 2, False)
+
+
+def test_pytest_and_the_debugger_can_show_what_a_test_may_not_compare():
+    phase = programs()[0].phase
+    assert dict(inspect.getmembers(phase))["name"] == "phase"
+    with pytest.raises(AssertionError, match="Differing items") as raised:
+        assert {"first": 1, "phase": phase} == {"first": 2, "phase": "busy"}
+    assert "representation of details failed" not in str(raised.value)
+    debugger = pdb.Pdb(stdout=io.StringIO(), readrc=False)
+    debugger.reset()
+    debugger.setup(sys._getframe(), None)
+    debugger.displaying[debugger.curframe] = {"phase": "busy"}  # As after `display phase`, when the variable had another value.
+    debugger._show_display()
+    assert "display phase" in debugger.stdout.getvalue()
 
 
 @pytest.mark.parametrize("pair", [*REFUSED.strip().splitlines(), "a.inner, b.inner"])
@@ -225,17 +259,20 @@ def test_counting_a_set_of_collections_is_right_or_raises(nodes_by_kind, kind):
         lambda: len(frozenset([node.most for node in nodes])),
     ]
     for count in counts:
-        with nullcontext() if kind in VIEWS else pytest.raises(UsageError, match=r"put \w+\.rows\(\) into the set"):
+        with nullcontext() if kind in VIEWS else pytest.raises(UsageError, match=r"put \w+\.(rows\(\)|value) into the set"):
             assert count() == 2
     with nullcontext() if kind in VIEWS else pytest.raises(UsageError):
         assert len(set(node.task for node in nodes)) == 2  # noqa: C401  # pytest rewrites this call.
 
 
-def test_any_other_set_of_collections_warns():
+def test_any_other_set_of_collections_raises_too():
     a, b, _ = programs()
     for build in (lambda: {a.task, b.task}, lambda: {node.task for node in (a, b)}, lambda: set([a.task, b.task])):  # noqa: C405
-        with pytest.warns(RuntimeWarning, match="a set keeps the collection 'task' of each program apart"):
-            assert len(build()) == 2
+        with pytest.raises(UsageError, match="a set keeps the collection 'task' of each program apart"):
+            build()
+    for is_new in (lambda: a.task not in {b.task.rows()}, lambda: a.most not in {4}):
+        with pytest.raises(UsageError, match="`in` cannot find the content"):
+            is_new()
 
 
 @pytest.mark.filterwarnings("error")
@@ -353,13 +390,12 @@ def test_a_property_of_such_a_column_fails_and_its_report_reads_the_column_too(s
 
 
 @pytest.mark.parametrize("kind", ["program", "simulation"])
-@pytest.mark.filterwarnings("ignore:outside rules:RuntimeWarning")
-def test_the_name_of_a_collection_objects_to_a_comparison_that_means_the_column(nodes_by_kind, kind):
-    a, b, _ = nodes_by_kind[kind]
-    assert (a.phase.name == "phase", a.phase.name != "task", a.phase.name == b.phase.name) == (True, True, True)
-    for check in (lambda: a.phase.name != "busy", lambda: a.phase.name in ("init", "busy"), lambda: a.phase.name == Todo().phase.name):
+def test_on_a_running_program_such_an_attribute_is_an_error(nodes_by_kind, kind):
+    a, _, _ = nodes_by_kind[kind]
+    for check in (lambda: a.phase.name != "busy", lambda: a.phase.name.startswith("b"), lambda: a.is_busy):
         with pytest.raises(UsageError, match=r"write phase\[\(\)\].name"):
-            Simulation().must(check, within_s=1)
+            check()
+    assert (a.phase[()].name, Todo.phase.name, a.phase.kind) == ("busy", "phase", "table")
 
 
 @pytest.mark.parametrize("column", sorted(HANDLE_ATTRIBUTES))
@@ -378,6 +414,6 @@ def test_no_attribute_hides_a_column_silently(column):
             assert (node.state == [], getattr(node.state[()], column), node.state.rows(), node.state.get(())) == (True, "x", set(), None)
             try:
                 assert getattr(node.state, column) == "x"
-            except (UsageError, RuntimeWarning) as objection:
-                assert f"write state[()].{column}" in f"{objection} {getattr(objection, 'hint', '')}"
+            except UsageError as objection:
+                assert f"write state[()].{column}" in objection.hint
     inspect.signature(views[0].state)

@@ -263,6 +263,8 @@ def plain_operand(name, operation):
         return LOG
     if name == "p.unset" and operation.startswith("x["):
         return MappingProxyType({})
+    if plain.by_key is not None and operation == "('lamp', 3) in x":
+        return plain.value
     if plain.by_key is not None and operation in LOOKUPS:
         return plain.by_key
     if plain.by_key is not None and "reversed" in operation and not plain.value:

@@ -236,25 +236,21 @@ def _type_tests_in(operations: Sequence[_Operation]) -> Iterator[int]:
                     break
 
 
-@lru_cache(maxsize=256)
-def is_comparison(code: CodeType, offset: int) -> bool:
-    """Return whether the instruction at an offset is an operator such as `==` or `!=`. `in` and `is` have other instructions."""
-    return dis.opname[code.co_code[offset]] == "COMPARE_OP"
+def is_membership_test(code: CodeType, offset: int) -> bool:
+    """Return whether the instruction at an offset is `in` or `not in`."""
+    return dis.opname[code.co_code[offset]] == "CONTAINS_OP"
 
 
-def line_that_builds_set(code: CodeType, offset: int) -> str | None:
-    """Return the source line of the instruction at an offset if that instruction puts values into a new set, and otherwise None.
-
-    The line is empty if there is no source. A call of `set` or `frozenset` is then not recognized.
-    """
+def builds_set(code: CodeType, offset: int) -> bool:
+    """Return whether the instruction at an offset puts values into a new set. A call of `set` is recognized only by its source."""
     instruction = [instruction for instruction in dis.get_instructions(code) if instruction.offset <= offset][-1]
-    place = instruction.positions
-    line = "" if place is None or place.lineno is None else linecache.getline(code.co_filename, place.lineno)
     if instruction.opname in ("BUILD_SET", "SET_ADD", "SET_UPDATE"):
-        return line
-    if "CALL" in instruction.opname and place is not None and _SET_CALL.match(line.encode()[place.col_offset :]):
-        return line
-    return None
+        return True
+    place = instruction.positions
+    if "CALL" not in instruction.opname or place is None or place.lineno is None:
+        return False
+    line = linecache.getline(code.co_filename, place.lineno)
+    return _SET_CALL.match(line.encode()[place.col_offset :]) is not None
 
 
 def _calls_type(operations: Sequence[_Operation]) -> bool:

@@ -40,7 +40,7 @@ def _handle(declaration: Any, identity: int, rows: frozenset[Any]) -> Any:
     vars(handle).update(get=partial(_row_or_default, handle.get, declaration.schema), rows=lambda: _SortedSet(rows))
     if not declaration.schema.key_indexes and (only_row := next(iter(rows), declaration.said.get("default"))) is not None:
         # As in rules, a column comes before an attribute of the collection, such as `name`.
-        handle.__class__ = type(declaration)  # This removes the warnings of `hidden_columns.py`.
+        handle.__class__ = type(declaration)  # This removes the guards of `hidden_columns.py`.
         vars(handle).update({name: value for name, value in zip(declaration.schema.names, only_row, strict=True) if name not in _NEEDED})
     return handle
 
@@ -64,6 +64,9 @@ class _SortedSet(frozenset[Any]):
 
 class _FixedRows:
     """The `CollectionHost` of one collection whose rows cannot change."""
+
+    serves_rule = True
+    """Tells the collection that `in` looks only for keys, as it does in a helper that is inlined."""
 
     def __init__(self, rows_by_key: dict[Any, Any]) -> None:
         self._rows_by_key = rows_by_key

@@ -5,6 +5,7 @@ A declaration only stores its arguments and its place in the source. `bloompy.pr
 - `collection_functions.py`: `table`, `scratch`, `channel` and the other functions that declare collections. Begin here.
 - `collection_classes.py`: the objects that these functions return. Python code inserts and reads rows through them.
 - `row_comparison.py` and `hidden_columns.py`: what `==` means for these objects, and for a column with the name of their attributes.
+- `key_lookups.py`: what `in` means for them, and which keys they refuse.
 - `python_operations.py`: what Python's other operations do with them, such as `reversed`, `copy` and the truth of a lattice.
 - `argument_checks.py`: checks the arguments of these functions.
 - `params.py` and `inner_programs.py`: `param` and `module`.

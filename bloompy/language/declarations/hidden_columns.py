@@ -4,7 +4,7 @@ A collection without a key has its columns as attributes, and in a rule the colu
 `node.phase.name != "aborted"` could never fail if it gave the collection's own name. So:
 
 - In the view of a model, the column wins, as in a rule.
-- A running program keeps the attribute, which generic code may rely on, but warns.
+- A running program raises an error, because the user's code could mean either. Libraries such as pandas get the attribute.
 - A method stays a method in both, and raises an error if it is used as a value.
 
 bloompy's own code always gets the attribute. Only collections with such a column pay for any of this, because only they get a subclass.
@@ -13,13 +13,14 @@ bloompy's own code always gets the attribute. Only collections with such a colum
 from __future__ import annotations
 
 import sys
-import warnings
 from collections.abc import Callable, Iterable
 from functools import cache, partial
 from types import MethodType
 from typing import Any, NoReturn
 
 from bloompy.base.our_packages import OUR_PACKAGES
+from bloompy.base.user_code.inspectors import is_inspecting
+from bloompy.base.user_code.ownership import is_users_file
 from bloompy.errors import UsageError
 from bloompy.language.declarations.row_comparison import object_to_comparison
 
@@ -50,11 +51,13 @@ class _HidingAttribute:
         vars(collection)[self._name] = value
 
     def __get__(self, collection: Any, owner: type) -> Any:
+        __tracebackhide__ = True
         if collection is None:
             return self
         name = self._name
         attribute = self._attribute_of(collection)
-        if str(sys._getframe(1).f_globals.get("__name__")).partition(".")[0] in OUR_PACKAGES:
+        caller = sys._getframe(1)
+        if str(caller.f_globals.get("__name__")).partition(".")[0] in OUR_PACKAGES or is_inspecting(caller):
             return attribute
         collection_name = collection._compared().name
         place = f"{collection_name}.{name}"
@@ -66,14 +69,10 @@ class _HidingAttribute:
                 return getattr(collection[()], name)
             except KeyError:  # An AttributeError would make Python ask `__getattr__`, which may know the attribute.
                 raise UsageError(f"{collection_name} has no row and no default, and so no {name}", hint="test its len() first") from None
-        message = f"outside rules, {place} is the {name} of the collection itself"
-        warnings.warn(f"{message}; {hint}", RuntimeWarning, stacklevel=2)
-        if not isinstance(attribute, str):
+        if not is_users_file(caller.f_code.co_filename):
             return attribute
-        text = _HidingText(attribute)
-        text.column = partial(_column_or_none, collection, name)
-        text.error = partial(UsageError, message, hint=hint)
-        return text
+        message = f"outside rules, {place} could be the column, or the {name} of the collection itself"
+        raise UsageError(message, hint=f"{hint}; for the other, read it from the declaration in the class")
 
     def _attribute_of(self, collection: Any) -> Any:
         """Return what the name would give without this descriptor."""
@@ -84,41 +83,6 @@ class _HidingAttribute:
             return getattr(super(self._owner, collection), self._name)
         except AttributeError:
             return collection.__getattr__(self._name)
-
-
-def _column_or_none(collection: Any, name: str) -> Any:
-    try:
-        return getattr(collection[()], name)
-    except KeyError:
-        return None
-
-
-class _HidingText(str):
-    """The name or the kind of a collection. It objects to a comparison whose answer shows that the caller has meant the column."""
-
-    column: Callable[[], Any]
-    error: Callable[[], UsageError]
-
-    def __eq__(self, other: object) -> bool:
-        __tracebackhide__ = True
-        is_equal = str.__eq__(self, other) is True
-        if isinstance(other, _HidingText):
-            is_misleading = is_equal != (self.column() == other.column())
-        else:
-            is_misleading = not is_equal and other is not None and self.column() == other
-        if is_misleading:
-            object_to_comparison(self.error())
-        return is_equal
-
-    def __ne__(self, other: object) -> bool:
-        __tracebackhide__ = True
-        return not self == other  # noqa: SIM201  # `str` has a `__ne__` of its own.
-
-    __hash__ = str.__hash__
-
-    def __reduce__(self) -> tuple[Any, ...]:
-        """Let a copy or a pickle be the plain text."""
-        return str, (str(self),)
 
 
 class _HidingMethod:

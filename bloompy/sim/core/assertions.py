@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sized
 
-from bloompy.base.user_code.predicate_calls import calls_predicate
 from bloompy.errors import UsageError
 from bloompy.sim.core.cluster_state import VirtualCluster
 from bloompy.sim.vacuity.predicate_validation import check_returns_condition, is_true
@@ -40,7 +39,6 @@ class Assertions(VirtualCluster):
         self.audit.always_added(name)
         return check
 
-    @calls_predicate
     def sometimes(self, name: str, condition: object = True) -> bool:
         """Declare a condition that must be true in at least one run of the test, and record whether it is true now.
 

@@ -10,7 +10,6 @@ from collections.abc import Callable, Sequence
 from typing import Literal
 
 from bloompy.base.human_readable_text import time_text
-from bloompy.base.user_code.predicate_calls import calls_predicate
 from bloompy.errors import NoProgress, SimulationError, UsageError
 from bloompy.language.declarations.python_operations import ReadLikeValue
 from bloompy.sim.core.pending_work import describe_missing_timers
@@ -91,7 +90,6 @@ class _GoalStatus:
         self.answer: object = None
         self.call_count = 0
 
-    @calls_predicate
     def is_reached(self) -> bool:
         """Call the goal, and return whether it is reached."""
         self.call_count += 1

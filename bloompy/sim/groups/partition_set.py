@@ -81,7 +81,9 @@ class _PartitionedRows:
     def row(self, collection: str, key: Key) -> PlainRow | None:
         """Return the row with this key, from the partition that has it."""
         declared = self._program.by_name[collection]
-        has_owner = declared.kind == "table" and collection in self.owners.keys
+        key_width = len(declared.schema.key_indexes)
+        is_well_formed = key_width == 1 or (isinstance(key, tuple) and len(key) == key_width)  # `in` also tries a whole row as a key.
+        has_owner = is_well_formed and declared.kind == "table" and collection in self.owners.keys
         owner = self.owners.of_staged(declared, (key, None)) if has_owner else None
         rows = (self._machine(index).row(collection, key) for index in (self._holders(collection) if owner is None else [owner]))
         return next((row for row in rows if row is not None), None)

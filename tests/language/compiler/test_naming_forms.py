@@ -82,8 +82,9 @@ def test_outside_the_columns_of_the_one_row_are_attributes(jobs: Jobs) -> None:
         jobs.leader.who  # noqa: B018
     jobs.leader.insert(("me", "x"))
     jobs.tick()
-    with pytest.warns(RuntimeWarning, match=r"for the column, write leader\[\(\)\].kind"):
-        assert (jobs.leader.who, jobs.leader[()].kind, jobs.leader.kind) == ("me", "x", "table")
+    assert (jobs.leader.who, jobs.leader[()].kind) == ("me", "x")
+    with pytest.raises(UsageError, match=r"for the column, write leader\[\(\)\].kind"):
+        jobs.leader.kind  # noqa: B018
     with pytest.raises(AttributeError, match=r"a row for each \(jobid, n\): write task\[\(jobid, n\)\].state"):
         jobs.task.state  # noqa: B018
     assert not hasattr(jobs.leader, "whom")

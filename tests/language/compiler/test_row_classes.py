@@ -11,7 +11,7 @@ import msgspec
 import pytest
 
 from bloompy import Bloom, KeylessRow, Row, agg, channel, exec_source, frozendict, interface, key, lattice, param, private, row, rule, table
-from bloompy.errors import ArityError, InheritanceConflict, RowError, SchemaError
+from bloompy.errors import ArityError, InheritanceConflict, RowError, SchemaError, UsageError
 from bloompy.runtime.transports.row_codec import RowCodec
 from bloompy.schema import Column, schema_of
 from bloompy.sim import Simulation
@@ -250,7 +250,7 @@ def test_a_keyless_class_cannot_mark_a_key() -> None:
 
 
 @pytest.mark.parametrize("column", ["name", "kind", "span"])
-def test_outside_rules_the_attribute_of_a_collection_hides_a_column_with_a_warning(column: str) -> None:
+def test_outside_rules_the_attribute_of_a_collection_that_hides_a_column_is_an_error(column: str) -> None:
     class Program(Bloom):
         role = table(f"-> {column}")
         member = table("name, kind")
@@ -258,8 +258,8 @@ def test_outside_rules_the_attribute_of_a_collection_hides_a_column_with_a_warni
     program = Program()
     program.role.insert("leader")
     program.tick()
-    with pytest.warns(RuntimeWarning, match=f"role.{column} is the {column} of the collection itself"):
-        assert getattr(program.role, column) == getattr(Program.role, column)
+    with pytest.raises(UsageError, match=f"role.{column} could be the column, or the {column} of the collection itself"):
+        getattr(program.role, column)
     assert getattr(program.role[()], column) == "leader"
     assert repr(program.role) == f"<table role (-> {column}): 1 row: ('leader',)>"
     with pytest.raises(AssertionError, match="role"):

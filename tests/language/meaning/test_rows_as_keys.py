@@ -66,10 +66,11 @@ def test_outside_rules_a_row_is_a_key_as_it_is_inside(way):
     assert p.job.rows() == set()
 
 
-def test_a_plain_tuple_is_a_key(way):
+def test_a_plain_tuple_is_a_key_or_a_whole_row(way):
     p = tasks(way)
     assert (1, 1) in p.task
-    assert (1, 1, "map") not in p.task
+    assert (1, 1, "map") in p.task
+    assert (1, 1, "reduce") not in p.task
     assert 1 in p.job
     assert (1,) in p.job
 

@@ -10,7 +10,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from bloompy.base.memo_dict import Memo
-from bloompy.base.user_code.predicate_calls import calls_predicate
 from bloompy.errors import NothingChecked, UsageError
 from bloompy.sim.vacuity.evidence import Ledger, gathering
 from bloompy.testing.model_checker.description.callback_errors import CallbackError, call_back
@@ -143,7 +142,6 @@ class HistoryChecker:
                 yield NothingChecked(f"{prop.title} checked too little: in no run do all operations get a reply", hint=hint)
 
 
-@calls_predicate
 def history_violation(prop: Property, history: History) -> Result | str | None:
     """Ask an `every_history` property. Return None if it holds, and otherwise the failed result of its checker, or a text."""
     from bloompy.testing.histories import HistoryViolation, Result

@@ -6,7 +6,6 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from bloompy.base.runner_signals import is_skip, is_verdict
-from bloompy.base.user_code.predicate_calls import calls_predicate
 from bloompy.errors import UsageError
 from bloompy.errors.rule_notes import rule_lines
 
@@ -33,7 +32,6 @@ class CallbackError(Exception):
         self.local: tuple[int, int] | None = None
 
 
-@calls_predicate
 def call_back[T](title: str, function: Callable[..., T], *arguments: Any) -> T:
     """Call a function of the user, which reports name by `title`.
 

@@ -10,7 +10,6 @@ from typing import Any, Literal
 
 from attrs import evolve, frozen
 
-from bloompy.base.user_code.predicate_calls import calls_predicate
 from bloompy.testing.model_checker.description.view import View, is_true_answer
 
 type Predicate = Callable[[View], Any]
@@ -56,7 +55,6 @@ class Property:
     title: str = ""
     within_s: float | None = None
 
-    @calls_predicate
     def is_true(self, *views: View) -> bool:
         """Return whether `predicate` is true in a state. Raise UsageError for a value that is always true, such as a generator."""
         return is_true_answer(self.title, self.predicate(*views), self.predicate)
