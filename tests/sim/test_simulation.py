@@ -235,6 +235,7 @@ def test_sometimes_counts_what_is_so_and_calls_functions() -> None:
     assert not sim.sometimes("not yet", lambda: False)
     assert sim.sometimes("asked", lambda: True)
     assert sim.reached == {"said": 1, "not yet": 0, "asked": 1}
+    assert sim.sometimes("not yet")
 
 
 # --- clients ----------------------------------------------------------------------------------------------------

@@ -33,7 +33,7 @@ def loaded():
 PROGRAM = """
 import pytest
 from bloompy import Bloom, channel, interface, invariant, rule, scratch, table
-from bloompy.sim import Faults
+from bloompy.sim import Faults, Simulation
 from bloompy.testing.fault_search.lineage import expect
 from bloompy.testing import exhaustive, lineage_driven, random_faults
 
@@ -158,6 +158,69 @@ def test_that(sim):
     sim.sometimes('now')
 -> 1 failed, 1 passed
 *NeverReached: * 1 run never reached sometimes('never')
+
+# a simulation of the test's own must make its checks, even if Python has freed it
+import asyncio, gc
+async def late():
+    await asyncio.sleep(50)
+    assert False
+async def broken():
+    raise KeyError('planted')
+def forgetting(work):
+    async def client():
+        asyncio.create_task(work())
+    return lambda sim: sim.spawn(client)
+def look():
+    assert False
+BEFORE = {
+    'sometimes': lambda sim: sim.sometimes('never', False),
+    'callback': lambda sim: sim.at(50, look),
+    'client': lambda sim: sim.spawn(late),
+    'task': forgetting(late),
+    'error': forgetting(broken),
+}
+@pytest.mark.parametrize('name', BEFORE)
+def test_it(name):
+    sim = Simulation()
+    BEFORE[name](sim)
+    say(sim, 1)
+    del sim
+    gc.collect(0)
+@pytest.fixture
+def own():
+    return Simulation()
+def test_always(own):
+    own.always(lambda: True)
+    say(own, 1)
+    own.always(lambda: False)
+-> 6 failed
+*NeverReached: * 1 run never reached sometimes('never')
+*NothingChecked: * the callback look * never ran
+*NothingChecked: * the client late * never ran
+*NothingChecked: * the task late * never ran
+*KeyError: 'planted'
+*NothingChecked: * sim.always(the lambda at *) checked nothing*
+
+# simulations of the test's own count as its runs, unless they have failed or are shared
+def test_seeds():
+    for seed in range(3):
+        Simulation(seed).sometimes('the last seed', seed == 2)
+def test_expected_failure():
+    sim = Simulation()
+    sim.at(50, lambda: agree(sim))
+    with pytest.raises(Exception, match='small'):
+        say(sim, 500)
+    sim.always(lambda: False)
+@pytest.fixture(scope='module')
+def shared():
+    sim = Simulation()
+    sim.always(lambda: True)
+    return sim
+def test_first(shared):
+    pass
+def test_second(shared):
+    say(shared, 1)
+-> 4 passed
 
 # a failure inside the simulation shows the lines of the test: -q
 def test_it(sim):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sized
 
+from bloompy.base.human_readable_text import short_place
 from bloompy.errors import UsageError
 from bloompy.sim.core.cluster_state import VirtualCluster
 from bloompy.sim.vacuity.predicate_validation import check_returns_condition, is_true
@@ -36,7 +37,9 @@ class Assertions(VirtualCluster):
         check_returns_condition(check)
         name = name or str(getattr(check, "__name__", "the check"))
         self._always.append((name, check))
-        self.audit.always_added(name)
+        # The audit adds up the checks of one name, so a lambda that has run would hide one that hasn't.
+        code = getattr(check, "__code__", None) if name == "<lambda>" else None
+        self.audit.always_added(name if code is None else f"the lambda at {short_place(f'{code.co_filename}:{code.co_firstlineno}')}")
         return check
 
     def sometimes(self, name: str, condition: object = True) -> bool:
@@ -44,8 +47,8 @@ class Assertions(VirtualCluster):
 
             sim.sometimes("a node is down", not all(node.up for node in sim))
 
-        A test that uses `@random_faults` fails if the condition is never true in any of its runs, which tells you that the test doesn't
-        exercise the case that you care about.
+        The test fails if the condition is never true in any of its runs, which tells you that it doesn't exercise the case that you care
+        about. Under pytest, each simulation that the test creates itself counts as a run.
 
         Args:
             name: the name of the condition in reports.
@@ -62,6 +65,5 @@ class Assertions(VirtualCluster):
         # A collection is callable too, but here it stands for "has rows".
         is_function = callable(condition) and not isinstance(condition, Sized)
         reached = is_true(f"the condition of sometimes({name!r})", condition() if is_function else condition)  # type: ignore[operator]
-        # Adding False still creates the entry. A search over many runs can then list the states that no run reached.
-        self.reached[name] += reached
+        self.audit.sometimes_asked(name, reached)
         return reached

@@ -264,7 +264,7 @@ class SimulatedLoop(LoopWithoutIO):
 
     def _on_task_done(self, task: asyncio.Task[Any]) -> None:
         self.forget(task)
-        if task.cancelled() or (error := _error_of(task)) is None:
+        if task.cancelled() or (error := error_of_task(task)) is None:
             return
         # A failed check fails the run, even if somebody catches it, as `gather(return_exceptions=True)` would.
         if isinstance(error, AssertionError):
@@ -281,7 +281,7 @@ class SimulatedLoop(LoopWithoutIO):
         A crash of the node does not excuse any other error.
         """
         for task in self._failed_tasks:
-            error = _error_of(task)
+            error = error_of_task(task)
             if error is not None and _is_unseen(task) and not (self._tasks and isinstance(error, _ERRORS_OF_FAULTS)):
                 task.exception()  # Now it has been seen.
                 error.add_note(f"this error ended {task.get_name()}, and nobody had awaited that task when the test ended")
@@ -305,7 +305,7 @@ class SimulatedLoop(LoopWithoutIO):
         self._was_closed = True
         # The errors that faults have caused stay excused when the tasks that might have awaited them are gone.
         if self._tasks:
-            self._failed_tasks = [task for task in self._failed_tasks if not isinstance(_error_of(task), _ERRORS_OF_FAULTS)]
+            self._failed_tasks = [task for task in self._failed_tasks if not isinstance(error_of_task(task), _ERRORS_OF_FAULTS)]
         while self._tasks:  # A `finally` block may start further tasks.
             tasks, self._tasks = self._tasks, {}
             with warnings.catch_warnings():
@@ -442,7 +442,7 @@ def node_stopped(message: str, hint: str) -> BaseException:
     return GeneratorExit() if is_closing_coroutine() else NodeStopped(message, hint=hint)
 
 
-def _error_of(task: asyncio.Task[Any]) -> BaseException | None:
+def error_of_task(task: asyncio.Task[Any]) -> BaseException | None:
     """Return the error that has ended a task. Unlike `exception()`, this does not count as having seen it."""
     return task._exception
 

@@ -5,21 +5,24 @@ They are not failures of the protocol, so the audit never interrupts a run. The 
 
 - A *search* (a series of runs) or the pytest fixture `sim` calls `finish`. A search then adds up the findings of all its runs
   (`evidence.py`).
-- In a script, nothing calls `finish`, so the audit raises what it already knows whenever `run` returns. Whether a check ever ran is
-  known only when Python frees the simulation. An error could reach nobody then, so that finding alone is a warning.
+- If a test or a script creates the simulation itself, the audit raises what it already knows whenever `run` returns. Whether a check
+  ever ran is known only at the end, when the pytest plugin asks for it (`own_simulations.py`).
+- A script has no such end, so it gets that finding when Python frees the simulation. An error could reach nobody then, so it is a warning.
 """
 
 from __future__ import annotations
 
 import warnings
 import weakref
+from collections import Counter
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from inspect import CORO_SUSPENDED, getcoroutinestate
 from types import CoroutineType, FrameType
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol
 
 from bloompy.base.human_readable_text import did_you_mean, printable
+from bloompy.base.running_test import running_test
 from bloompy.base.user_code.ownership import is_core_frame, is_users_file
 from bloompy.errors import DoubtfulTest
 from bloompy.program import Bloom
@@ -28,6 +31,7 @@ from bloompy.sim.checks.refusing_invariants import REFUSING_INVARIANTS
 from bloompy.sim.checks.replica_comparison import DIFFERENT_REPLICAS
 from bloompy.sim.cluster_invariants import SHARING_HINT, blind_spots
 from bloompy.sim.coroutines import unsimulated_io
+from bloompy.sim.coroutines.asyncio_loop import error_of_task
 from bloompy.sim.vacuity import unreached_code
 from bloompy.sim.vacuity.evidence import Ledger, gathering, is_gathering, note_check, note_doubt
 from bloompy.sim.vacuity.failure_comparison import failure_of
@@ -49,27 +53,39 @@ ALLOWED = (
 """The names that `Simulation(allow=…)` accepts. Each turns off one kind of report."""
 
 
+class _AuditedSimulation(Protocol):
+    """What the audit needs of its simulation."""
+
+    def raise_unseen_errors(self) -> None: ...
+
+
 class VacuityAudit:
     """Watches one simulation for signs that its test checks nothing, and reports them.
 
-    The audit holds no strong reference to the simulation or its nodes. So Python can free the simulation.
-    In a script, freeing the simulation triggers the final report.
+    The audit outlives the simulation, so that a test which loops over seeds need not keep all its simulations. It holds a strong reference
+    only while the end of the test may have to look into the simulation. In a script, freeing the simulation triggers the final report.
 
     Args:
         simulation: the simulation to watch.
         allow: the argument `allow` of the simulation.
 
     Attributes:
-        has_end: whether a search or a fixture runs the test and will call `finish`. False in a script.
+        has_end: whether a search or a fixture runs the test and will call `finish`. False if the user has created the simulation.
+        has_failed: whether the run has raised its error.
+        reached: how often the condition of each `sometimes` has been true.
         addresses: the addresses of all nodes, as an ordered set.
         ticks: the total number of ticks of all nodes.
     """
 
-    def __init__(self, simulation: object, allow: str | Iterable[str] | None) -> None:
+    def __init__(self, simulation: _AuditedSimulation, allow: str | Iterable[str] | None) -> None:
         self._allow = allowed("Simulation", allow, ALLOWED)
         self._simulation = weakref.ref(simulation)
-        self._finalizer: weakref.finalize[[], object] | None = None
+        self._finalizer: weakref.finalize[[], _AuditedSimulation] | None = None
         self.has_end = is_gathering()
+        self._test = running_test()
+        self._held: set[object] = set()  # the simulation if it has an error to raise, and the tasks that wait or have failed
+        self.has_failed = False
+        self.reached: Counter[str] = Counter()
         self.addresses: dict[str, None] = {}
         self.ticks = 0
         self._always: list[tuple[str, int]] = []  # for each `always`, its name and the number of ticks before it was added
@@ -97,6 +113,12 @@ class VacuityAudit:
         self._always.append((name, self.ticks))
         self._ensure_final_report()
 
+    def sometimes_asked(self, name: str, is_true: bool) -> None:
+        """Record the value of a condition of `sometimes`."""
+        # Adding False still creates the entry, so that a report can list the states that no run reached.
+        self.reached[name] += is_true
+        self._ensure_final_report()
+
     def code_started(self, progress: CodeProgress) -> None:
         """Record that the test has started a client or scheduled a callback."""
         if unreached_code.ALLOW not in self._allow:
@@ -111,11 +133,14 @@ class VacuityAudit:
         progress = CodeProgress(coroutine.cr_code, role="the task")
         self.code_started(progress)
         self._running_tasks[progress] = weakref.ref(task)
-        task.add_done_callback(lambda task: self._task_ended(progress))
+        self._hold_until_end(task)
+        task.add_done_callback(lambda task: self._task_ended(task, progress))
 
-    def _task_ended(self, progress: CodeProgress) -> None:
+    def _task_ended(self, task: asyncio.Task[Any], progress: CodeProgress) -> None:
         progress.end()
         self._running_tasks.pop(progress, None)
+        if error_of_task(task) is None:
+            self._held.discard(task)
 
     def note_waiting_tasks(self) -> None:
         """Record the line in which each task waits. Call this when the test has ended, before the tasks are closed."""
@@ -174,8 +199,14 @@ class VacuityAudit:
                     self._doubts[messages[0]] = hint
         self._classes[program] = is_server
 
+    def error_stored(self) -> None:
+        """Record that the simulation has an error, which it raises only when it runs again."""
+        self._hold_until_end(self._simulation())
+
     def failed(self) -> None:
-        """Cancel the final report of a script. The run has failed, so nobody can mistake it for a pass."""
+        """Cancel the final report. The run has failed, so nobody can mistake it for a pass."""
+        self.has_failed = True
+        self._held.clear()
         if self._finalizer is not None:
             self._finalizer.detach()
 
@@ -185,7 +216,7 @@ class VacuityAudit:
 
     @contextmanager
     def running(self) -> Iterator[None]:
-        """Wrap a block in which the simulation runs events. In a script, raise the doubts about the run afterwards.
+        """Wrap a block in which the simulation runs events. Without `has_end`, raise the doubts about the run afterwards.
 
         A client or an `always` may call a checker before there is anything to check. So we add up what the checkers examined over the whole
         test, and judge only the total. In a search, the search adds up these counts itself.
@@ -235,6 +266,25 @@ class VacuityAudit:
             hint = f"call sim.run(…) or sim.settle(); {_allow_hint('no ticks')}"
             note_check("the test", applied=self.ticks, missing="no node ever ticked", hint=hint)
 
+    @property
+    def ends_with_test(self) -> bool:
+        """Whether a test has created the simulation itself and is still running, so that the plugin will make the final checks."""
+        return not self.has_end and self._test is not None and not self._test.has_ended
+
+    def raise_unseen_errors(self) -> None:
+        """Raise an error of the user's code that has not reached the test. Only a simulation that we hold can have one."""
+        __tracebackhide__ = True
+        if self._held and (simulation := self._simulation()) is not None:
+            simulation.raise_unseen_errors()
+
+    def note_own_checks(self, ledger: Ledger) -> None:
+        """Tell the active `gathering`, which has this ledger, how far the checks of a test's own simulation have come."""
+        ledger.update(self._during_runs)
+        self._note_always()
+        self.note_waiting_tasks()
+        unreached_code.note_progress(self._started, only_checks=True)
+        self._held.clear()
+
     def _note_always(self) -> None:
         """Report how many ticks each check of `always` has seen."""
         if "no ticks" in self._allow:
@@ -278,10 +328,19 @@ class VacuityAudit:
         return f"{remedy} ({_allow_hint(allow_name)})"
 
     def _ensure_final_report(self) -> None:
-        """In a script, make sure that the final report runs when Python frees the simulation, or when Python exits."""
-        simulation = self._simulation()
-        if self._finalizer is None and not self.has_end and simulation is not None:
+        """Make sure that the final report runs when the test has passed, or in a script when Python frees the simulation or exits."""
+        if self.has_end:
+            return
+        if self._test is not None and self.ends_with_test:
+            self._test.audits[self] = None
+        elif self._finalizer is None and not self.has_failed and (simulation := self._simulation()) is not None:
             self._finalizer = weakref.finalize(simulation, self._warn_of_checks_that_never_ran)
+
+    def _hold_until_end(self, part: object) -> None:
+        """Keep the simulation or one of its tasks alive, so that the verdict of the test doesn't depend on the garbage collector."""
+        if self.ends_with_test and not self.has_failed:
+            self._held.add(part)
+            self._ensure_final_report()
 
     def _warn_of_checks_that_never_ran(self) -> None:
         """Give the final report of a script. It runs as a finalizer, whose errors Python ignores, so it can only warn."""

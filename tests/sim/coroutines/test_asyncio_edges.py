@@ -9,6 +9,7 @@ import warnings
 import anyio
 import pytest
 
+from bloompy.base.running_test import running
 from bloompy.errors import CallTimeout, NodeStopped, NothingChecked, SimulationError
 from bloompy.sim import Faults, Simulation
 from bloompy.sim.vacuity.evidence import note_check
@@ -125,7 +126,8 @@ def test_a_plain_callback_can_start_a_task_and_fail_a_check():
 def test_a_script_logs_the_error_of_a_task_once(end, caplog):
     gc.collect()
     caplog.clear()
-    sim = Simulation()
+    with running(None):
+        sim = Simulation()
     as_main(sim, lambda: in_a_forgotten_task(KeyError("planted")))
     sim.run(until=1)
     end(sim)

@@ -9,6 +9,7 @@ import warnings
 import pytest
 
 from bloompy import Bloom, channel, invariant, table
+from bloompy.base.running_test import running
 from bloompy.errors import DoubtfulTest, NoProgress, NothingChecked, UsageError
 from bloompy.sim import Faults, Simulation
 from bloompy.sim.vacuity.evidence import note_check, note_doubt
@@ -21,7 +22,7 @@ from tests.sim.programs import Beat, Ping
 def complaints(function):
     """The text of the `DoubtfulTest` that a function raises, in a list. Otherwise, the warnings of the simulations that it drops."""
     gc.collect()  # a simulation that an earlier test has dropped may still have something to say
-    with warnings.catch_warnings(record=True) as given:
+    with warnings.catch_warnings(record=True) as given, running(None):  # as in a script
         warnings.simplefilter("always")
         try:
             function()
