@@ -37,6 +37,7 @@ class Assertions(VirtualCluster):
         check_returns_condition(check)
         name = name or str(getattr(check, "__name__", "the check"))
         self._always.append((name, check))
+        self._late_binding.add_predicate("the check of sim.always", check)
         # The audit adds up the checks of one name, so a lambda that has run would hide one that hasn't.
         code = getattr(check, "__code__", None) if name == "<lambda>" else None
         self.audit.always_added(name if code is None else f"the lambda at {short_place(f'{code.co_filename}:{code.co_firstlineno}')}")

@@ -90,6 +90,7 @@ class ReplicaSetHost(SimHost):
         self.machine.evaluator.on_violation = lambda violation: None  # The replicas report it.
         self.machine.excuses.ignored = "all"  # It only repeats ticks that have committed.
         self.machine.intercept = self._pass_on
+        self.machine.listeners.on_add = self._callback_added
         hold_interrupts_in_inserts(self.machine)
         self.machine.on_stage = lambda: None  # This tells the program that it must not tick by itself.
 

@@ -35,6 +35,7 @@ from bloompy.sim.coroutines.asyncio_loop import error_of_task
 from bloompy.sim.vacuity import unreached_code
 from bloompy.sim.vacuity.evidence import Ledger, gathering, is_gathering, note_check, note_doubt
 from bloompy.sim.vacuity.failure_comparison import failure_of
+from bloompy.sim.vacuity.late_binding import CHANGED_VARIABLES
 from bloompy.sim.vacuity.unreached_code import CodeProgress
 
 if TYPE_CHECKING:
@@ -49,6 +50,7 @@ ALLOWED = (
     unsimulated_io.ALLOW,
     DIFFERENT_REPLICAS,
     REFUSING_INVARIANTS,
+    CHANGED_VARIABLES,
 )
 """The names that `Simulation(allow=…)` accepts. Each turns off one kind of report."""
 

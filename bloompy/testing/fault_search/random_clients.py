@@ -127,9 +127,11 @@ class Clients:
             pause_s: the longest random pause before an operation.
         """
         todo = self.sim.operations(operations, draw)
-        for node in self.nodes:
-            task = self.sim.spawn(self._run_client(node, todo, ask, timeout_s, pause_s))
+        tasks = [self.sim.spawn(self._run_client(node, todo, ask, timeout_s, pause_s)) for node in self.nodes]
+        for node, task in zip(self.nodes, tasks, strict=True):
             task.address = node.address
+        for name, function in (("draw", draw), ("ask", ask)):
+            self.sim._late_binding.add_callback(f"the argument {name} of work", function, lambda: not all(task.done() for task in tasks))
 
     def history(self) -> History:
         """Return the history so far. Operations that are still running have the outcome `info`."""
