@@ -53,6 +53,7 @@ class TraceWriter:
         ticks_with_callbacks: the (address, incarnation, tick) of each tick for whose rows a callback has run.
         outages: for each crash or disk error of the schedule, by its point, how many events the trace had when it struck.
         sent_by_python: the messages of `node.send`, oldest first.
+        lost_inputs: a text for each input of a model that a crash has undone. The trace lacks its tick.
     """
 
     def __init__(self, trace: Trace, agenda: CallQueue, nodes: Mapping[str, SimHost], keep: bool) -> None:
@@ -66,6 +67,7 @@ class TraceWriter:
         self.ticks_with_callbacks: set[tuple[str, int, int]] = set()
         self.outages: dict[Point, int] = {}
         self.sent_by_python: list[SentByPython] = []
+        self.lost_inputs: list[str] = []
         self._violation: tuple[int, list[tuple[str, str]]] | None = None  # the number of events and the reads at that moment
         # The number and the rows of the frame that was decoded last. Consecutive events are often about the same frame.
         self._last_decoded: tuple[int, Rows] = (0, {})

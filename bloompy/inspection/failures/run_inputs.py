@@ -21,13 +21,16 @@ class _Input(NamedTuple):
 
 
 def input_lines(run: SteppedRun, error: BaseException) -> list[str]:
-    """Return a line that counts and lists the inputs of a run that has ended with `error`, or no line if there are none."""
+    """Return a line that counts and lists the inputs of a run that has ended with `error`, and one for those that it has lost."""
     inputs = _inputs(run, error)
     nodes: dict[tuple[float, str], list[str]] = {}
     for time, node, text in inputs:
         nodes.setdefault((time, text), []).append(node)
     texts = [run.abbreviated(f"{text} at {'/'.join(names)} ({time_text(time)})") for (time, text), names in nodes.items()]
-    return [listing(f"{counted(len(inputs), 'input')}: ", texts, counts=[*map(len, nodes.values())])] if inputs else []
+    lines = [listing(f"{counted(len(inputs), 'input')}: ", texts, counts=[*map(len, nodes.values())])] if inputs else []
+    if lost := run.sim.notes.lost_inputs:
+        lines.append(listing(f"{counted(len(lost), 'input')} that a crash undid before the fsync: ", lost))
+    return lines
 
 
 def _inputs(run: SteppedRun, error: BaseException) -> list[_Input]:

@@ -61,18 +61,23 @@ class _PartitionedRows:
             return range(len(self._partitions) if self.owners.is_copied(collection) else 1)
         return range(owner, owner + 1)
 
-    @uninterrupted
-    def stage(self, collection: str, operation: str, rows: tuple[Any, ...]) -> None:
-        """Give each row to its partition. Rows for different partitions are different transactions."""
+    def split(self, collection: str, operation: str, rows: tuple[Any, ...]) -> dict[int, tuple[Any, ...]]:
+        """Return the rows that each partition gets, by its index."""
         check_stageable(self._program.by_name[collection])
         by_owner: dict[int, list[Any]] = {}
         for row in rows:
             for owner in self.owners_of(collection, operation, row):
                 if self.only in (None, owner):
                     by_owner.setdefault(owner, []).append(row)
+        return {owner: tuple(owned) for owner, owned in by_owner.items()}
+
+    @uninterrupted
+    def stage(self, collection: str, operation: str, rows: tuple[Any, ...]) -> None:
+        """Give each row to its partition. Rows for different partitions are different transactions."""
+        by_owner = self.split(collection, operation, rows)
         machines = {owner: self._machine(owner) for owner in by_owner}
         for owner, owned in by_owner.items():
-            machines[owner].stage(collection, operation, tuple(owned))
+            machines[owner].stage(collection, operation, owned)
 
     def rows(self, collection: str) -> list[Any]:
         """Return the rows of all partitions."""

@@ -172,7 +172,7 @@ def _section(title: str, lines: Sequence[str]) -> list[str]:
 
 def fault_lines(schedule: Schedule) -> list[str]:
     """Return a line for each fault of a schedule. The test's own random choices, skipped operations and settings are left out."""
-    return [decision.words for decision in schedule.decisions if decision.kind not in ("skip", "draw", "play")]
+    return [decision.words for decision in schedule.decisions if decision.kind not in ("skip", "draw", "retry", "play")]
 
 
 def report_of(

@@ -59,6 +59,7 @@ class Plan:
         server_checksums: for the plan of a replay token, the checksums that the rules of our servers had in its run.
         restarts_all_nodes: whether a model restarts every node when the faults end, even one of `model.crash(restart=False)`.
             Release 0.5.0 did that, so its replay tokens need it.
+        retries_inputs: whether a model gives an input again if a crash has undone it. Releases before 0.9.0 did not.
     """
 
     seed: int = 0
@@ -72,6 +73,7 @@ class Plan:
     aim: FaultPlan | None = field(default=None, repr=False)
     server_checksums: Mapping[str, int] | None = field(default=None, repr=False, eq=False)
     restarts_all_nodes: bool = field(default=False, repr=False)
+    retries_inputs: bool = field(default=True, repr=False)
 
     def simulation(self, make: Callable[..., Simulation] | None = None) -> Simulation:
         """Create the simulation for one run of this plan. `make` replaces the class of the simulation."""
@@ -92,6 +94,7 @@ class Plan:
         # `sim.passed()`.
         sim.audit.has_end = True
         sim._restarts_all_nodes = self.restarts_all_nodes
+        sim._retries_inputs = self.retries_inputs
         return sim
 
 
@@ -276,9 +279,14 @@ def plan_of(word: str, **settings: Any) -> Plan:
 
 
 def _plan_of_schedule(schedule: Schedule, **settings: Any) -> Plan:
-    """Return the plan for the schedule of a token. If a node has stayed down after the faults, the token says so."""
-    has_record = any(decision.kind == "stays_down" for decision in schedule.decisions)
-    return Plan(schedule=schedule, restarts_all_nodes=bool(schedule._permanently_crashed) and not has_record, **settings)
+    """Return the plan for the schedule of a token. Its records say which rules applied to its crashes, and older tokens lack them."""
+    kinds = {decision.kind for decision in schedule.decisions}
+    return Plan(
+        schedule=schedule,
+        restarts_all_nodes=bool(schedule._permanently_crashed) and "stays_down" not in kinds,
+        retries_inputs="retry" in kinds or kinds.isdisjoint(("crash", "disk")),
+        **settings,
+    )
 
 
 def replay(test: Test, word: str, **settings: Any) -> Outcome:

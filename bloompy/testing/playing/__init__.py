@@ -4,6 +4,7 @@ Begin with `search.py`, which has the course of a run. It uses the other files:
 
 - `description.py` is the `model` that the test gets.
 - `timetable.py` draws the times of inputs and operations, and `workload.py` carries them out.
+- `lost_inputs.py` finds the inputs that a crash has undone, so that they can come again.
 - `assumed_inputs.py` finds the goals that a run cannot expect if it leaves out inputs.
 - `views.py` shows simulated nodes as the view of a model, and `properties.py` checks the properties on that view.
 - `permanent_crashes.py` decides which nodes stay down when the faults end.

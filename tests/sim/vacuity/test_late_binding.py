@@ -1,6 +1,7 @@
 """Every method that keeps a function of the test refuses one from a loop, which would see the loop's last value."""
 
 import textwrap
+from contextlib import closing
 
 import pytest
 
@@ -33,7 +34,7 @@ OF_MODELS = [
     "it.leads_to(name, lambda view BIND: name > '', lambda view: True)",
     "it.leads_to(name, lambda view: True, lambda view BIND: name > '')",
     "it.every_step(name, lambda before, after BIND: name > '')",
-    "it.every_history(name, lambda history BIND: name > '')",
+    "it.client(name, [('go', 1)], lambda client, no, *_: Ask('go', (no,), 'done'))\nit.every_history(name, lambda history BIND: name > '')",
     "it.always(name, partial(lambda first, view BIND: name > first, ''))",
     "it.always(name, lambda view BIND: all(name > '' for _ in view))",
     "it.input('a', 'go', 2, when=lambda node BIND: name > '')",
@@ -79,11 +80,13 @@ def explore(statement, allow=(), **how):
 
 
 def simulate(statement, allow=(), **how):
-    sim = relays(Simulation(allow=["unreached code", *allow]))
+    sim = relays(Simulation(allow=["unreached code", "no ticks", *allow]))
     sim.clients = Clients(sim, Relay, 1)
-    run_loop(statement, sim, **how)
-    sim.run(for_s=0.01)
-    sim.close()
+    with closing(sim):
+        try:
+            run_loop(statement, sim, **how)
+        finally:
+            sim.run(for_s=0.01)  # Python would warn of a client that has never begun.
 
 
 @pytest.mark.slow

@@ -10,7 +10,7 @@ from bloompy.testing.model_checker.checks.owed_messages import Messages, silence
 from bloompy.testing.model_checker.checks.state_reader import CachedPredicate
 from bloompy.testing.model_checker.checks.timeout_notes import stuck_run_notes
 from bloompy.testing.model_checker.description.properties import Property, beginning
-from bloompy.testing.model_checker.description.stimuli import ExternalInput
+from bloompy.testing.model_checker.description.stimuli import ClientOperation, ExternalInput
 from bloompy.testing.model_checker.semantics.state import Failure, Run, State, Step
 from bloompy.testing.model_checker.semantics.state_space import StateSpace
 
@@ -67,12 +67,13 @@ class Goal:
     def too_late(self, run: Run, steps_to_cause: int) -> Failure:
         """Return the failure for a run at whose end the deadline has passed. The cause is true after the first `steps_to_cause` steps."""
         notes = [f"the time counts from step {steps_to_cause}, after which the cause is true"] if steps_to_cause else []
-        notes += stuck_run_notes(self._space, run.states[-1])
+        notes += [*self._missing_input_notes(run), *stuck_run_notes(self._space, run.states[-1])]
         return Failure(f"{self.prop.name}: it may take more than {self.prop.within_s:g} s", run, self.prop, notes=tuple(notes))
 
     def never(self, run: Run, loop: int, silent: Messages = 0) -> Failure:
         """Return the failure for the parts of an `EndlessRun`. At the end of the run, the effect is false."""
         notes = [silence_note(self._space, silent)] if silent else []
+        notes += self._missing_input_notes(run)
         notes += [*stuck_run_notes(self._space, run.states[-1], run.steps[loop:]), *self._endless_input_notes(run, loop)]
         if merged := merged_messages(self._space):
             notes.append(f"a resent {merged} merges with an equal message that is still in flight, as it does if one tick takes both")
@@ -84,6 +85,21 @@ class Goal:
         else:
             finding = "it may stay false forever"
         return Failure(f"{self.prop.name}: {finding}", run, self.prop, loop, tuple(notes))
+
+    def _missing_input_notes(self, run: Run) -> list[str]:
+        """Return a note if a run takes no input at all, although the model has one that its author may take for granted."""
+        automata = self._space.automata
+        taken = (automata[action.node].inputs[-1 - no] for action, _ in run.steps for no in action.stimuli if no < 0)
+        if any(isinstance(stimulus, ExternalInput) for stimulus in taken):
+            return []
+        missing = (
+            f"the input {stimulus} at {automaton.address}"
+            for automaton in automata
+            for stimulus in automaton.inputs
+            if isinstance(stimulus, ExternalInput) and not isinstance(stimulus, ClientOperation) and stimulus.optional is None
+        )
+        first = next(missing, None)
+        return [] if first is None else [f"{first} never comes in this run, nor does any other. If it always comes, mark it optional=False"]
 
     def _endless_input_notes(self, run: Run, loop: int) -> list[str]:
         """Return a note for each input in the loop of a run. Few protocols can settle while their inputs go on."""
