@@ -67,7 +67,9 @@ def run_until(predicate):
 
 def sometimes(predicate):
     sim, node = voted()
-    return sim.sometimes("it", lambda: predicate(node))
+    is_true = sim.sometimes("it", lambda: predicate(node))
+    sim.sometimes("it")  # Otherwise, a false answer would fail the test when it ends.
+    return is_true
 
 
 def describe(model, predicate):

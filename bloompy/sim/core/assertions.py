@@ -46,6 +46,7 @@ class Assertions(VirtualCluster):
     def sometimes(self, name: str, condition: object = True) -> bool:
         """Declare a condition that must be true in at least one run of the test, and record whether it is true now.
 
+            a.crash()
             sim.sometimes("a node is down", not all(node.up for node in sim))
 
         The test fails if the condition is never true in any of its runs, which tells you that it doesn't exercise the case that you care

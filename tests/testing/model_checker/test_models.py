@@ -408,7 +408,8 @@ def test_a_view_shows_rows_by_key_transient_ones_if_asked_and_values_of_lattices
     assert found.ok
     last = list(found.views())[-1]
     assert (list(last), len(last), () in last["b"].last) == (["a", "b"], 2, True)
-    assert (last["b"].last.get((), None), last["b"].last.get("no")) == (last["b"].last[()], None)
+    assert last["b"].last.get((), None) == last["b"].last[()]
+    pytest.raises(UsageError, last["b"].last.get, "no")
     assert [address for address, _ in last.all("last")] == ["b"]
 
 
