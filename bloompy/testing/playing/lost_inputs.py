@@ -71,12 +71,14 @@ class InputLosses:
         if not self._unconfirmed:
             return
         # A node without waiting input has dealt with all of it, even with a row that became a dead letter and so is in no tick.
-        is_idle = not isinstance(host, ReplicaSetHost) and batch.step == host.machine.step and not host.machine.has_input()
+        if not isinstance(host, ReplicaSetHost) and batch.step == host.machine.step and not host.machine.has_input():
+            self._unconfirmed = [given for given in self._unconfirmed if given.host is not host]
+            return
         taken = Counter(_rows_of(batch))
         # Equal inputs can't be told apart. The newest comes first, so that it doesn't end the doubt about an older one.
         for given in reversed(self._unconfirmed):
             if given.host is host:
-                given.rows = [] if is_idle else list(_rows_not_taken(given, taken))
+                given.rows = list(_rows_not_taken(given, taken))
         self._unconfirmed = [given for given in self._unconfirmed if given.rows]
 
     def went_down(self, host: SimHost) -> list[LostInput]:
