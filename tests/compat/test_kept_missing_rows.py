@@ -21,7 +21,7 @@ from tests.paxos.backups.disasters import CALM
 
 KIND = "missing-rows"
 MEMBERS = [f"{HOST}:{port}" for port in (21571, 21572, 21573)]
-CARTS = {"9698409": {"tea", "gold", "silver"}}
+CARTS = {"9698409": {"tea", "gold", "silver"}, "98e4c67": {"tea"}}
 """The items that each release has accepted. Only tea had a price."""
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(sys.platform != "linux", reason="only Linux answers at all of 127.0.0.0/8")]
@@ -56,9 +56,8 @@ def test_a_replica_applies_old_entries_as_their_release_did(release: str, tmp_pa
         replicas = [stack.enter_context(replica_server(store, program=Shop, **CALM)) for store in stores]
         client = stack.enter_context(Client(MEMBERS, timeout_s=60))
         wait_for(lambda: all("all-required-rows" in replica.program.adoption.adopted for replica in replicas), "the adoption")
-        for replica in replicas:
-            assert {line.item for line in replica.program.cart} == CARTS[release]
-            assert not replica.program.dead_letter
+        wait_for(lambda: all({line.item for line in replica.program.cart} == CARTS[release] for replica in replicas), "equal carts")
+        assert not any(replica.program.dead_letter for replica in replicas)
         for item in sorted(CARTS[release]):
             client.command(("price", item))
         assert client.query(None) == 3 * len(CARTS[release])
