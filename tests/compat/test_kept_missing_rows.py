@@ -57,7 +57,8 @@ def test_a_replica_applies_old_entries_as_their_release_did(release: str, tmp_pa
         client = stack.enter_context(Client(MEMBERS, timeout_s=60))
         wait_for(lambda: all("all-required-rows" in replica.program.adoption.adopted for replica in replicas), "the adoption")
         wait_for(lambda: all({line.item for line in replica.program.cart} == CARTS[release] for replica in replicas), "equal carts")
-        assert not any(replica.program.dead_letter for replica in replicas)
+        # A replica that catches up by a snapshot reports the view, but none may fail an entry.
+        assert {letter.channel for replica in replicas for letter in replica.program.dead_letter} <= {"rule"}
         for item in sorted(CARTS[release]):
             client.command(("price", item))
         assert client.query(None) == 3 * len(CARTS[release])

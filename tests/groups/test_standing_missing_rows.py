@@ -203,3 +203,26 @@ def test_a_log_keeps_the_results_of_0_8_0_until_all_replicas_require_more_rows()
         group.put("ann", "soap", "add")
     group.sim.run(for_s=1)
     assert [(replica.total.cents, replica.cart.rows()) for replica in group.replicas] == [(5, {("gold",)})] * 3
+
+
+@pytest.mark.slow
+def test_a_replica_takes_a_snapshot_in_which_a_view_lacks_a_row():
+    from bloompy_paxos import SimulatedGroup
+    from bloompy_paxos.common.class_features import ALL_REQUIRED_ROWS
+
+    group = SimulatedGroup(totalling_store(), sim=Simulation(dead_letters="allow"), keep=2)
+    *others, last = group.replicas
+    for replica in others:
+        replica.adoption.greeting.upsert(
+            *[(other.address, other.log_features) for other in others],
+            (last.address, tuple(feature for feature in last.log_features if feature != ALL_REQUIRED_ROWS)),
+        )
+    group.sim.run(for_s=2)
+    last.crash()
+    group.put("ann", "gold", "add")
+    for cents in range(20):
+        group.put("ann", "tea", cents)
+    last.restart()
+    group.sim.run(for_s=5)
+    assert last.cart.rows() == {("gold",)}
+    assert letters(last) == [("rule", lacks("gold"))]

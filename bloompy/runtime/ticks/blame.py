@@ -13,12 +13,14 @@ are innocent. So the program and its modules may declare an input `blamed_work(w
 
 The program names that read, or the failed entry, in its scratch `suspect_work(what -> request)`. The request becomes a dead letter.
 A row "acknowledged" there says that the entry must not fail. Its error then ends the node.
+A row "snapshot" says that a snapshot waits in place of an entry.
 If a message itself is at fault, the program gets it in the input `blamed_message(channel, row -> error)`, and can tell the sender.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import nullcontext
 from functools import cached_property
 
 from bloompy.engine.machine import Machine
@@ -113,7 +115,12 @@ class Blame:
 
     def _apply_entry(self, now: float) -> None:
         """Run the next entry without any input, so that its outcome depends only on the log, the state and the code."""
-        if (error := self._attempt({"reads": ""}, now)) is not None:
+        # The group has committed the rows of a snapshot, even if one of the user's views lacks a row among them.
+        with self._machine.excuses.granting() if self._suspects("snapshot") else nullcontext([]) as letters:
+            error = self._attempt({"reads": ""}, now)
+        for letter in letters:
+            self._set_aside(*letter)
+        if error is not None:
             what = "trouble" if isinstance(error, LOCAL_ERRORS) else "entry"
             timing = {"later": ""} if is_from_next_state(error) else {}
             self._fail("entry", error, {**_HELD, **timing, what: error_text(error, self._machine)}, now)

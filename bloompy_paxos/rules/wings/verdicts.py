@@ -51,7 +51,7 @@ class Verdicts(Inquests, stages=[with_blame]):
     restorable_snapshot = scratch("-> stamp")
     # The row that the inherited rules would put into `installation_step`.
     possible_installation_step = scratch("stamp")
-    # The commands of the entry that has failed, for the node's dead letter.
+    # The commands of the entry that has failed, for the node's dead letter. The row "snapshot" says that one is waiting.
     suspect_work = scratch("what -> request")
     # A command of the slot that the leader has emptied in the previous tick.
     evicted_command = scratch("session, number, command")
@@ -82,6 +82,7 @@ class Verdicts(Inquests, stages=[with_blame]):
                     self.failed_entry <+- (row(e, error=b.error, since=self.now) for e in self.next_entry)
                     self.suspect_work <= (("entry", commands_of(e.value)) for e in self.next_entry)
         self.failed_entry <- (f for f in self.failed_entry if f.slot <= self.applied.slot)
+        self.suspect_work <= (("snapshot", ()) for b in self.blamed_work("entry") if self.restorable_snapshot or self.snapshot_in_work)
 
     @rule
     def keeping_acknowledged_entries(self) -> None:
