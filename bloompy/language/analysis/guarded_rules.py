@@ -15,7 +15,7 @@ from bloompy.language.analysis.dependencies import Reference, reads_tick, refere
 from bloompy.language.analysis.rule_authors import is_servers_file, is_written_by_user
 from bloompy.language.analysis.transient_collections import EVENTS
 from bloompy.language.analysis.waiting_rules import is_waiting
-from bloompy.language.ir.nodes import Program, Rule
+from bloompy.language.ir.nodes import Program, Rule, Select
 
 MOST_TICKS_AHEAD = 8
 """A node follows a chain of pending changes for at most this many idle ticks, because such a chain may never end."""
@@ -152,8 +152,7 @@ class _IdleTick:
         while added:
             chosen.update(map(id, added))
             names |= _heads(added) | {read.collection for rule in added for read in self._reads(rule)}
-            requirements = (each for rule in added if rule.requirement for each in rule.requirement.in_force())
-            names |= {test.collection for requirement in requirements for test in (*requirement.tests, *requirement.waived_if)}
+            names |= {name for rule in added for name in _read_by_requirement(rule)}
             added = [rule for rule in candidates if rule.head in names and rule.operator != "<~" and id(rule) not in chosen]
         return [rule for rule in self._rules if id(rule) in chosen], names
 
@@ -199,6 +198,14 @@ def _closure(start: Set[str], rules: Sequence[Rule], passes: Callable[[Rule, Set
             if rule.head not in names and passes(rule, names):
                 names.add(rule.head)
     return names
+
+
+def _read_by_requirement(rule: Rule) -> set[str]:
+    """Return the collections that decide whether a rule may lack a row in a tick."""
+    if rule.requirement is None:
+        return set()
+    tests = tuple(test for requirement in rule.requirement.in_force() for test in (*requirement.tests, *requirement.waived_if))
+    return {read.collection for read in references(evolve(rule, query=Select(tests, ())), {})}
 
 
 def _heads(rules: Iterable[Rule]) -> set[str]:

@@ -24,11 +24,13 @@ class Trigger(NamedTuple):
     Attributes:
         kind: a "request" is a message or an input. Another event that happens only "once" is a start, an expiry, or a row that `<+` has
             left for a scratch. A "timer" fires again, and this kind also stands for a mix of timers and other events.
+        event: the collection that has the event, or "" for a start.
         tests: the tests for the event, if the statement's body has no loop over it.
     """
 
     kind: Literal["request", "once", "timer"]
-    tests: tuple[Member, ...]
+    event: str = ""
+    tests: tuple[Member, ...] = ()
 
 
 class Triggers:
@@ -49,14 +51,14 @@ class Triggers:
 
     def of(self, rule: Rule) -> Trigger | None:
         """Return the event that a rule needs, or None if it can derive rows without any."""
-        if (tests := self._tests(rule, self._requests)) is not None:
-            return Trigger("request", tests)
+        if needed := self._needed(rule, self._requests):
+            return Trigger("request", *needed)
         if rule.kind == "bootstrap":
-            return Trigger("once", ())
-        if (tests := self._tests(rule, self._single_events)) is not None:
-            return Trigger("once", tests)
-        if (tests := self._tests(rule, self.events)) is not None:
-            return Trigger("timer", tests)
+            return Trigger("once")
+        if needed := self._needed(rule, self._single_events):
+            return Trigger("once", *needed)
+        if needed := self._needed(rule, self.events):
+            return Trigger("timer", *needed)
         return None
 
     @cached_property
@@ -75,7 +77,7 @@ class Triggers:
         events = self._with_views(self._requests | expiries, counts_start=True)
         # A scratch that carries its own rows from tick to tick is no event, because they stay until a rule has used them.
         fillers = (rule for rule in self._program.rules if rule.head in self._carried)
-        lasting = {rule.head for rule in fillers if rule.kind != "bootstrap" and self._tests(rule, events) is None}
+        lasting = {rule.head for rule in fillers if rule.kind != "bootstrap" and not self._needed(rule, events)}
         return self._with_views(events | (self._carried - lasting), counts_start=True)
 
     def _of_kinds(self, *kinds: str) -> set[str]:
@@ -87,18 +89,19 @@ class Triggers:
         rules = [rule for rule in self._program.rules if rule.head in views and not (counts_start and rule.kind == "bootstrap")]
         # We remove views rather than add them, so that a recursion which starts from an event stays.
         events = views | sources
-        while others := {rule.head for rule in rules if rule.head in events and self._tests(rule, events) is None}:
+        while others := {rule.head for rule in rules if rule.head in events and not self._needed(rule, events)}:
             events -= others
         return events
 
-    def _tests(self, rule: Rule, events: Set[str]) -> tuple[Member, ...] | None:
-        """Return None if a rule can derive rows without these events. Otherwise return the tests for the event that its body lacks."""
-        if any(read.required and read.collection in events for read in references(rule, {})):
-            return ()
+    def _needed(self, rule: Rule, events: Set[str]) -> tuple[str, tuple[Member, ...]] | None:
+        """Return the `event` and the `tests` of a `Trigger`, or None if a rule can derive rows without any of these events."""
+        for read in references(rule, {}):
+            if read.required and read.collection in events:
+                return read.collection, ()
         # `self.order.item` needs the only row of `order`, although the rule has no loop over it.
         for lookup in certain_lookups(rule):
             if lookup.collection in events and not self._program.schemas[lookup.collection].key_indexes:
-                return (Member(lookup.collection, lookup.key, span=lookup.span),)
+                return lookup.collection, (Member(lookup.collection, lookup.key, span=lookup.span),)
         return None
 
 

@@ -355,7 +355,7 @@ class Requirement:
 
     in_values: tuple[Span, ...]
     in_conditions: tuple[Span, ...] = ()
-    tests: tuple[Member, ...] = ()
+    tests: tuple[Expression, ...] = ()
     is_standing: bool = False
     waived_if: tuple[Member, ...] = ()
     earlier: Requirement | None = None

@@ -78,6 +78,7 @@ TRIGGERS = {
         'go = interface.input("n"); later = scratch("n")',
         "self.later <+ self.go\nif self.later:\n    self.out <+ {}",
     ),
+    "timer, through a temporary": ("@rule", "go = periodic(0.5)", "found = {}\nif self.go:\n    self.out <+ found"),
     "migration": ("@migration", "", "self.out <= {}"),
     "bootstrap": ("@bootstrap", "", "self.out <= {}"),
     "view": ("@rule", "", "self.out <= {}"),
@@ -89,7 +90,8 @@ TRIGGERS = {
 }
 """The decorator of the method, the further collections, and the statements around the query."""
 
-WITHOUT_A_SECOND_CHANCE = {"request", "timer", "expiry", "row left by <+", "bootstrap", "tables alone, used up", "flow"}
+WITH_A_SECOND_CHANCE = {"view", "tables alone", "timer", "timer, through a temporary"}
+WITHOUT_A_SECOND_CHANCE = {"request", "expiry", "row left by <+", "bootstrap", "tables alone, used up", "flow"}
 
 
 def python_result(query, prices):
@@ -196,7 +198,7 @@ def test_a_missing_row_is_an_error_unless_the_result_comes_later(trigger, place,
         if place == "condition" and trigger in WITHOUT_A_SECOND_CHANCE:
             # By definition, a plain condition also tests that its row exists. So gold isn't chosen.
             assert results(program, trigger, evaluator, {"tea": 3})[0] == {("tea", 1)}
-        elif place in ("head", "source", "condition") and trigger in ("view", "tables alone"):
+        elif (place in ("head", "source") and trigger in ("view", "tables alone")) or (place == "condition" and trigger in WITH_A_SECOND_CHANCE):
             assert outcome(program, trigger, place, evaluator) == "waits"
         else:
             assert outcome(program, trigger, place, evaluator) == "fails"
