@@ -348,7 +348,7 @@ class Everything(Bloom):
     @rule
     def living(self):
         self.total <= (agg.sum(p.value) for p in self.plain)
-        self.history <+ (((b.no, self.total.value), self.now) for b in self.beat)
+        self.history <+ (((b.no, self.total.value), self.now) for b in self.beat if self.total)
         self.history <+ ((g.key, self.now) for g in self.gone)
 
     @rule
