@@ -1,7 +1,7 @@
 """Random programs of request handlers, each with a twin in plain Python that serves one request at a time.
 
 A request is `(channel, who, k, v)`. The twin is the oracle, so it uses nothing of bloompy. To cover a new form of rule, add it to `EFFECTS`
-or `GUARDS`, together with its meaning for a single request.
+or `GUARDS`, together with its meaning for a single request. The rules in `SEQUELS` need no request, and finish what a handler has begun.
 """
 
 from __future__ import annotations
@@ -69,6 +69,21 @@ class Effect(NamedTuple):
     apply: Callable[[State, State, Request], object]
 
 
+class Sequel(NamedTuple):
+    """Rules without a request, which go on with the row `(m.k, m.v)` that a handler has left in `todo`.
+
+    `apply` changes the state as the handler has left it.
+    """
+
+    declarations: tuple[str, ...]
+    methods: tuple[tuple[str, ...], ...]
+    apply: Callable[[State, Request], object]
+
+    @property
+    def text(self) -> str:
+        return " ".join(line for method in self.methods for line in method)
+
+
 class Guard(NamedTuple):
     text: str
     holds: Callable[[State, Request], bool]
@@ -110,10 +125,47 @@ GUARDS = [
 ]
 
 
-class Program:
-    """A handler for each channel. With `by_key`, each request touches only the rows of its `k`, so that partitions can serve it."""
+def add_to_stored(state, m):
+    state.stored[m.k] = state.stored.get(m.k, 0) + m.v
 
-    def __init__(self, random: Random, by_key: bool = False) -> None:
+
+TODO = 'todo = table("k, v", durable=True)'
+ADD_TO_STORED = "    self.stored <+- (t.k, self.stored[t.k].v + t.v)"
+SEQUELS = {
+    "table": Sequel((TODO,), (("for t in self.todo:", ADD_TO_STORED, "    self.todo <- t"),), add_to_stored),
+    "scratch": Sequel(('todo = scratch("k, v")',), (("for t in self.todo:", ADD_TO_STORED),), add_to_stored),
+    "view": Sequel(
+        (TODO, 'due = scratch("k, v")'),
+        (("self.due <= self.todo",), ("for t in self.due:", ADD_TO_STORED, "    self.todo <- t")),
+        add_to_stored,
+    ),
+    "chain": Sequel(
+        (TODO, 'doing = table("k, v", durable=True)'),
+        (("for t in self.todo:", "    self.doing <+ t", "    self.todo <- t"), ("for t in self.doing:", ADD_TO_STORED, "    self.doing <- t")),
+        add_to_stored,
+    ),
+    "total": Sequel(
+        (TODO,),
+        (("for t in self.todo:", "    self.total <+- (self.total.n * 2 + t.v,)", "    self.todo <- t"),),
+        lambda state, m: setattr(state, "total", state.total * 2 + m.v),
+    ),
+    "send": Sequel(
+        (TODO,),
+        (("for t in self.todo:", "    self.reply <~ ('a', 'done', t.k, len(self.logged(k=t.k)))", "    self.todo <- t"),),
+        lambda state, m: state.replies.update([("a", "done", m.k, sum(k == m.k for k, _ in state.logged))]),
+    ),
+}
+
+
+class Program:
+    """A handler for each channel. With `by_key`, each request touches only the rows of its `k`, so that partitions can serve it.
+
+    With `sequel`, each request also sets off these rules of `SEQUELS`.
+    """
+
+    def __init__(self, random: Random, by_key: bool = False, sequel: str | None = None) -> None:
+        self.sequel = SEQUELS[sequel] if sequel else None
+
         def is_allowed(part):
             return not by_key or ("total" not in part.text and "len(self.member)" not in part.text)
 
@@ -127,6 +179,11 @@ class Program:
     def source(self, batch: str = "") -> str:
         total = "" if self.by_key else 'total = table("-> n", default=0, durable=True)'
         lines = [DECLARATIONS.format(batch=batch and f"__batch__ = {batch!r}", total=total)]
+        if self.sequel:
+            lines += [f"    {declaration}" for declaration in self.sequel.declarations]
+            handlers = [(f"self.todo <+ ((m.k, m.v) for m in self.{channel})",) for channel in CHANNELS]
+            for number, method in enumerate([*handlers, *self.sequel.methods]):
+                lines += ["    @rule", f"    def go_on_{number}(self):", *(f"        {line}" for line in method)]
         targets = set()
         for channel, (guard, effects) in self.handlers.items():
             # Each effect has its own method, because a method may not read a table after it has changed it.
@@ -147,10 +204,18 @@ class Program:
                 old = deepcopy(state)
                 for effect in effects:
                     effect.apply(old, state, request)
+            if self.sequel:
+                self.sequel.apply(state, request)
         return state
 
     def served_in_any_order(self, requests) -> list[State]:
         return [self.served_in_order(order) for order in set(permutations(requests))]
+
+
+def random_sequel(random: Random, by_key: bool = False) -> str | None:
+    """Return the name of a sequel for half of the programs."""
+    names = [name for name, sequel in SEQUELS.items() if not by_key or "total" not in sequel.text]
+    return random.choice(names) if random.random() < 0.5 else None
 
 
 def random_burst(random: Random, size: int) -> list[Request]:

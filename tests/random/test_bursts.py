@@ -17,7 +17,7 @@ from bloompy.sim import Simulation
 from bloompy.stages import partitioned
 from bloompy.testing.model_checker import Model
 from bloompy_paxos import replicated
-from tests.random.handlers import CHANNELS, Program, Request, State, random_burst
+from tests.random.handlers import CHANNELS, EFFECTS, SEQUELS, Program, Request, State, random_burst, random_sequel
 
 pytestmark = pytest.mark.slow
 
@@ -63,6 +63,17 @@ def simulated(server_class, client_class, frames, seed=0):
     return state_of(server, replies), getattr(server, "tick_count", 0) - ticks_before
 
 
+def model_of(server_class, client_class, burst: list[Request], **options) -> Model:
+    model = Model(allow="no properties", **options)
+    model.add(server_class, "server")
+    for name in "ab":
+        model.add(client_class, name)
+    model.add(Sender, "sender")
+    for request in burst:
+        model.input("sender", "go", tuple(request))
+    return model
+
+
 def is_some_order(state: State, program: Program, burst: list[Request]) -> bool:
     return state.outcome() in {possible.outcome() for possible in program.served_in_any_order(burst)}
 
@@ -72,7 +83,8 @@ def is_some_order(state: State, program: Program, burst: list[Request]) -> bool:
 def test_a_simulated_burst_has_the_result_of_some_order(shape, seeds):
     for seed in seeds if shape == "node" else (seed for seed in seeds if seed % 4 == 0):
         random = Random(seed)
-        program = Program(random, by_key=shape in ("partitioned", "both"))
+        by_key = shape in ("partitioned", "both")
+        program = Program(random, by_key, random_sequel(random, by_key))
         server, client = classes_of(program)
         if shape in ("partitioned", "both"):
             server = partitioned(server, by=[f"{name}.k" for name in CHANNELS])
@@ -116,7 +128,7 @@ def test_the_programs_do_go_wrong_if_all_requests_share_a_tick():
 def test_a_burst_at_a_real_node_has_the_result_of_some_order(seeds):
     for seed in seeds:
         random = Random(seed)
-        program = Program(random)
+        program = Program(random, sequel=random_sequel(random))
         server_class, client_class = classes_of(program)
         burst = random_burst(random, 4)
         tables = {state.tables() for state in program.served_in_any_order(burst)}
@@ -135,19 +147,30 @@ def test_a_burst_at_a_real_node_has_the_result_of_some_order(seeds):
 def test_a_model_has_the_results_of_all_orders_and_no_others(seeds):
     for seed in seeds:
         random = Random(seed)
-        program = Program(random)
-        server, client = classes_of(program)
+        program = Program(random, sequel=random_sequel(random))
         burst = list(dict.fromkeys(random_burst(random, 3)))
-        model = Model(batch=3, atomic=True, allow="no properties")
-        model.add(server, "server")
-        for name in "ab":
-            model.add(client, name)
-        model.add(Sender, "sender")
-        for request in burst:
-            model.input("sender", "go", tuple(request))
-        result = model.explore()
+        result = model_of(*classes_of(program), burst, batch=3, atomic=True).explore()
         assert result.complete, (seed, burst, program.source())
         # A model may also leave out any of its inputs.
         parts = [part for size in range(len(burst) + 1) for part in combinations(burst, size)]
         possible = {state.tables() for part in parts for state in program.served_in_any_order(part)}
         assert {state_of(view["server"]).tables() for view in result.views()} == possible, (seed, burst, program.source())
+
+
+@pytest.mark.parametrize("sequel", SEQUELS)
+def test_a_node_a_group_and_a_model_finish_each_request_before_the_next(sequel):
+    program = Program(Random(0), by_key=sequel != "total", sequel=sequel)
+    # Both handlers change what the sequel reads.
+    effects = [effect for effect in EFFECTS if "+ 1" in effect.text or "logged <=" in effect.text or ("+ m.v" in effect.text and sequel == "total")]
+    program.handlers = dict.fromkeys(CHANNELS, (None, effects))
+    server, client = classes_of(program)
+    burst = [Request("first", "a", 0, v) for v in (1, 2, 3)]
+    groups = [replicated(server), *([partitioned(server, by=[f"{name}.k" for name in CHANNELS])] if program.by_key else [])]
+    for deployed in (server, *groups):
+        assert simulated(deployed, client, [burst])[0] == program.served_in_order(burst), deployed
+
+    ends = set()
+    model = model_of(server, client, burst)
+    model.at_end("collects the ends", lambda view: ends.add(state_of(view["server"]).tables()) is None)
+    assert model.explore().complete
+    assert ends == {state.tables() for state in program.served_in_any_order(burst)}

@@ -102,7 +102,10 @@ class Both(Bloom):
 
 
 def test_a_node_that_is_never_idle_synchronises_and_answers(store: Counting) -> None:
-    rig = Rig(Both(), Limits(sync_ticks=10), store)
+    class Impatient(Both):
+        __batch__ = "all"  # The question doesn't wait for the countdown.
+
+    rig = Rig(Impatient(), Limits(sync_ticks=10), store)
     rig.program.count.insert((1_000,))
     rig.receive("ask", ("me", "c"))
     rig.driver.turn()

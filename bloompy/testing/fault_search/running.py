@@ -184,7 +184,31 @@ def run_once(test: Test, plan: Plan | None = None, **changes: Any) -> Outcome:
     Returns:
         the result, even if the test failed. Only Ctrl-C, a skip, an xfail, DoubtfulTest and the exception of pytest-timeout are raised.
     """
-    return run_in(None, test, plan if plan is not None else Plan(**changes))
+    plan = plan if plan is not None else Plan(**changes)
+    outcome = run_in(None, test, plan)
+    is_replay_of_token = plan.server_checksums is not None
+    if is_replay_of_token and not outcome.failed and outcome.sim._has_follow_ups:
+        return _with_shifted_faults(test, outcome.plan) or outcome
+    return outcome
+
+
+def _with_shifted_faults(test: Test, plan: Plan) -> Outcome | None:
+    """Return the failure of a token whose faults strike at the times at which they did in release 0.8.0, or None if there is none.
+
+    A token doesn't say which release has made it. That does no harm, since the result is a run of today's nodes in any case.
+    """
+    # Imported here, because few replays need these modules.
+    from bloompy.testing.fault_search.shifted_faults import SimulationWithoutFollowUps
+    from bloompy.testing.fault_search.shrink_simulation import DraftSimulation, is_numbered
+
+    if plan.schedule is None or not any(map(is_numbered, plan.schedule.decisions)):
+        return None
+    earlier = run_in(partial(SimulationWithoutFollowUps, None), test, plan)
+    assert isinstance(earlier.sim, DraftSimulation)
+    if not earlier.failed:
+        return None
+    shifted = run_in(partial(DraftSimulation, earlier.sim.as_draft()), test, plan)
+    return run_in(None, test, evolve(plan, schedule=shifted.schedule)) if shifted.failed else None
 
 
 def run_in(make: Callable[..., Simulation] | None, test: Test, plan: Plan) -> Outcome:

@@ -251,6 +251,8 @@ def test_a_message_may_always_arrive_in_a_batch():
 class Restless(Bloom):
     """Always has pending work. It is done if a tick has nothing else to do."""
 
+    __batch__ = "all"
+
     poke = interface.input("now: bool")
     flag = table("-> on: bool", default=False)
     done = table("yes: bool")

@@ -91,7 +91,7 @@ def with_silence[S: Hashable](fairness: Fairness[S], silent: Messages) -> Fairne
         steps = [step for step in fairness.steps_from(member) if not taken_by(step[0]) & silent]
         return [(action, None if sent_by(fairness.space, action) & silent else target) for action, target in steps]
 
-    return fairness.with_steps(steps_from)
+    return fairness.with_steps(steps_from, silent=silent)
 
 
 def parts_with_silence[S: Hashable](

@@ -27,6 +27,7 @@ from attrs import define
 from bloompy.engine.evaluator_protocols import LookaheadEvaluator
 from bloompy.engine.incremental.evaluator import IncrementalEvaluator
 from bloompy.engine.machine import Machine
+from bloompy.engine.one_input_machine import MAX_FOLLOW_UPS, OneInputMachine
 from bloompy.engine.rows.tick_types import KeyChange, PendingKeyChange, PlainRow, TickBatch
 from bloompy.errors import InvariantViolation
 from bloompy.language.analysis.transient_collections import reads, transient
@@ -77,6 +78,7 @@ class ProgramState:
         filled_scratches: the scratches that an input has filled so far. Only scratches that rules also fill are tracked.
         table_forms, forms: the forms of `tables`, and those of `rows` and of the temporaries.
         step: the number of ticks so far, or 0 if no rule reads `self.step`.
+        follow_ups: if the pending changes can set off a rule that needs no input, how many follow-up ticks have run. Otherwise None.
     """
 
     tables: tuple[frozenset[PlainRow], ...]
@@ -90,6 +92,12 @@ class ProgramState:
     table_forms: Forms = NO_FORMS
     forms: Forms = NO_FORMS
     step: int = 0
+    follow_ups: int | None = None
+
+    @property
+    def needs_follow_up(self) -> bool:
+        """Whether the next tick takes no input, because the node must finish what an earlier one has started."""
+        return self.follow_ups is not None and self.follow_ups < MAX_FOLLOW_UPS
 
     def settled_rows(self, table: str, key_of: Callable[[PlainRow], Key]) -> frozenset[PlainRow]:
         """Return the rows that a table has after its pending changes."""
@@ -218,6 +226,11 @@ class ProgramStates:
         # If no rule reads the tick number, it stays out of the state. Otherwise every tick would lead to a new state.
         step = machine.step if self._reads_step else 0
         beside_tables: tuple[Hashable, ...] = pending, filled, step, observed
+        follow_ups = None
+        if pending and isinstance(machine, OneInputMachine) and machine.rules.watched and machine.has_unfinished_work():
+            follow_ups = machine.follow_ups
+        if follow_ups:
+            beside_tables += (follow_ups,)
         if self._keeps_row_order:
             row_order = tuple([tuple(evaluator.read(name).values()) for name in self.visible])
             beside_tables += row_order, tuple([(name, tuple(changes)) for name, changes in changes_by_name.items()]), inbox
@@ -234,7 +247,9 @@ class ProgramStates:
             forms = {**table_forms, **view_forms} if view_forms else table_forms
             durable = {name: _rows_on_disk(evaluator.read(name), changes_by_name.get(name, {})) for name in self._durable_tables}
             origin = StateOrigin(before, tuple(batches))
-            state = ProgramState(tables, beside_tables, rows, durable, origin, pending, machine.pending(), filled, table_forms, forms, step)
+            state = ProgramState(
+                tables, beside_tables, rows, durable, origin, pending, machine.pending(), filled, table_forms, forms, step, follow_ups
+            )
             self._states[tables, beside_tables, variant, *table_forms.items()] = state
         self.take_back(machine, state)
         return state

@@ -267,6 +267,8 @@ class StateSpace:
             further = further_intakes(self.network, net, automaton, local, self.model.batch, state.budget[DUPLICATION])
             self._computed_steps += len(further)
             intakes += further
+        if local.program_state.needs_follow_up:
+            intakes = [intake for intake in intakes if not (intake.stimuli and all(automaton.can_wait(local, no) for no in intake.stimuli))]
         if local.group is not None:
             intakes = [intake for intake in intakes if local.group.may_take(self.messages[no] for no in set(intake.stimuli) if no >= 0)]
         if intakes and choose is not None:
@@ -292,6 +294,14 @@ class StateSpace:
         if local.group is not None:
             return [step if step[0].kind == "halt" else self._within_group(local.group, *step) for step in steps]
         return steps
+
+    def waiting_stimuli(self, state: State) -> Iterator[tuple[int, int]]:
+        """Yield the node and the number of each stimulus that could arrive now, at the nodes that need a follow-up tick first."""
+        for automaton in self.automata:
+            local = self.local(state, automaton.number)
+            if local.program_state.needs_follow_up:
+                for intake in single_intakes(self.network, state.net, automaton, local):
+                    yield from ((automaton.number, no) for no in intake.stimuli)
 
     def _add_ticks(self, steps: list[Step], state: State, automaton: NodeAutomaton, local: LocalState, stimuli: Stimuli, net: Net) -> None:
         """Append a step for each outcome of the tick that takes `stimuli`.

@@ -9,6 +9,7 @@ from itertools import compress
 from attrs import evolve
 
 from bloompy.engine.machine import Machine
+from bloompy.engine.one_input_machine import OneInputMachine
 from bloompy.engine.rows.tick_types import TickBatch
 from bloompy.language.analysis.transient_collections import reads
 from bloompy.runtime.ticks.batch_bisection import split_into_units
@@ -235,7 +236,10 @@ class StepEvaluator:
         """Return the choices of the timeouts that end in a step."""
         tables = [self._node.row_timeouts[no] for no in stimuli if no in self._node.row_timeouts]
         messages = [(self._messages[no].channel, self._messages[no].row) for no in stimuli if no >= 0]
-        return self._node.timeouts.endings(before.program_state, tables, messages, self._node.open_timeouts(before))
+        endings = self._node.timeouts.endings(before.program_state, tables, messages, self._node.open_timeouts(before))
+        if before.program_state.needs_follow_up:  # A deadline can pass before any tick, but no row expires in a follow-up tick.
+            return [ended for ended in endings if all(time is not None for _, time in ended)]
+        return endings
 
     def _implied_timeouts(self, before: LocalState, ended: Endings) -> Stimuli:
         """Return the stimuli whose limits a step uses up without taking them: for a late message, or for a late restart."""
@@ -323,7 +327,8 @@ class StepEvaluator:
                 return event
             return event[0], self._node.timeouts.as_arrived(before.program_state, ended, aged, *event, is_later=is_later)
 
-        if self._node.takes_one_input:
+        if isinstance(machine, OneInputMachine):
+            machine.follow_ups = before.program_state.follow_ups or 0
             arrived = self._rows.queue_with(before, stimuli, batch, seen)
         else:
             arrived = [seen((self._messages[no].channel, self._messages[no].row)) for no in stimuli if no >= 0]

@@ -187,7 +187,12 @@ class StepTicks:
             return
         middle = len(units) // 2
         for half in (units[:middle], units[middle:]):
+            yield from self._before_part(machine, batch, choices)
             yield from self._ticks_for(machine, self._part_of(machine, batch, half, choices), choices, units=half)
+
+    def _before_part(self, machine: Machine, failed: TickBatch, choices: SplitChoices) -> Iterator[tuple[TickBatch, Tick]]:
+        """Run the ticks that precede the next part of a failed tick. Only a node that takes one input in each tick has any."""
+        return iter(())
 
     def _retry_alone(
         self, machine: Machine, failed: TickBatch, suspect: InputUnit, choices: SplitChoices

@@ -28,6 +28,7 @@ TOO_LARGE_SPLIT = "a split tick of too many rows"
 UNDONE_START = "a crash before the very first fsync"
 UNFINISHED_SPLIT = "a crash or an end in the middle of a split tick"
 MIXED_FRAME = "a frame of several ticks and channels that arrives row by row"
+SPREAD_ARRIVALS = "stimuli that arrive between the follow-up ticks for which they all wait"
 
 
 def _is_too_large_to_split(program, batch) -> bool:
@@ -45,12 +46,14 @@ class Waiting:
         taken: the messages that leave the network with the next tick. A duplicate does not, since its other copy is still in flight.
         lost: how many of the messages in `taken` were lost, and not delivered.
         inputs: the positions in `Scenario.inputs` of the staged inputs.
+        held_back: how many stimuli there were at the first follow-up tick that went ahead of any.
     """
 
     arrived: int = 0
     taken: Counter[Message] = field(factory=Counter)
     lost: int = 0
     inputs: list[int] = field(factory=list)
+    held_back: int = 0
 
     @property
     def stimuli(self) -> int:
@@ -82,6 +85,7 @@ class ObservedSimulation(Simulation):
         self._tables = scenario.programs.tables
         self._latest: dict[str, Move] = {}  # The last move of each node.
         self._taken: Waiting | None = None  # The stimuli of the tick that is about to run, unless it is a part of a failed tick.
+        self._is_follow_up = False  # Whether that tick goes ahead of the waiting stimuli.
         self._turn: list[tuple[int, Move]] = []  # The ticks of the current event, each with its number.
         self._checked: Move | None = None  # The tick after which the cluster invariants are being checked.
         self._sent_in_turn: Counter[Message] = Counter()
@@ -194,8 +198,14 @@ class ObservedSimulation(Simulation):
 
     def _take(self, address: str, take, *arguments):
         """Note that a node collects new input. It does not do so while it splits a failed tick."""
-        self._taken = self.waiting[address]
-        self.waiting[address] = Waiting()
+        self._is_follow_up = self.scenario.programs.takes_one_input and self.hosts[address].machine.needs_follow_up()
+        waiting = self.waiting[address]
+        if self._is_follow_up:
+            self._taken = Waiting()
+            waiting.held_back = waiting.held_back or waiting.stimuli
+        else:
+            self._taken = waiting
+            self.waiting[address] = Waiting()
         return take(*arguments)
 
     def _run_tick(self, address: str, run, batch, commit):
@@ -203,13 +213,12 @@ class ObservedSimulation(Simulation):
         host = self.hosts[address]
         is_part = self._taken is None
         taken, self._taken = self._taken or Waiting(), None
-        move = Move(address, self.clocks(), True, {}, +taken.taken, inputs=tuple(taken.inputs), steps=1 + taken.lost)
+        move = Move(address, self.clocks(), True, {})
         move.is_part = is_part
-        move.has_stimuli = taken.stimuli > 0
+        self._add_stimuli(move, batch, taken)
         # A model may take the stimuli of a node's first tick in a further step, if that has the same result.
         move.steps += batch.step == 1 and move.has_stimuli
         move.is_first = host.incarnation == 1 and batch.step == 1
-        move.leaves = frozenset(self._assumptions_left(batch, taken))
         self._turn.append((batch.step, move))
         try:
             tick = run(batch, commit)
@@ -224,17 +233,31 @@ class ObservedSimulation(Simulation):
             move.is_busy |= self.scenario.programs.takes_one_input and host.machine.waiting_count > 0
         rows = [(channel, row) for channel, channel_rows in tick.sent.items() for row in channel_rows]
         move.sent = Counter((channel, row) for channel, row in rows if channel != "again" and row[0] != address)
-        move.is_busy |= move.sent.total() < len(rows)
+        if move.sent.total() < len(rows):
+            move.is_busy = True
+            # The waiting stimuli are ahead of the node's messages to itself, so they count as taken although no tick has read them.
+            if self._is_follow_up and not is_part:
+                self._add_stimuli(move, batch, self.waiting[address])
+                self.waiting[address] = Waiting()
         # The order of a tick's rows in one channel depends on the order in which the node has stored them.
         if self.scenario.network == "fifo" and len({(channel, row[0]) for channel, row in move.sent}) < len(move.sent):
             move.leaves |= {"row order"}
         return tick
+
+    def _add_stimuli(self, move: Move, batch, taken: Waiting) -> None:
+        move.taken = +taken.taken
+        move.inputs = tuple(taken.inputs)
+        move.steps = 1 + taken.lost
+        move.has_stimuli = taken.stimuli > 0
+        move.leaves = frozenset(self._assumptions_left(batch, taken))
 
     def _assumptions_left(self, batch, taken: Waiting):
         """Yield the names of the assumptions that the input of a tick does not keep."""
         scenario = self.scenario
         if taken.stimuli > (scenario.batch if batch.step > 1 else 0):
             yield "batch" if taken.stimuli <= max(MAX_RELAXED_BATCH, scenario.batch + 1) else TOO_LARGE_TICK
+        if 0 < taken.held_back < taken.stimuli:
+            yield SPREAD_ARRIVALS
         # In a model without time, the simulation's clock matters as soon as a timer fires or a row expires by itself.
         if scenario.until_s is None and batch.now > 0 and ("beat" in batch.events or SOFT_TABLES & batch.changes.keys()):
             yield "no timers"
