@@ -253,8 +253,11 @@ FAILING_IN_A_SECOND_SEARCH = {
 }
 
 
+REFUSED_BEFORE_THE_SEARCH = {"changed variables"}
+
+
 @pytest.mark.slow
-@pytest.mark.parametrize("name", [name for name in MODEL_ALLOWS if name not in FAILING_IN_A_SECOND_SEARCH])
+@pytest.mark.parametrize("name", [name for name in MODEL_ALLOWS if name not in {*FAILING_IN_A_SECOND_SEARCH, *REFUSED_BEFORE_THE_SEARCH}])
 def test_each_doubt_fails_the_test_and_names_the_way_to_allow_it(name):
     make, words = DOUBTFUL[name]
     [doubt] = doubts(make())
