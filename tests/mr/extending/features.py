@@ -70,7 +70,8 @@ class Accounting(ExtensibleJobTracker, values={"account": Account}, queries={"bi
 
     @rule
     def charge_accounts(self):
-        maps = (row(account=self.job_value[e.jobid, "account"].value, maps=agg.count()) for e in self.attempt_end(kind="map", state="SUCCEEDED"))
+        maps = (row(account=v.value, maps=agg.count())
+                for e in self.attempt_end(kind="map", state="SUCCEEDED") for v in self.job_value((e.jobid, "account")))
         self.used <+- (row(m, maps=self.used[m].maps + m.maps) for m in maps)
         self.used <+- ((c.argument.account, self.used[c.argument.account].maps + c.argument.maps) for c in self.client_call(name="charge"))
         self.call_result <= (row(c, value=Bill(c.argument, self.used[c.argument].maps)) for c in self.client_call(name="bill"))
