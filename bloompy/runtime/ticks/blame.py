@@ -20,7 +20,6 @@ If a message itself is at fault, the program gets it in the input `blamed_messag
 from __future__ import annotations
 
 from collections.abc import Callable
-from contextlib import nullcontext
 from functools import cached_property
 
 from bloompy.engine.machine import Machine
@@ -115,15 +114,19 @@ class Blame:
 
     def _apply_entry(self, now: float) -> None:
         """Run the next entry without any input, so that its outcome depends only on the log, the state and the code."""
-        # The group has committed the rows of a snapshot, even if one of the user's views lacks a row among them.
-        with self._machine.excuses.granting() if self._suspects("snapshot") else nullcontext([]) as letters:
-            error = self._attempt({"reads": ""}, now)
-        for letter in letters:
-            self._set_aside(*letter)
+        error = self._install_snapshot(now) if self._suspects("snapshot") else self._attempt({"reads": ""}, now)
         if error is not None:
             what = "trouble" if isinstance(error, LOCAL_ERRORS) else "entry"
             timing = {"later": ""} if is_from_next_state(error) else {}
             self._fail("entry", error, {**_HELD, **timing, what: error_text(error, self._machine)}, now)
+
+    def _install_snapshot(self, now: float) -> Exception | None:
+        """Let a waiting snapshot take effect. The group has committed its rows, even if one of the user's views lacks a row among them."""
+        with self._machine.excuses.granting() as letters:
+            error = self._attempt({"reads": ""}, now)
+        for letter in letters:
+            self._set_aside(*letter)
+        return error
 
     def _fail(self, what: str, error: Exception, orders: dict[str, str], now: float) -> None:
         """Let the program fail a request, and make a dead letter of it. If the tick fails even so, the error ends the node."""
