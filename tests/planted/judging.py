@@ -19,8 +19,8 @@ import math
 import threading
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
-from itertools import accumulate
+from concurrent.futures import Executor, ThreadPoolExecutor
+from itertools import accumulate, product
 from pathlib import Path
 from typing import NamedTuple
 
@@ -69,13 +69,12 @@ class Judge:
         """Judge the mistakes. Each survivor may add tests that cost up to `beyond_s` to the second round."""
         self._find_reaching_tests(mistakes)
         with ThreadPoolExecutor(cores()) as pool:
-            in_gate = dict(zip(mistakes, pool.map(lambda mistake: self._try_gate(mistake, FIRST_ROUND_S), mistakes), strict=True))
+            in_gate = self._try_gate_on_each(pool, mistakes, FIRST_ROUND_S)
             survivors = [mistake for mistake in mistakes if in_gate[mistake] is None]
             click.echo(f"{len(survivors)} of {len(mistakes)} mistakes have survived the first round.")
             beyond = dict[Mistake, str]()
             list(pool.map(lambda tests: self._try_together(survivors, tests, beyond), self._beyond_the_gate(survivors, beyond_s)))
-            in_gate.update(zip(beyond, pool.map(lambda mistake: self._try_gate(mistake, FIRST_ROUND_S + THIRD_ROUND_S), beyond), strict=True))
-        self._check_innocence([test for test in in_gate.values() if test not in (None, AN_IMPORT)])
+            in_gate |= self._try_gate_on_each(pool, list(beyond), FIRST_ROUND_S + THIRD_ROUND_S)
         verdicts = dict.fromkeys(mistakes, Verdict(Finder.NOTHING))
         verdicts |= {mistake: Verdict(Finder.FULL_RUN, test) for mistake, test in beyond.items()}
         return verdicts | {mistake: Verdict(Finder.GATE, test) for mistake, test in in_gate.items() if test is not None}
@@ -90,6 +89,20 @@ class Judge:
             lines_by_file = numpy.diff(numpy.searchsorted(lines, starts), append=len(lines))
             for number in numpy.flatnonzero(is_reached[needed]):
                 self._reaching[mistakes[number]][test.name] = int(lines_by_file[files[number]])
+
+    def _try_gate_on_each(self, pool: Executor, mistakes: Sequence[Mistake], budgets_s: Sequence[float]) -> dict[Mistake, str | None]:
+        """Return a test of the gate that finds each mistake, or None.
+
+        A test that also fails without a mistake has found nothing, so the mistakes that it seemed to find meet the other tests instead.
+        """
+        found = dict[Mistake, str | None]()
+        while mistakes:
+            found.update(zip(mistakes, pool.map(lambda mistake: self._try_gate(mistake, budgets_s), mistakes), strict=True))
+            broken = self._failing_anyway({test for mistake in mistakes if (test := found[mistake]) not in (None, AN_IMPORT)})
+            mistakes = [mistake for mistake in mistakes if found[mistake] in broken]
+            for mistake, test in product(mistakes, broken):
+                self._reaching[mistake].pop(test, None)
+        return found
 
     def _try_gate(self, mistake: Mistake, budgets_s: Sequence[float]) -> str | None:
         """Return a test of the gate that finds a mistake, or None. Each budget pays for one batch of the tests that are left."""
@@ -174,10 +187,17 @@ class Judge:
         is_guilty = suspects and self._trial(suspects, [test], is_gate=False) and not self._trial([], [test], is_gate=False)
         return suspects[0] if is_guilty else None
 
-    def _check_innocence(self, names: list[str]) -> None:
-        """Raise an error if a test that has found a mistake also fails without one."""
-        if names and (failed := self._trial([], [self._by_name[name] for name in sorted(set(names))], is_gate=True)):
-            raise click.ClickException(f"{failed} fails without any mistake, so the counts would be wrong. Fix that test first.")
+    def _failing_anyway(self, names: Iterable[str]) -> list[str]:
+        """Return those tests that fail without any mistake."""
+        waiting = sorted(names)
+        broken = []
+        while waiting and (failed := self._trial([], [self._by_name[name] for name in waiting], is_gate=True)):
+            if failed == AN_IMPORT:
+                raise click.ClickException("the tests can't be collected even without a mistake. Fix that, and measure again.")
+            click.echo(f"{failed} fails without any mistake, so it doesn't count")
+            broken.append(failed)
+            waiting = waiting[waiting.index(failed) + 1 :]
+        return broken
 
     def _trial(self, mistakes: Sequence[Mistake], tests: Sequence[Record], is_gate: bool) -> str | None:
         orders = [*map(str, mistakes), *((test.name, is_gate and limit_of(test.name, self._limits)) for test in tests)]

@@ -55,6 +55,7 @@ def fill(rows):
 TESTS = """
 import subprocess, sys
 from product import fill
+def test_broken(): assert False
 def test_in_gate(): assert "for the gate" in fill([])
 def test_beyond(): subprocess.run([sys.executable, "-c", "from product import fill; assert 'for the full run' in fill([])"], check=True)
 """
@@ -70,7 +71,7 @@ def test_each_mistake_is_traced_to_the_run_that_finds_it(tmp_path, monkeypatch):
     (clone / "checks/test_it.py").write_text(TESTS)
     (clone / "tests").symlink_to(ROOT / "tests")
     shutil.copy(startup.__file__, clone / "sitecustomize.py")
-    tests = [record(f"checks/test_it.py::test_{name}", 0.1, range(6)) for name in ("in_gate", "beyond")]
+    tests = [record(f"checks/test_it.py::test_{name}", 0.1, range(6)) for name in ("broken", "in_gate", "beyond")]
     measurement = Measurement(clone, {str(clone / "product/__init__.py"): 0}, tests)
 
     mistakes = sorted(draw_mistakes(measurement, "product", 9, random.Random(0)))
