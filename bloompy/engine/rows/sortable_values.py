@@ -96,7 +96,7 @@ class SortableValues:
             order = SortedKeyList(self._values, key)
             # A search also compares a value with itself, which a lone value without an order wouldn't show otherwise.
             is_chain = all(_are_in_order(low, high) for low, high in pairwise(map(key, [order[0], *order])))
-        except Exception:
+        except Exception:  # The user's comparisons may raise anything.
             is_chain = False
         if not is_chain:
             self._scans_until_sort = _SCANS_BETWEEN_SORTS
@@ -118,7 +118,7 @@ def _fits_into(order: SortedKeyList, value: Any) -> bool:
         previous = order.key(order[position - 1]) if position else key
         following = order.key(order[position]) if position < len(order) else key
         return _are_in_order(previous, key) and _are_in_order(key, following)
-    except Exception:
+    except Exception:  # The user's comparisons may raise anything.
         return False
 
 
@@ -127,6 +127,6 @@ def _sorted_position(order: SortedKeyList, value: Any) -> int | None:
     try:
         start = order.bisect_left(value)
         offset = position_of(list(order.irange(value, value)), value)
-    except Exception:
+    except Exception:  # The user's comparisons may raise anything.
         return None
     return None if offset < 0 else start + offset
