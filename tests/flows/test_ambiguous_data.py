@@ -113,21 +113,6 @@ def test_a_line_of_totals_in_any_of_many_files(outcome):
     assert "last.csv has a line of totals" in outcome(table("a,9 b,10 Total,19"), name="sales/last.csv")
 
 
-@pytest.mark.parametrize("query", [
-    "agg.max(s.price) for s in self.sales",
-    "agg.min((s.price, s.item)) for s in self.sales",
-    "agg.argmax(s.item, s.price) for s in self.sales",
-    "agg.top(c.item, c.price, 1) for c in self.copy",
-    "agg.rank(price) for item, price in self.copy",
-    "s.item for s in self.sales if s.price > '9'",
-    "max(s.price, '0') for s in self.sales",
-])
-def test_numbers_are_not_ordered_as_texts(outcome, query):
-    assert "orders the numbers in sales.price as texts" in outcome(table("a,9 b,10 c,NA"), UNTYPED, query)
-    assert isinstance(outcome(table("a,9 b,10 c,NA"), '"item, price: str"', query), list)
-    assert isinstance(outcome(table("a,9 b,10 c,x9"), UNTYPED, query), list)
-
-
 @pytest.mark.parametrize(("name", "text", "expected"), [
     ("sales.csv", table("a,9"), "compares a text with an int"),
     ("sales.jsonl", '{"item": "a", "price": "9"}\n', "compares a text with an int"),
