@@ -170,8 +170,12 @@ class History:
     def parse_json_lines(cls, text: str) -> History:
         """Read a history from lines such as `{"type": "invoke", "process": 0, "f": "write", "value": 1, "time": 12}`.
 
+        This also reads the JSON that Jepsen's tools write. The events may be the items of one array. An event without `f` is a "txn", and
+        all events without `process` belong to one client. Times are seconds, unless all are whole numbers and some reach a million:
+        then they are nanoseconds.
+
         Raises:
-            HistoryError: if a line cannot be read. The error message gives the line number.
+            HistoryError: if an event cannot be read. The error message gives its line, or its position in the array.
         """
         from bloompy.testing.histories import json_lines
 

@@ -2,22 +2,34 @@
 
     {"type": "invoke", "process": 0, "f": "write", "value": 1, "time": 12}
 
-JSON lists are read as tuples. Sets and bytes are objects with one key: `{"$set": […]}` and `{"$bytes": "base64"}`. Times can have any unit,
-since checkers use only the order of events.
+JSON lists are read as tuples. Sets and bytes are objects with one key: `{"$set": […]}` and `{"$bytes": "base64"}`.
+
+We write times as floats, in seconds, whereas Jepsen counts whole nanoseconds. Only reports depend on the unit, since checkers use the order
+of the events. The reader also accepts Jepsen's other form, a single array of events.
 """
 
 from __future__ import annotations
 
 import base64
 import json
+import math
 from collections.abc import Iterable, Iterator
 from typing import Any
+
+from attrs import evolve
 
 from bloompy.base.human_readable_text import printable
 from bloompy.errors import HistoryError
 from bloompy.testing.histories.operation import Event, literal
 
 _KINDS = ("invoke", "ok", "fail", "info")
+_ONLY_FUNCTION = "txn"
+"""Histories of transactions often leave out `f`, because all their operations have the same one."""
+_ONLY_PROCESS = "client"
+"""The process of events that name none. If their operations overlap, `History.of_events` refuses them, since it can't pair the events."""
+_MIN_NANOSECONDS = 1_000_000
+"""Whole numbers that all stay below this are seconds, as in a history that was written by hand. No real test ends within a millisecond."""
+_ERRORS = (ValueError, TypeError, KeyError, AttributeError, OverflowError, RecursionError)
 
 
 def write(events: Iterable[Event]) -> str:
@@ -29,42 +41,72 @@ def write(events: Iterable[Event]) -> str:
     return "".join(f"{json.dumps(_event_to_json(event), ensure_ascii=False)}\n" for event in events)
 
 
-def read(text: str) -> Iterator[Event]:
-    """Yield an event for each non-empty line of `text`.
+def read(text: str) -> list[Event]:
+    """Return the events of a text that has one in each line, or all in one array.
 
     Raises:
-        HistoryError: a line cannot be read. The error message gives the line number.
+        HistoryError: an event cannot be read. The error message gives its line, or its position in the array.
     """
-    for number, line in enumerate(text.removeprefix("\ufeff").split("\n"), 1):
+    text = text.removeprefix("\ufeff")
+    events = list(_read_array(text) if text.lstrip().startswith("[") else _read_lines(text))
+    times = [event.time_s for event in events]
+    is_in_nanoseconds = all(type(time) is int for time in times) and max(times, default=0) >= _MIN_NANOSECONDS
+    return [evolve(event, time_s=event.time_s / (1e9 if is_in_nanoseconds else 1)) for event in events]
+
+
+def _read_lines(text: str) -> Iterator[Event]:
+    for number, line in enumerate(text.split("\n"), 1):
         if line.strip():
             try:
                 yield _event_from_json(json.loads(line))
-            except (ValueError, TypeError, KeyError, AttributeError, RecursionError) as error:
-                raise HistoryError(
-                    f"line {number} cannot be read ({type(error).__name__}: {error}): {printable(line[:80])!r}",
-                    hint='a line is {"type": "invoke", "process": 0, "f": "write", "value": 1, "time": 12}',
-                ) from error
+            except _ERRORS as error:
+                raise _unreadable(f"line {number}", line, error) from error
+
+
+def _read_array(text: str) -> Iterator[Event]:
+    try:
+        items = json.loads(text)
+    except (ValueError, RecursionError) as error:
+        number = getattr(error, "lineno", 1)
+        raise _unreadable(f"line {number}", text.split("\n")[number - 1], error) from error
+    for number, fields in enumerate(items, 1):
+        try:
+            yield _event_from_json(fields)
+        except _ERRORS as error:
+            raise _unreadable(f"event {number} of the array", json.dumps(fields), error) from error
+
+
+def _unreadable(place: str, text: str, error: Exception) -> HistoryError:
+    return HistoryError(
+        f"{place} cannot be read ({type(error).__name__}: {error}): {printable(text[:80])!r}",
+        hint='each line is an event such as {"type": "invoke", "process": 0, "f": "write", "value": 1, "time": 12}',
+    )
 
 
 def _event_to_json(event: Event) -> dict[str, Any]:
     """Return the JSON object for an event."""
-    fields = {"type": event.kind, "process": event.process, "f": event.function, "value": _value_to_json(event.value), "time": event.time_s}
-    return {**fields, "error": event.error} if event.error else fields
+    fields = {"type": event.kind, "process": event.process, "f": event.function, "value": _value_to_json(event.value)}
+    return fields | {"time": float(event.time_s)} | ({"error": event.error} if event.error else {})
 
 
 def _event_from_json(fields: dict[str, Any]) -> Event:
-    """Build an event from a JSON object. Names may begin with a colon, as Clojure's keywords do in Jepsen's histories."""
+    """Build an event from a JSON object, with its time in the unit of the file.
+
+    Names may begin with a colon, as Clojure's keywords do in Jepsen's histories.
+    """
     kind = fields["type"].lstrip(":")
-    process = fields["process"]
+    process = _ONLY_PROCESS if fields.get("process") is None else fields["process"]
+    function = _ONLY_FUNCTION if fields.get("f") is None else str(fields["f"]).lstrip(":")
+    time = fields.get("time") or 0
     error = fields.get("error") or ""
     if kind not in _KINDS:
         raise ValueError(f"type is one of {', '.join(_KINDS)}")
     if isinstance(process, bool) or not isinstance(process, str | int):
         raise TypeError("process is a number or a string")
+    if not math.isfinite(time):
+        raise ValueError("time is a finite number")
     error_text = error if isinstance(error, str) else json.dumps(error)
-    return Event(
-        kind, process, str(fields["f"]).lstrip(":"), _value_from_json(fields.get("value")), float(fields.get("time", 0.0)), error_text
-    )
+    return Event(kind, process, function, _value_from_json(fields.get("value")), time, error_text)
 
 
 def _value_to_json(value: Any) -> Any:

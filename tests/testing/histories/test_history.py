@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 import xml.etree.ElementTree as ElementTree
 
@@ -17,6 +18,7 @@ from bloompy.testing.histories import (
     Operation,
     Recorder,
     check_counter,
+    isolated,
     linearizable,
     models,
 )
@@ -46,7 +48,11 @@ def test_events_and_operations_are_the_same_history(name, random):
 @settings(max_examples=15)  # `test_literals.py` has a thousand values as text
 @given(any_text(min_size=1) | st.integers(), any_text(min_size=1), values, values)
 def test_text_and_json_lines_give_the_history_back(process, function, argument, result):
-    events = [Event("invoke", process, function, argument, 0.25), Event("ok", process, function, result, 1.5), Event("invoke", f"{process} too", "f")]
+    events = [
+        Event("invoke", process, function, argument, 0.25),
+        Event("ok", process, function, result, 1.5),
+        Event("invoke", f"{process} too", "f"),
+    ]
     history = History.of_events(events)
     assert History.parse(history.text()) == history
     assert History.parse("\ufeff" + history.text().replace("\n", "\r\n")) == history
@@ -68,7 +74,7 @@ def test_any_text_is_a_history_or_refused_with_its_line(text):
         try:
             parse(text)
         except HistoryError as error:
-            assert "line" in error.message or "began" in error.message or "ended" in error.message  # noqa: PT017
+            assert "cannot be read" in error.message or "began" in error.message or "ended" in error.message  # noqa: PT017
 
 
 @pytest.mark.parametrize(
@@ -87,7 +93,9 @@ def test_a_text_that_is_no_history_is_refused(text, message):
         History.parse(text)
 
 
-@pytest.mark.parametrize("line", ["[]", "{}", '{"type": "x", "process": 0, "f": "g"}', '{"type": "ok", "process": [1], "f": "g"}', "nonsense"])
+@pytest.mark.parametrize(
+    "line", ["[]", "{}", '{"type": "x", "process": 0, "f": "g"}', '{"type": "ok", "process": [1], "f": "g"}', "nonsense"]
+)
 def test_a_json_line_that_is_no_event_is_refused(line):
     with pytest.raises(HistoryError, match="line 2 cannot be read"):
         History.parse_json_lines('{"type": "invoke", "process": 0, "f": "g"}\n' + line)
@@ -108,6 +116,42 @@ def test_a_history_of_jepsen_is_read():
     assert linearizable(history, models.independent(models.cas_register()))
     wrong = History.parse_json_lines(text.replace("[1, 6]", "[1, 5]"))
     assert linearizable(wrong, models.independent(models.cas_register())).valid is False
+
+
+@pytest.mark.parametrize("layout", ["lines", "array", "array in one line"])
+@pytest.mark.parametrize("lacking", [(), ("f",), ("process",), ("time",), ("f", "process", "time")])
+def test_a_history_of_jepsen_is_read_in_all_its_forms(layout, lacking):
+    steps = [("invoke", [["append", 7, 1]]), ("fail", [["append", 7, 1]]), ("invoke", [["r", 7, None]]), ("ok", [["r", 7, [1]]])]
+    events = [
+        {"index": i, "type": kind, "process": i // 2, "f": "txn", "value": value, "time": i * 1_500_000_000}
+        for i, (kind, value) in enumerate(steps)
+    ]
+    lines = [json.dumps({key: value for key, value in event.items() if key not in lacking}) for event in events]
+    text = {"lines": "\n".join(lines), "array": "[" + ",\n ".join(lines) + "]\n", "array in one line": f"[{','.join(lines)}]"}[layout]
+    history = History.parse_json_lines(text)
+    assert [operation.function for operation in history] == ["txn", "txn"]
+    assert [(each.start_s, each.end_s) for each in history] == ([(0, 0)] * 2 if "time" in lacking else [(0, 1.5), (3, 4.5)])
+    assert list(isolated(history, "read committed").kinds) == ["G1a"]
+
+
+@pytest.mark.parametrize("times", [(0, 2), (1_800_000_000, 1_800_000_002), (0.0, 5e9)])
+def test_our_own_times_stay_seconds(times):
+    history = History([Operation("a", "f", start_s=times[0], end_s=times[1])])
+    assert History.parse_json_lines(history.json_lines()) == history
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ('[{"type": "invoke"},\n {"type": "ok"}\n {"type": "invoke"}]', "line 3 cannot be read"),
+        ('[{"type": "invoke"}, {"type": "done"}]', "event 2 of the array cannot be read"),
+        ('[{"type": "invoke", "time": "noon"}]', "event 1 of the array cannot be read"),
+        ('[{"type": "invoke"}, {"type": "invoke"}, {"type": "ok"}, {"type": "ok"}]', "began 'txn' before its 'txn' ended"),
+    ],
+)
+def test_an_array_that_is_no_history_is_refused(text, message):
+    with pytest.raises(HistoryError, match=message):
+        History.parse_json_lines(text)
 
 
 def test_what_json_cannot_hold_is_refused():
