@@ -10,7 +10,7 @@ import random
 import signal
 import sys
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from typing import Any
 from uuid import uuid4
 
@@ -118,6 +118,30 @@ def test_what_is_written_appears_whole_or_never(fs: BloompyFileSystem) -> None:
         assert fs.cat("/whole/c") == b"cdd"  # what is added is seen at once
         file.write("e")
     assert fs.read_text("/whole/c") == "cdde"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("mode", "compression"), [("ab", None), ("a", None), ("a", "gzip")])
+@pytest.mark.parametrize("size", [3, 5_000_000])
+def test_an_append_in_a_transaction_waits_for_the_commit(fs: BloompyFileSystem, mode: str, compression: str | None, size: int) -> None:
+    def append_to_both() -> None:
+        for path in "/held/old", "/held/new":
+            with fs.open(path, mode, compression=compression) as file:
+                file.write(b"x" * size if "b" in mode else "x" * size)
+                file.flush()
+
+    fs.write_text("/held/old", "old", compression=compression)
+    before = fs.cat("/held", recursive=True)
+    with suppress(ZeroDivisionError), fs.transaction:
+        append_to_both()
+        assert fs.cat("/held", recursive=True) == before
+        raise ZeroDivisionError
+    assert fs.cat("/held", recursive=True) == before
+    with fs.transaction:
+        append_to_both()
+    assert fs.read_text("/held/old", compression=compression) == "old" + "x" * size
+    assert fs.read_text("/held/new", compression=compression) == "x" * size
+    fs.rm("/held", recursive=True)
 
 
 @pytest.mark.slow

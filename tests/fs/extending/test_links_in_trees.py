@@ -80,7 +80,7 @@ COPIES: dict[str, Operation] = {
     "distcp": lambda s: s.run("distcp --update /t /out"),
     "fsspec copy": lambda s: s.spec.copy("/t", "/out", recursive=True),
     "fsspec get": lambda s: s.spec.get("/t/d/*", str(s.local), recursive=True),
-    "fsspec cat": lambda s: (s.local / "all").write_bytes(b"".join(s.spec.cat("/t", recursive=True, on_error="omit").values())),
+    "fsspec cat": lambda s: (s.local / "all").write_bytes(b"".join(s.spec.cat("/t", recursive=True).values())),
 }
 CHANGES: dict[str, Operation] = {
     "chmod": lambda s: s.run("chmod -R 777 /t"),
@@ -93,6 +93,11 @@ CHANGES: dict[str, Operation] = {
 def test_a_copy_leaves_out_links(site: Site, name: str) -> None:
     COPIES[name](site)
     assert site.copied() == [b"own"]
+
+
+@pytest.mark.parametrize(("path", "expected"), [("/t", {"/t/d/f": b"own"}), ("/t/*", {"/t/d/f": b"own"}), ("/out", {})])
+def test_fsspec_reads_the_files_of_a_tree(site: Site, path: str, expected: dict[str, bytes]) -> None:
+    assert site.spec.cat(path, recursive=True) == expected
 
 
 def test_a_move_by_a_pattern_loses_no_link(site: Site) -> None:
