@@ -1,5 +1,9 @@
 """Python's `frozendict` works as ours does, and a lazily imported type as a plain one. `tests/values` also draws that frozendict."""
 
+import json
+from dataclasses import dataclass
+from datetime import datetime, time
+
 import pytest
 
 import bloompy
@@ -12,6 +16,7 @@ from bloompy.runtime.transports.row_codec import RowCodec
 from bloompy.values.partition_hash import partition_of
 from bloompy_mr.data.key_order import place
 from bloompy_mr.data.serialization import pack
+from tests.flows.harness import rows, saved
 from tests.language.new_python.sent_scripts import result_in_worker
 from tests.values.drawn_values import DrawnColumn, DrawnValue
 from tests.values.places import Places
@@ -122,3 +127,17 @@ def test_a_job_carries_a_frozendict(tmp_path):
             return PARTS
     """
     assert result_in_worker(script, tmp_path) == "frozendict({'half': 2})"
+
+
+@dataclass(frozen=True)
+class Stamps:
+    by_name: frozendict[str, datetime]
+    by_time: frozendict[datetime, tuple[time, ...]]
+
+
+def test_the_times_in_a_mapping_of_a_file_are_cut_off_and_not_rounded(tmp_path):
+    text, last = "2024-12-31T23:59:59.9999999", datetime(2024, 12, 31, 23, 59, 59, 999999)
+    path = saved(tmp_path / "a.jsonl", json.dumps({"value": {"by_name": {"end": text}, "by_time": {text: [text[11:]]}}}))
+    assert [row[0] for row in rows(path, "value: Stamps", scope={"Stamps": Stamps})] == [
+        Stamps(frozendict(end=last), frozendict({last: (last.time(),)}))
+    ]
