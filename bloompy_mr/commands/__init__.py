@@ -6,12 +6,10 @@ when it runs, so that `--help` stays fast.
 
 from __future__ import annotations
 
-from bloompy_mr.commands import flows as flows
-from bloompy_mr.commands import jobs as jobs
-from bloompy_mr.commands import jobtracker as jobtracker
-from bloompy_mr.commands import logs as logs
-from bloompy_mr.commands import run as run
-from bloompy_mr.commands import simulate as simulate
-from bloompy_mr.commands import streaming as streaming
-from bloompy_mr.commands import tasktracker as tasktracker
+from importlib import import_module
+
 from bloompy_mr.commands.command_group import mr as mr
+
+# An `import` statement would never run under PYTHON_LAZY_IMPORTS=all, since nothing uses these names.
+for _module in ("flows", "jobs", "jobtracker", "logs", "run", "simulate", "streaming", "tasktracker"):
+    import_module(f"{__name__}.{_module}")

@@ -5,13 +5,13 @@ Otherwise the rule runs "by rows", in generated Python, and this module reports 
 
 from __future__ import annotations
 
-import builtins
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from bloompy.base.user_code.impure_calls import ImpurityWalk
 from bloompy.base.user_code.kept_state import changed_variables, state_in
+from bloompy.base.user_code.objects import MISSING
 from bloompy.base.user_code.walk import QUICK_ITEMS
 from bloompy.engine.names.references import add_rule, named_by_expressions, named_by_query
 from bloompy.engine.rows.tick_types import Environment
@@ -82,9 +82,8 @@ def global_lookup(environment: Environment, name: str) -> Callable[[str], Any]:
     scope = environment.scopes.get(name)
 
     def value(name: str) -> Any:
-        for space in (scope.closure, scope.globals, vars(builtins)) if scope else ():
-            if name in space:
-                return space[name]
+        if scope and (found := scope.value_of(name, MISSING)) is not MISSING:
+            return found
         raise NotColumnar(f"uses {name}")
 
     return value

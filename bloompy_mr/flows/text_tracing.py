@@ -26,7 +26,6 @@ from bloompy.language.ir import nodes
 from bloompy.language.ir.ast_templates import filled
 from bloompy.language.ir.rewrite import STAGE
 from bloompy_mr.flows.formats.type_conversion import without_none
-from bloompy_mr.flows.mismatched_comparisons import value_of_global
 
 _TO_NUMBER = (int, float, complex, Decimal, Fraction)
 _FOR_TEXTS = (len, repr, format, isinstance, print)
@@ -364,8 +363,8 @@ class _RuleReader:
         match tree:
             case _Leaf(node=nodes.Const(value)) | ast.Constant(value):
                 return value
-            case _Leaf(node=nodes.Global(name)):
-                return value_of_global(name, self.environment.scopes.get(self.rule.scope))
+            case _Leaf(node=nodes.Global(name)) if scope := self.environment.scopes.get(self.rule.scope):
+                return scope.value_of(name)
             case _Leaf(node=nodes.Parameter(name)):
                 return self.environment.parameters.get(name)
             case ast.Attribute(value, name):

@@ -21,6 +21,7 @@ from typing import Any
 
 from attrs import evolve, frozen
 
+from bloompy.base.user_code.objects import MISSING
 from bloompy.engine.columnar.attribute_classes import AttributeClasses
 from bloompy.engine.columnar.pipeline_steps import (
     AggregateResult,
@@ -536,8 +537,6 @@ def literal_value(literal: Literal, environment: Environment) -> Any:
     if not literal.is_global:
         return literal.value
     scope = environment.scopes.get(literal.scope)
-    if scope is not None:
-        for namespace in (scope.closure, scope.globals):
-            if literal.value in namespace:
-                return namespace[literal.value]
+    if scope is not None and (value := scope.value_of(literal.value, MISSING)) is not MISSING:
+        return value
     raise ColumnarUnsupported(f"the name {literal.value}")

@@ -51,7 +51,7 @@ class SelectionTest:
         values = self.values
         if self.scope:
             scope = scopes.get(self.scope)
-            values = scope and scope.closure.get(values, scope.globals.get(values))
+            values = scope and scope.value_of(values)
             values = (values,) if self.single else values
         if type(value) is not str or type(values) not in (tuple, frozenset, set, list, dict):
             return True

@@ -194,18 +194,13 @@ def _common_scope(rule: Rule, inner: Rule, scopes: Mapping[str, Scope]) -> str |
         return inner.scope
     outer_scope = scopes[rule.scope]
     inner_scope = scopes[inner.scope]
-    return rule.scope if all(_lookup_global(name, outer_scope) is _lookup_global(name, inner_scope) for name in _globals(inner)) else None
+    return rule.scope if all(outer_scope.value_of(name) is inner_scope.value_of(name) for name in _globals(inner)) else None
 
 
 def _globals(rule: Rule) -> set[str]:
     """Return the global names that a rule uses, including user-defined aggregates."""
     names = {node.name for node in expressions(rule.query) if isinstance(node, Global)}
     return names | {node.function.partition(".")[0] for node in expressions(rule.query) if isinstance(node, Aggregate) and node.user}
-
-
-def _lookup_global(name: str, scope: Scope) -> Any:
-    """Return the value of a global name in `scope`, or None if the name is undefined."""
-    return scope.closure[name] if name in scope.closure else scope.globals.get(name, getattr(builtins, name, None))
 
 
 def _names(query: Select) -> Iterator[str]:

@@ -95,6 +95,11 @@ def test_row_and_agg_keep_their_meaning(load):
     assert after_one_tick(load("@row(value=@agg.sum(g.x + 1))")).result.rows() == {(2,)}
 
 
+def test_an_aggregate_of_the_user_keeps_its_meaning(load):
+    tools = TOOLS + "import bloompy\n@bloompy.aggregate\ndef shifted(values): return max(values) + 10\n"
+    assert after_one_tick(load("@shifted(g.x)", tools=tools)).result.rows() == {(11,)}
+
+
 @pytest.mark.parametrize("head", ["g.x + @OFFSETS[0]", "@shifted(g.x)", "function(g.x)", "self.helper(g.x)"])
 def test_a_view_follows_a_constant(load, head):
     program = after_one_tick(load(head, "@shifted(x)"))

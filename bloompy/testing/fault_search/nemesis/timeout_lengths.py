@@ -267,7 +267,7 @@ class _TimeFlow:
             case nodes.Method(name):
                 return environment.methods.get(name)
             case nodes.Global(name) if (scope := environment.scopes.get(rule.scope)) is not None:
-                return scope.closure.get(name, scope.globals.get(name))
+                return scope.value_of(name)
             case nodes.Python(template, operands) if _ARITHMETIC.fullmatch(template) and not _is_call(value):
                 known = {f"_{position}": self._constant(operand, rule) for position, operand in enumerate(operands)}
                 try:

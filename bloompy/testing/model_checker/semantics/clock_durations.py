@@ -122,7 +122,7 @@ class _Expression:
                 return ast.Name(name)
             case nodes.Global(name):
                 if self._scope is not None:
-                    self._values[name] = self._scope.closure.get(name, self._scope.globals.get(name))
+                    self._values[name] = self._scope.value_of(name)
                 return ast.Name(name)
             case nodes.Variable(name):
                 return ast.Attribute(ast.Name("row"), name)
