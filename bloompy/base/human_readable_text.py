@@ -122,11 +122,6 @@ def printable(text: str, but: str = "") -> str:
     return "".join(char if char.isprintable() or char in but else char.encode("unicode_escape", "surrogatepass").decode() for char in text)
 
 
-def json_value(value: object) -> object:
-    """Return a substitute for a value that JSON cannot encode: a sorted list for a set, and the `repr` of anything else."""
-    return sorted(value, key=repr) if isinstance(value, set | frozenset) else repr(value)
-
-
 def as_sentence(clause: str) -> str:
     """Return a clause with a capital letter and a full stop. It must begin with a word of ours, and not with a name of the user."""
     return f"{clause[0].upper()}{clause[1:]}."

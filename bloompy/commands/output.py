@@ -11,7 +11,7 @@ from typing import Any
 
 import click
 
-from bloompy.base.human_readable_text import counted, json_value, printable
+from bloompy.base.human_readable_text import counted, printable
 from bloompy.errors import BloomError, RuleError
 from bloompy.errors.base import further_mistake_text
 
@@ -63,10 +63,10 @@ The JSON keys are the documented attribute names of the printed objects. The key
 
 
 def write_json(value: Any) -> None:
-    """Write a value as JSON. Values that JSON cannot represent are written as text."""
-    import json  # Deferred, so that commands without --json start faster.
+    """Write a value as JSON. Dates, decimals and the like get the same form as in a flow's `.jsonl` files."""
+    from bloompy.base.json_values import json_document  # Deferred, so that commands without --json start faster.
 
-    write_out(json.dumps(value, indent=2, default=json_value))
+    write_out(json_document(value, indent=2))
 
 
 def data_of(record: Any, **renamed: str) -> dict[str, Any]:

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import json
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from bloompy.base.human_readable_text import json_value
+from bloompy.base.json_values import json_document
 from bloompy.errors import UsageError
 from bloompy.runtime.explainer.observer_protocol import answer_or_error, as_json
 from bloompy.runtime.explainer.program_pickling import IMPORTABLE, ProgramRecipe, unpack_program
@@ -46,7 +45,7 @@ class ExplainerHandler:
         if request.question == "window":
             return as_json(self._downloads.piece(reader, request.arguments))
         answer = self._query(request)
-        return json.dumps(answer, default=json_value).encode() if _has_values(request) else as_json(answer)
+        return json_document(answer).encode() if _has_values(request) else as_json(answer)
 
     def _query(self, request: ExplainerRequest) -> dict[str, Any]:
         """Answer a question that needs the program. The first such question loads the program."""
