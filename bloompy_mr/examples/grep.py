@@ -30,10 +30,15 @@ class Grep:
         yield line, sum(counts)
 
 
+def line_with_count(line: str, count: int) -> str:
+    """Return a line of the output. The matching line keeps its tabs, so the count follows the last one. A lone CR is shown as `\\r`."""
+    return line.replace("\r", "\\r") + f"\t{count}"
+
+
 def make(expression: str) -> Job:
     """Return the job for a regular expression in the syntax of Python's `re`."""
     try:
         grep = Grep(re.compile(expression))
     except re.error as error:
         raise JobError(f"{expression!r} is not a valid regular expression: {error}") from None
-    return Job(map=grep.map, combine=grep.add, reduce=grep.add, reduces=1, name=f"grep {expression}")
+    return Job(map=grep.map, combine=grep.add, reduce=grep.add, reduces=1, output_format=line_with_count, name=f"grep {expression}")

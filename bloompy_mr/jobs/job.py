@@ -11,7 +11,7 @@ from attrs import field, fields, frozen
 
 from bloompy.base.signatures import signature_of
 from bloompy_mr.data.partition import stable_partition
-from bloompy_mr.errors import JobError
+from bloompy_mr.errors import DataError, JobError
 from bloompy_mr.text.encodings import parse_encoding
 
 type Pair = tuple[Any, Any]
@@ -27,8 +27,22 @@ _OPTIONAL = ("combine", "reduce", "begin_map", "end_map", "begin_reduce", "end_r
 
 
 def tab_separated(key: Any, value: Any) -> str:
-    """Return the key and the value, separated by a tab, or only the key if the value is None. This is the default output format."""
-    return f"{key}" if value is None else f"{key}\t{value}"
+    """Return the key and the value, separated by a tab, or only the key if the value is None. This is the default output format.
+
+    Readers split a line at its first tab, so a value may contain tabs, and so may a key that is the whole line.
+
+    Raises:
+        DataError: the key contains a tab, and has a value.
+    """
+    if value is None:
+        return f"{key}"
+    key_text = f"{key}"
+    if "\t" in key_text:
+        hint = 'replace the tab; if it is meant to separate columns, give the job output_format = "{}\\t{}".format'
+        raise DataError(
+            f"the key {key_text!r:.200} contains a tab, so a reader of the output would take a part of it for the value", hint=hint
+        )
+    return f"{key_text}\t{value}"
 
 
 def _paths(side_files: Any) -> tuple[str, ...]:
@@ -85,7 +99,8 @@ class Job:
         input_format: "lines" or "files".
         encoding: the encoding of input files without a byte-order mark, such as "cp1252". The default is UTF-8. Invalid bytes are an
             error; "utf-8:replace" replaces them by U+FFFD.
-        output_format: `output_format(key, value)` returns one line of the output.
+        output_format: `output_format(key, value)` returns one line of the output, and a line break in it is an error. The default
+            writes the key, a tab and the value, and refuses a tab in that key. If the value is None, the key is the whole line.
         name: the name under which the job is listed.
     """
 

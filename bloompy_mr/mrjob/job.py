@@ -40,6 +40,7 @@ class MRJob(MRJobDefinition):
     - Tasks get the class and its globals as a pickle. The script does not run again there, so open connections in `mapper_init`.
     - What a task prints goes to its log, not to the output. The standard error of its subprocesses updates no counters, and does not
       count as progress.
+    - `TextProtocol` and `BytesProtocol` refuse a newline in a key or its value, where mrjob would write what looks like two pairs.
     - `ReprProtocol` reads only literals. mrjob also evaluates calls such as `range(0, 3)`.
     - As in Hadoop, a job skips the files of a directory whose names begin with `.` or `_`. Without `SORT_VALUES`, a reducer gets its
       values in any order.

@@ -13,6 +13,7 @@ from abc import ABC, abstractmethod
 from typing import Any
 
 from bloompy_mr.data import class_registry
+from bloompy_mr.errors import DataError
 from bloompy_mr.mrjob.py2 import to_unicode
 
 # Each public protocol combines two base classes. One defines the layout of the line. The other is a codec, which encodes a single key or
@@ -70,8 +71,16 @@ class _PlainPairProtocol(_Codec):
         return self._loads(key), self._loads(value) if tab else None
 
     def write(self, key: Any, value: Any) -> bytes:
-        """Return the line for a key and a value. If either is None, leave it out together with the tab."""
-        return b"\t".join(self._dumps(part) for part in (key, value) if part is not None)
+        """Return the line for a key and a value. If either is None, leave it out together with the tab.
+
+        Raises:
+            DataError: the line has both parts, and contains a newline, so that its rest would be read as another pair.
+        """
+        line = b"\t".join(self._dumps(part) for part in (key, value) if part is not None)
+        if b"\n" in line and key is not None and value is not None:
+            hint = "use JSONProtocol, which escapes it; to write several lines, yield a pair for each"
+            raise DataError(f"the line {line!r:.200} contains a line break, so a reader would take it for several pairs", hint=hint)
+        return line
 
 
 class _JsonCodec(_Codec):

@@ -10,7 +10,7 @@ from itertools import islice
 from typing import Any, BinaryIO
 
 from bloompy_mr.errors import DataError
-from bloompy_mr.jobs.job import Job, Pair
+from bloompy_mr.jobs.job import Job, Pair, tab_separated
 
 CHECKED_PAIRS = 1000
 """The number of pairs that are validated at the start of a function's output. Later pairs are not validated.
@@ -73,7 +73,7 @@ def write_pairs(job: Job, pairs: Iterator[Pair], out: BinaryIO, opened: Callable
         opened: a function that returns the file of a named output.
     """
     format_line = job.output_format
-    writer = _BufferedLineWriter(out)
+    writer = _BufferedLineWriter(job, out)
     side_outputs = SideOutputs(job, opened)
     pending_lines = writer.held
     for pair in pairs:
@@ -124,7 +124,7 @@ class SideOutputs:
         if name is None:
             return False
         if not isinstance(name, str) or name not in self._writers:
-            self._writers[name] = _BufferedLineWriter(self._opened(name))
+            self._writers[name] = _BufferedLineWriter(self._job, self._opened(name))
         self._writers[name].held.append(self._job.output_format(key, value))
         self._pending_count += 1
         # The limit applies to all outputs together, because there may be many of them.
@@ -145,15 +145,33 @@ class _BufferedLineWriter:
         held: the lines that have not been written yet. Callers append to this list, and then call `write`.
     """
 
-    def __init__(self, out: BinaryIO) -> None:
+    def __init__(self, job: Job, out: BinaryIO) -> None:
         self._out = out
+        # A job's own format may end its lines with a CR, to get CR LF. In the default format, that CR is data, which a reader would drop.
+        self._may_end_with_cr = job.output_format is not tab_separated
         self.held = list[str]()
         self._lines_written = 0
 
     def write(self) -> int:
-        """Write the buffered lines. Return the total number of lines written so far."""
+        """Write the buffered lines. Return the total number of lines written so far.
+
+        Raises:
+            DataError: a line contains a line break, so its rest would look like another record.
+        """
         if self.held:
-            self._out.write(("\n".join(self.held) + "\n").encode("utf-8", "surrogatepass"))
+            text = "\n".join(self.held) + "\n"
+            if text.count("\n") != len(self.held) or "\r" in text:
+                self._check_each_line()
+            self._out.write(text.encode("utf-8", "surrogatepass"))
             self._lines_written += len(self.held)
             self.held.clear()
         return self._lines_written
+
+    def _check_each_line(self) -> None:
+        """Raise DataError for the first buffered line that contains a line break. Hadoop, pandas and `open` take a lone CR for one, too."""
+        for line in self.held:
+            if "\n" in line or "\r" in (line.removesuffix("\r") if self._may_end_with_cr else line):
+                hint = "escape the text, for example with json.dumps(text); to write several lines, yield a pair for each"
+                raise DataError(
+                    f"the output line {line!r:.200} contains a line break, so a reader would take it for several records", hint=hint
+                )
