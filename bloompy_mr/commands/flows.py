@@ -33,7 +33,14 @@ from bloompy_mr.credentials import ClusterSecret
 @user_option
 @values_option
 @click.option(
-    "--escape-formulas", is_flag=True, help="In CSV and TSV output, put ' before strings that a spreadsheet would treat as formulas."
+    "--escape-formulas/--no-escape-formulas",
+    default=None,
+    help="In CSV and TSV output, put ' before strings that a spreadsheet would treat as formulas, or write them unchanged."
+    "  [default: refuse them]",
+)
+@click.option(
+    "--encoding",
+    help="Encoding of the data sets' files without a byte-order mark, such as cp1252 or utf-8:replace.  [default: as declared]",
 )
 @click.option("--explain", "explains", is_flag=True, help="Show which jobs are needed, without running them.")
 @click.option("--quiet", is_flag=True, help="Show only the result, not the progress.")
@@ -49,7 +56,8 @@ def flow(
     small_mb: float,
     user: str | None,
     values: dict[str, str],
-    escape_formulas: bool,
+    escape_formulas: bool | None,
+    encoding: str | None,
     explains: bool,
     quiet: bool,
     as_json: bool,
@@ -69,7 +77,7 @@ def flow(
 
     with progress_display(quiet) as bar, ExitStack() as stack:
         with prints_to_stderr():
-            program, outputs = flow_of(target, given)
+            program, outputs = flow_of(target, given, encoding)
         client = None
         if jobtracker:
             client = stack.enter_context(Client(jobtracker, secret=require_secret(secret), timeout_s=timeout_s, user=user, values=values))

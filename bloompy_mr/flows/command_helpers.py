@@ -26,6 +26,7 @@ from bloompy_mr.flows.flow import Flow
 from bloompy_mr.flows.input_file_collections import DataSet
 from bloompy_mr.io.file_systems import FS_SCHEME
 from bloompy_mr.jobs.failure_messages import reason
+from bloompy_mr.text.encodings import parse_encoding
 
 SHOWN_ROWS = 20
 """The number of rows that are printed for each output."""
@@ -37,7 +38,7 @@ _AS_IN_FILES = str, date, time, Decimal
 """Values of these types are printed with `str`, as they would appear in a file."""
 
 
-def flow_of(target: str, assignments: Sequence[str]) -> tuple[Flow, list[str]]:
+def flow_of(target: str, assignments: Sequence[str], encoding: str | None = None) -> tuple[Flow, list[str]]:
     """Create the flow that a command line describes. Return it with the names of the collections to print.
 
     The collections to print are the outputs that are not written to files. If the flow has no outputs, its tables are printed instead.
@@ -45,6 +46,7 @@ def flow_of(target: str, assignments: Sequence[str]) -> tuple[Flow, list[str]]:
     Args:
         target: module:Class or file.py:Class.
         assignments: `NAME=VALUE` arguments, with paths for data sets and outputs, and values for params.
+        encoding: the value of --encoding, which applies to all data sets.
 
     Raises:
         JobError: the class is not a Flow, or an assignment is wrong. The errors of `load_class` are passed on too.
@@ -67,7 +69,22 @@ def flow_of(target: str, assignments: Sequence[str]) -> tuple[Flow, list[str]]:
         declared = cls._declared[name]
         values[name] = _value(value, declared.default) if isinstance(declared, Param) else value
     outputs = [name for name, kind in kinds.items() if kind == "output"] or [name for name, kind in kinds.items() if kind == "table"]
-    return cls(**values), [name for name in outputs if name not in values]
+    flow = cls(**values)
+    if encoding is not None:
+        _check_encoding(cls, encoding)
+        flow._encoding = encoding
+    return flow, [name for name in outputs if name not in values]
+
+
+def _check_encoding(cls: type[Flow], encoding: str) -> None:
+    """Raise JobError if a data set declares another encoding, because reading its files in this one could garble them silently."""
+    wanted = parse_encoding(encoding).name
+    for name, data_set in cls._data_sets.items():
+        declared = data_set.options.encoding
+        # The option may add the byte order that a declared "utf-16" lacks.
+        if declared and parse_encoding(declared).name not in (wanted, wanted.removesuffix("-le").removesuffix("-be")):
+            hint = f'leave out --encoding, and write encoding="{encoding}" in the files(…) of each data set that needs it'
+            raise JobError(f"--encoding {encoding} applies to all data sets, but {name} is declared as {declared}", hint=hint)
 
 
 def _kinds(cls: type[Flow]) -> dict[str, str]:

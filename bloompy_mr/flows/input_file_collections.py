@@ -241,7 +241,13 @@ def check_read_only(rules: Iterable[Rule], data_sets: Mapping[str, DataSet]) -> 
 
 
 def found(
-    data_set: DataSet, path: str, secret: FsSecret, split_bytes: int, slots: int = 0, is_needed: IsNeeded | None = None
+    data_set: DataSet,
+    path: str,
+    secret: FsSecret,
+    split_bytes: int,
+    slots: int = 0,
+    is_needed: IsNeeded | None = None,
+    encoding: str | None = None,
 ) -> DataSetFiles:
     """Find the files of a data set at `path`, and divide them into splits.
 
@@ -249,8 +255,10 @@ def found(
         secret: the secret for access to the file systems.
         split_bytes, slots: the approximate maximum size of a split, and how many tasks can run at once (0 if unknown).
         is_needed: chooses the partitions to read. By default, all are read.
+        encoding: replaces the encoding that the data set declares. It may include an error handler, as in "utf-8:replace".
 
     Raises:
         JobError: there is no file at `path`, or a file cannot be read with the data set's options.
     """
-    return find_files(checked(path), data_set.options, data_set.data, secret, split_bytes, slots, is_needed, data_set.may_lack)
+    options = evolve(data_set.options, encoding=encoding).parted() if encoding else data_set.options
+    return find_files(checked(path), options, data_set.data, secret, split_bytes, slots, is_needed, data_set.may_lack)

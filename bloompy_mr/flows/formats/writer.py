@@ -6,15 +6,14 @@ Reading the file with the same declaration must give the same rows again. So a w
 from __future__ import annotations
 
 import bz2
-import csv
 import datetime
 import gzip
-import io
 import lzma
+import re
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterable, Iterator, Sequence, Set
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from decimal import Decimal
-from itertools import batched, groupby, starmap
+from itertools import batched, starmap
 from operator import itemgetter
 from pathlib import PurePosixPath
 from typing import Any, BinaryIO
@@ -22,17 +21,20 @@ from typing import Any, BinaryIO
 import msgspec
 from attrs import evolve, frozen
 
+from bloompy.base.json_values import to_json_value
 from bloompy.schema import Column, PlainRow, Schema
 from bloompy_mr.data.block_header_format import COLUMNS
 from bloompy_mr.data.class_registry import FileClassRegistry
 from bloompy_mr.errors import DataError, JobError
-from bloompy_mr.flows.formats.formula_escaping import with_formulas_escaped
+from bloompy_mr.flows.formats.formula_escaping import check_no_formulas, with_formulas_escaped
 from bloompy_mr.flows.formats.intermediate_rows import rows_in, write_rows
 from bloompy_mr.flows.formats.object_warnings import object_class_in, warn_of_objects
 from bloompy_mr.flows.formats.options import format_of
 from bloompy_mr.flows.formats.type_conversion import CONVERSION_ERRORS, Parse, from_texts, from_values
 from bloompy_mr.text.encodings import MARK
 
+QUOTED_CHARACTERS = ('"', "\n", "\r", MARK)
+"""A CSV field gets quotes if it contains the delimiter or one of these. A reader would drop a byte-order mark at the start of a line."""
 _BATCH_ROWS = 4096
 _FOREIGN_SUFFIXES = {".xlsx", ".xls", ".ods", ".orc", ".avro", ".arrow", ".feather", ".pq", ".parq", ".sqlite", ".duckdb"}
 _FOREIGN_SUFFIXES |= {".zip", ".tar", ".tgz", ".7z", ".gzip", ".zstd", ".lz4", ".snappy"}
@@ -58,7 +60,7 @@ class FormatWriter(ABC):
         self.write(out, schema, (row[:-1] for block in blocks for row in rows_in(block)))
 
 
-def stream_writer_of(path: str, escape_formulas: bool) -> FormatWriter:
+def stream_writer_of(path: str, escape_formulas: bool | None) -> FormatWriter:
     """Return the writer for any format but Parquet. The arguments and errors are those of `output_files.writer_of`."""
     writer = _WRITERS[format_of(path) or "lines"]
     if isinstance(writer, CsvWriter):
@@ -117,17 +119,18 @@ class CsvWriter(FormatWriter):
 
     Attributes:
         escape_formulas: whether to put an apostrophe before each text that a spreadsheet would take for a formula.
+            With None, such a text is an error.
     """
 
     delimiter: str
-    escape_formulas: bool = False
+    escape_formulas: bool | None = None
 
     def write(self, out: BinaryIO, schema: Schema, rows: Iterable[PlainRow]) -> None:
-        out.write(self._lines([schema.names]))
+        out.write(self._header(schema))
         self._write(out, schema, rows)
 
     def write_records(self, out: BinaryIO, schema: Schema, blocks: Iterable[bytes]) -> None:
-        out.write(self._lines([schema.names]))
+        out.write(self._header(schema))
         for block in blocks:
             lines = self._by_columns(block, schema) if block.startswith(COLUMNS) else None
             if lines:
@@ -145,46 +148,55 @@ class CsvWriter(FormatWriter):
         """Write rows without a header."""
         for columns in columns_of(schema, rows):
             texts = [_format_column(column, values) for column, values in zip(schema.columns, columns, strict=True)]
-            if self.escape_formulas:
+            if self.escape_formulas is None:
+                for name, cells, values in zip(schema.names, texts, columns, strict=True):
+                    check_no_formulas(name, cells, values)
+            elif self.escape_formulas:
                 texts = list(map(with_formulas_escaped, texts, columns, strict=True))
-            rows = list(zip(*texts, strict=True))
-            out.write(self._lines(rows, _rows_that_readers_skip(rows, texts[0], schema.names)))
+            fields = map(self._fields, texts, columns, strict=True)
+            lines = list(map(self.delimiter.join, zip(*fields, strict=True)))
+            for row in _rows_that_readers_skip(texts, schema.names):
+                lines[row] = self._line_in_quotes([cells[row] for cells in texts], [values[row] for values in columns])
+            out.write(encoded("\n".join(lines) + "\n"))
 
-    def _lines(self, rows: Sequence[Sequence[str]], fully_quoted: Set[Sequence[str]] = frozenset()) -> bytes:
-        """Return rows of strings as CSV in UTF-8. Fields get quotes where they need them, and in all rows that are in `fully_quoted`."""
-        # Most outputs need no quotes, and simply joining their fields is fastest.
-        joined = "".join([f"{self.delimiter.join(row)}\n" for row in rows])
-        width = len(rows[0])
-        # The counts show whether a field contains a line break or the delimiter. With one column, an empty field needs quotes, too.
-        is_simple = joined.count("\n") == len(rows) and joined.count(self.delimiter) == len(rows) * (width - 1) and width > 1
-        if is_simple and not fully_quoted and not any(character in joined for character in _SPECIAL_CHARACTERS):
-            return encoded(joined)
-        # `csv` may leave a CR or a byte-order mark unquoted. A reader would then drop a CR at the end of a line, and a mark at the start.
-        if "\r" in joined or MARK in joined:
-            fully_quoted = fully_quoted | {row for row in rows if any("\r" in field or MARK in field for field in row)}
-        # Each row decides its own quotes. Otherwise, the bytes of a file would depend on how its rows were cut into batches.
-        runs = groupby(rows, fully_quoted.__contains__) if fully_quoted else [(False, iter(rows))]
-        return encoded("".join([self._quoted(run, csv.QUOTE_ALL if quote_all else csv.QUOTE_MINIMAL) for quote_all, run in runs]))
+    def _header(self, schema: Schema) -> bytes:
+        return encoded(self.delimiter.join(self._fields(schema.names, schema.names)) + "\n")
 
-    def _quoted(self, rows: Iterable[Sequence[str]], quoting: Any) -> str:
-        """Format rows with Python's `csv`, in the given quoting mode."""
-        lines = io.StringIO(newline="")
-        csv.writer(lines, delimiter=self.delimiter, lineterminator="\n", quoting=quoting).writerows(rows)
-        return lines.getvalue()
+    def _fields(self, texts: Sequence[str], values: Sequence[Any]) -> Sequence[str]:
+        """Return the cells of a column, with quotes where they need them.
+
+        An empty text gets quotes and None doesn't, which is how PostgreSQL, DuckDB and pyarrow tell them apart when they write CSV.
+        """
+        joined = "".join(texts)
+        specials = [character for character in (self.delimiter, *QUOTED_CHARACTERS) if character in joined]
+        if specials:
+            has_special = re.compile(f"[{''.join(specials)}]").search
+            texts = [_in_quotes(text) if has_special(text) else text for text in texts]
+        if not all(texts):
+            texts = [text or ("" if value is None else '""') for text, value in zip(texts, values, strict=True)]
+        return texts
+
+    def _line_in_quotes(self, texts: Sequence[str], values: Sequence[Any]) -> str:
+        """Return the line of a row with quotes around all its texts. None gets quotes only if the line would otherwise have none."""
+        is_all_none = all(value is None for value in values)
+        return self.delimiter.join(
+            _in_quotes(text) if value is not None or is_all_none else "" for text, value in zip(texts, values, strict=True)
+        )
 
 
-def _rows_that_readers_skip(rows: Sequence[Sequence[str]], first_column: Sequence[str], names: Sequence[str]) -> set[Sequence[str]]:
-    """Return the rows that a reader would skip if they were written without quotes.
+def _in_quotes(text: str) -> str:
+    return '"' + text.replace('"', '""') + '"'
+
+
+def _rows_that_readers_skip(columns: Sequence[Sequence[str]], names: Sequence[str]) -> list[int]:
+    """Return the positions of the rows that a reader would skip if they were written without quotes.
 
     A reader skips blank rows, and rows that equal the header `names`.
     """
     # This quick test settles most cases: every first field begins with a visible character, and differs from the first column name.
-    if min(first_column) >= "!" and names[0] not in first_column:
-        return set()
-    return {row for row in rows if row == names or not "".join(row).strip(" \t")}
-
-
-_SPECIAL_CHARACTERS = ('"', "\r", MARK)
+    if min(columns[0]) >= "!" and names[0] not in columns[0]:
+        return []
+    return [position for position, row in enumerate(zip(*columns, strict=True)) if row == names or not "".join(row).strip(" \t")]
 
 
 class LinesWriter(FormatWriter):
@@ -315,7 +327,7 @@ def _format_value(value: Any) -> str:
     """Return a value as a string for CSV or plain lines. A value without a standard text form is written as JSON."""
     if type(value) in _FORMATTERS:
         return _FORMATTERS[type(value)](value)
-    json_value = _to_json_value(value)
+    json_value = to_json_value(value)
     return json_value if isinstance(json_value, str) else _JSON.encode(json_value).decode()
 
 
@@ -332,21 +344,6 @@ _FORMATTERS: dict[type, Callable[[Any], str]] = {
 }
 
 
-def _to_json_value(value: Any) -> Any:
-    """Convert a value to the types of JSON. Sets become sorted lists, so that equal outputs give equal files."""
-    if isinstance(value, frozenset | set):
-        return sorted(map(_to_json_value, value), key=_JSON.encode)
-    if isinstance(value, tuple | list):
-        return list(map(_to_json_value, value))
-    if isinstance(value, dict):
-        return {name: _to_json_value(item) for name, item in value.items()}
-    if isinstance(value, datetime.datetime) and (offset := value.utcoffset()) and offset.seconds % 60:
-        # Many zones once had offsets such as +00:53:28. The encoder would round them to minutes, and so change the instant.
-        value = value.astimezone(datetime.UTC)
-    converted = msgspec.to_builtins(value)
-    return _to_json_value(converted) if isinstance(converted, dict | list | tuple) else converted
-
-
 def _json_values(column: Column, values: Sequence[Any]) -> Sequence[Any]:
     """Return the values of a column in a form that the JSON encoder accepts.
 
@@ -356,7 +353,7 @@ def _json_values(column: Column, values: Sequence[Any]) -> Sequence[Any]:
     if _EXACT_IN_JSON.issuperset(map(type, values)) and column.type in (Any, object, *_EXACT_IN_JSON):
         return values
     try:
-        json_values = [_to_json_value(value) for value in values]
+        json_values = [to_json_value(value) for value in values]
         read_back = msgspec.json.decode(_JSON.encode(json_values))
     except CONVERSION_ERRORS as error:
         raise DataError(f"{column.name} has values that JSON cannot represent: {error}", hint="use .rows instead") from None

@@ -159,29 +159,30 @@ def _write_pyarrow(arrow, path, file_format):
         arrow_csv.write_csv(arrow, path, arrow_csv.WriteOptions(delimiter=DELIMITERS[file_format]))
 
 
-def read(tool, fields, path):
+def read(tool, fields, path, quoted_nulls=False):
     """Return the rows of a file as tuples. The tool is told the types, and that only an empty field means NULL.
 
+    With `quoted_nulls`, the field `""` of a CSV or TSV file means NULL, too.
     In CSV and TSV, pandas reads an empty text as NULL, whether it is quoted or not. pandas and pyarrow both skip blank lines, so they
     lose the NULLs of a single column unless these are written as `""`.
     """
     file_format = path.suffix[1:]
-    return {"duckdb": _read_duckdb, "pandas": _read_pandas, "pyarrow": _read_pyarrow}[tool](fields, str(path), file_format)
+    return {"duckdb": _read_duckdb, "pandas": _read_pandas, "pyarrow": _read_pyarrow}[tool](fields, str(path), file_format, quoted_nulls)
 
 
-def _read_duckdb(fields, path, file_format):
+def _read_duckdb(fields, path, file_format, quoted_nulls):
     columns = {field.name: SQL_TYPES[field.kind] for field in fields}
     if file_format == "parquet":
         source = f"read_parquet('{path}')"
     elif file_format == "jsonl":
         source = f"read_json('{path}', format='newline_delimited', columns={columns})"
     else:
-        dialect = f"""delim='{DELIMITERS[file_format]}', quote='"', escape='"', header=true, allow_quoted_nulls=false"""
+        dialect = f"""delim='{DELIMITERS[file_format]}', quote='"', escape='"', header=true, allow_quoted_nulls={quoted_nulls}"""
         source = f"read_csv('{path}', auto_detect=false, {dialect}, columns={columns})"
     return _database().execute(f"select * from {source}").fetchall()
 
 
-def _read_pandas(fields, path, file_format):
+def _read_pandas(fields, path, file_format, quoted_nulls):
     if file_format == "parquet":
         frame = pandas.read_parquet(path, dtype_backend="pyarrow")
     elif file_format == "jsonl":
@@ -191,7 +192,7 @@ def _read_pandas(fields, path, file_format):
     return _typed_rows(pa.Table.from_pandas(frame, preserve_index=False), fields)
 
 
-def _read_pyarrow(fields, path, file_format):
+def _read_pyarrow(fields, path, file_format, quoted_nulls):
     if file_format == "parquet":
         return _typed_rows(parquet.read_table(path), fields)
     if file_format == "jsonl":
@@ -200,10 +201,17 @@ def _read_pyarrow(fields, path, file_format):
         return _typed_rows(arrow_json.read_json(path, parse_options=arrow_json.ParseOptions(explicit_schema=texts)), fields)
     parsing = arrow_csv.ParseOptions(delimiter=DELIMITERS[file_format], newlines_in_values=True)
     types = Table(fields, ()).arrow_schema
-    conversion = arrow_csv.ConvertOptions(column_types=types, null_values=[""], strings_can_be_null=True, quoted_strings_can_be_null=False)
+    conversion = arrow_csv.ConvertOptions(
+        column_types=types, null_values=[""], strings_can_be_null=True, quoted_strings_can_be_null=quoted_nulls
+    )
     return _typed_rows(arrow_csv.read_csv(path, parse_options=parsing, convert_options=conversion), fields)
 
 
 def _typed_rows(arrow, fields):
-    columns = [arrow.column(field.name).cast(ARROW_TYPES[field.kind]).to_pylist() for field in fields]
+    def values(field):
+        column = arrow.column(field.name)
+        # pandas gives an arbitrary type to a column that has only NULLs.
+        return (column if column.null_count == len(column) else column.cast(ARROW_TYPES[field.kind])).to_pylist()
+
+    columns = map(values, fields)
     return list(zip(*columns, strict=True))

@@ -32,35 +32,40 @@ from bloompy_mr.flows.columns.arrays.epochs import to_local_time
 from bloompy_mr.flows.columns.arrays.mixed_arrays import is_mixed, is_opaque, taken, variants_of
 from bloompy_mr.flows.columns.files.block_codec import columns_in
 from bloompy_mr.flows.formats import arrow_compute as pc
-from bloompy_mr.flows.formats.formula_escaping import FORMULA_START, TEXT_MARK
+from bloompy_mr.flows.formats.formula_escaping import BLANKS, FORMULA, NEEDS_MARK, SIGNED_NUMBER, SIGNS, TEXT_MARK
 from bloompy_mr.flows.formats.type_conversion import without_none
-from bloompy_mr.text.encodings import MARK
+from bloompy_mr.flows.formats.writer import QUOTED_CHARACTERS
 
-_SPECIAL_BYTES = (b"\0", b"\r", MARK.encode())
-"""NUL, CR and the byte-order mark. The row writer rejects NUL, and quotes all fields of a row that has one of the others."""
+_MAY_BEGIN_FORMULA = np.zeros(256, bool)
+"""For each byte, whether a formula in UTF-8 can begin with it."""
+_MAY_BEGIN_FORMULA[[character.encode()[0] for character in SIGNS + BLANKS]] = True
 
 
-def lines_of(payload: bytes, columns: Sequence[Column], delimiter: str, escape_formulas: bool = False) -> bytes | None:
+def lines_of(payload: bytes, columns: Sequence[Column], delimiter: str, escape_formulas: bool | None = None) -> bytes | None:
     """Return the CSV lines for the payload of a columnar block, or None if the row writer must handle this block.
 
     Args:
         columns: the declared columns of the output file.
-        escape_formulas: whether to mark the texts that a spreadsheet would take for formulas.
+        escape_formulas: whether to mark the texts that a spreadsheet would take for formulas. With None, the row writer refuses them.
     """
     arrays = columns_in(payload)[: len(columns)]
     if not all(map(_survives_round_trip, columns, arrays, strict=True)):
         return None
     try:
         texts = list(map(_format_column, arrays))
+        if escape_formulas is None and any(
+            _has_formula(text) for array, text in zip(arrays, texts, strict=True) if array.type == text.type
+        ):
+            return None
         if escape_formulas:
             texts = [_with_formulas_escaped(text) if array.type == text.type else text for array, text in zip(arrays, texts, strict=True)]
-        if any(special in _bytes_of(column_texts) for column_texts in texts for special in _SPECIAL_BYTES):
-            return None
+        if any(b"\0" in _bytes_of(column_texts) for column_texts in texts):
+            return None  # The row writer rejects NUL.
         header = [column.name for column in columns]
         if _has_row(texts, header) or _has_row(texts, [""] * len(columns), lambda text: pc.ascii_trim(text, " \t")):
             return None  # A reader would skip that row, as a repeated header or as a blank line.
         # Only columns of strings can need quotes.
-        texts = [_quoted(text, delimiter) if array.type == text.type else text for array, text in zip(arrays, texts, strict=True)]
+        texts = [_quoted(text, array, delimiter) if array.type == text.type else text for array, text in zip(arrays, texts, strict=True)]
         lines = pc.binary_join_element_wise(*texts, to_scalar(delimiter))
         # Joining each line with an empty string appends the newline.
         return _bytes_of(pc.binary_join_element_wise(lines, to_scalar(""), to_scalar("\n")))
@@ -95,22 +100,41 @@ def _has_row(texts: Sequence[Array], row: Sequence[str], normalize: Callable[[Ar
     return True
 
 
+def _has_formula(texts: Array) -> bool:
+    """Return whether a spreadsheet would take one of the strings for a formula."""
+    _, offsets, data = texts.buffers()
+    if not data:
+        return False
+    # The first byte rules out most strings, and is much cheaper than a pattern. An empty string gets the byte of a neighbour, and may
+    # therefore remain a candidate, which the pattern then rejects.
+    starts = np.frombuffer(offsets, np.int32, len(texts), texts.offset * 4)
+    rows = np.flatnonzero(_MAY_BEGIN_FORMULA.take(np.frombuffer(data, np.uint8).take(starts, mode="clip")))
+    if not len(rows):
+        return False
+    candidates = pc.take(texts, from_numpy(rows))
+    is_number = pc.match_substring_regex(candidates, SIGNED_NUMBER)
+    return bool(pc.any_(pc.and_(pc.match_substring_regex(candidates, FORMULA), pc.invert(is_number))).as_py())
+
+
 def _with_formulas_escaped(texts: Array) -> Array:
     """Put the mark before each string that a spreadsheet would take for a formula."""
     marked = pc.binary_join_element_wise(to_scalar(TEXT_MARK), texts, to_scalar(""))
-    return pc.if_else(pc.match_substring_regex(texts, FORMULA_START), marked, texts)
+    return pc.if_else(pc.match_substring_regex(texts, NEEDS_MARK), marked, texts)
 
 
-def _quoted(texts: Array, delimiter: str) -> Array:
-    """Put quotes around the strings that contain the delimiter, a quote or a newline. Quotes inside a string are doubled."""
+def _quoted(texts: Array, values: Array, delimiter: str) -> Array:
+    """Put quotes around the strings that need them, and double the quotes inside. `values` tells an empty string from None."""
     data = _bytes_of(texts)
     quote = '"'
-    specials = [special for special in (delimiter, quote, "\n") if special.encode() in data]
-    if not specials:
-        return texts
-    needs_quotes = pc.match_substring_regex(texts, f"[{''.join(specials)}]")
-    doubled = pc.replace_substring(texts, quote, quote * 2) if quote in specials else texts
-    return pc.if_else(needs_quotes, pc.binary_join_element_wise(to_scalar(quote), doubled, to_scalar(quote), to_scalar("")), texts)
+    # Searching for the first byte alone is much faster, and the pattern below is exact.
+    if specials := [special for special in (delimiter, *QUOTED_CHARACTERS) if special.encode()[:1] in data]:
+        needs_quotes = pc.match_substring_regex(texts, f"[{''.join(specials)}]")
+        doubled = pc.replace_substring(texts, quote, quote * 2) if quote in specials else texts
+        texts = pc.if_else(needs_quotes, pc.binary_join_element_wise(to_scalar(quote), doubled, to_scalar(quote), to_scalar("")), texts)
+    if not as_numpy(pc.binary_length(texts)).all():
+        is_empty_string = pc.and_(pc.equal(texts, to_scalar("")), pc.is_valid(values))
+        texts = pc.if_else(is_empty_string, to_scalar(quote * 2), texts)
+    return texts
 
 
 def _bytes_of(texts: Array) -> bytes:
