@@ -447,7 +447,7 @@ class Client:
         """
         reply = self._ask("ask_status", jobid)
         if reply.status == "UNKNOWN":
-            hint = "bloompy mr jobs lists all jobs; a JobTracker without --store forgets them when it restarts"
+            hint = "bloompy mr jobs lists all jobs; `bloompy mr jobtracker` without --store forgets them when it restarts"
             raise UnknownJob(f"the JobTracker has no job {jobid}", hint=hint)
         # The reply begins with client, jobtracker and reqid. Its other columns are the fields of `JobStatus`, in order.
         *columns, attempts, counters = tuple(reply)[3:]

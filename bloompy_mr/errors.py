@@ -132,7 +132,10 @@ class TooLarge(BloomError):
     def __init__(self, rules: Iterable[Rule], why: str, sizes: Mapping[str, int]) -> None:
         inputs = ", ".join(f"{name} ({size / 1e6:,.1f} MB)" for name, size in sizes.items())
         places = ", ".join(rule.place for rule in rules)
-        hint = "join large inputs by equal columns, repeat steps with <+- and run(ticks=…), or allow larger inputs with run(small=…)"
+        hint = (
+            "join large inputs by equal columns, repeat steps with <+- and run(ticks=…) or --ticks, "
+            "or allow larger inputs with run(small=…) or --small-mb"
+        )
         super().__init__(f"{places} {why}, so it cannot run as a job, and its inputs are too large for one process: {inputs}", hint=hint)
 
 

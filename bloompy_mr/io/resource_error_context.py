@@ -97,8 +97,14 @@ def note_full_memory(error: BaseException, limit_bytes: int) -> None:
 def memory_notes(limit_bytes: int) -> Iterator[str]:
     """Yield the notes for a task that ran out of memory: its limit, if it has one, and tips for using less memory."""
     if limit_bytes:
-        yield f"the limit for a task is {limit_bytes >> 20:,} MiB; --memory-mb sets it (memory_mb of a LocalCluster)"
-    yield "to need less memory, process values one by one, add a combine function, or use smaller splits (--split-mb)"
+        yield (
+            f"the limit for a task is {limit_bytes >> 20:,} MiB; --memory-mb sets it for `bloompy mr tasktracker`, "
+            "and for a job without --jobtracker (memory_mb of a LocalCluster)"
+        )
+    yield (
+        "to need less memory, process values one by one, add a combine function, or use smaller splits: `bloompy mr run --split-mb`, "
+        "`bloompy mr streaming -D mapreduce.input.fileinputformat.split.maxsize=BYTES`, or split_bytes=… in Python"
+    )
 
 
 def disk_failure_text(error: OSError, work: Path | None) -> str:

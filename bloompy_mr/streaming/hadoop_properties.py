@@ -208,7 +208,7 @@ class Properties:
                 hint = "add the partitioner KeyFieldBasedPartitioner, or leave it out"
                 raise JobError(f"{name} has no effect without its partitioner", hint=hint)
             if name == "mapreduce.task.timeout":
-                yield f"{name} has no effect in bloompy: set --task-timeout-s where the tasks run"
+                yield f"{name} has no effect in bloompy: pass --task-timeout-s to `bloompy mr tasktracker` or `bloompy mr streaming`"
             elif name.startswith(_HADOOP_PREFIXES) or name in _HARMLESS:
                 yield f"{name} has no effect in bloompy; tasks only find it in their environment"
 

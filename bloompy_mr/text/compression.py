@@ -153,7 +153,8 @@ class DecompressedStream(io.RawIOBase):
             if isinstance(error, MemoryError) or "memory" in str(error):
                 raise InputError(
                     f"there is not enough memory to unpack {self._path} ({error or 'MemoryError'})",
-                    hint="allow tasks more memory (--memory-mb), or compress the file again without --long or --ultra",
+                    hint="allow tasks more memory, as with `bloompy mr tasktracker --memory-mb`, "
+                    "or compress the file again without --long or --ultra",
                 ) from error
             raise InputError(
                 f"{self._path} is damaged: its {self._packing} data cannot be read before byte {self.offset:,}, {self._so_far()} ({error})",

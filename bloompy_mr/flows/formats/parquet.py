@@ -286,7 +286,7 @@ def _open_parquet(files: TaskFileSystem, path: str, *, keeps_codes: bool = False
         except (pyarrow.ArrowException, OSError, UnicodeDecodeError) as error:
             if not _comes_from_pyarrow(error):
                 raise
-            hint = "copy it again, or name its real format with format=…"
+            hint = "copy it again, or name its real format with format=… (`bloompy mr columns --format`)"
             raise InputError(f"{path} is not a Parquet file: {error}", hint=hint) from None
         try:
             yield open_file(metadata=file.metadata, read_dictionary=_coded_texts(file)) if keeps_codes else file
