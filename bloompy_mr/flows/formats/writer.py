@@ -30,11 +30,13 @@ from bloompy_mr.flows.formats.formula_escaping import check_no_formulas, with_fo
 from bloompy_mr.flows.formats.intermediate_rows import rows_in, write_rows
 from bloompy_mr.flows.formats.object_warnings import object_class_in, warn_of_objects
 from bloompy_mr.flows.formats.options import format_of
-from bloompy_mr.flows.formats.type_conversion import CONVERSION_ERRORS, Parse, from_texts, from_values
+from bloompy_mr.flows.formats.type_conversion import CONVERSION_ERRORS, Parse, from_texts, from_values, without_none
 from bloompy_mr.text.encodings import MARK
 
 QUOTED_CHARACTERS = ('"', "\n", "\r", MARK)
 """A CSV field gets quotes if it contains the delimiter or one of these. A reader would drop a byte-order mark at the start of a line."""
+_NEVER_FORMULAS = (int, float, Decimal, bool, datetime.date, datetime.datetime)
+"""A column of one of these types needs no search for formulas, because `_format_column` has checked that its cells parse as that type."""
 _BATCH_ROWS = 4096
 _FOREIGN_SUFFIXES = {".xlsx", ".xls", ".ods", ".orc", ".avro", ".arrow", ".feather", ".pq", ".parq", ".sqlite", ".duckdb"}
 _FOREIGN_SUFFIXES |= {".zip", ".tar", ".tgz", ".7z", ".gzip", ".zstd", ".lz4", ".snappy"}
@@ -149,8 +151,9 @@ class CsvWriter(FormatWriter):
         for columns in columns_of(schema, rows):
             texts = [_format_column(column, values) for column, values in zip(schema.columns, columns, strict=True)]
             if self.escape_formulas is None:
-                for name, cells, values in zip(schema.names, texts, columns, strict=True):
-                    check_no_formulas(name, cells, values)
+                for column, cells, values in zip(schema.columns, texts, columns, strict=True):
+                    if without_none(column.type)[0] not in _NEVER_FORMULAS:
+                        check_no_formulas(column.name, cells, values)
             elif self.escape_formulas:
                 texts = list(map(with_formulas_escaped, texts, columns, strict=True))
             fields = map(self._fields, texts, columns, strict=True)
