@@ -18,7 +18,7 @@ from bloompy.schema import Column
 from bloompy_mr.data.earlier_pickles import later_fields
 from bloompy_mr.errors import InputError
 from bloompy_mr.flows.formats.csv_layout import column_positions, identifier, missing_column_error, missing_required_columns
-from bloompy_mr.flows.formats.parquet_footers import cached_metadata
+from bloompy_mr.flows.formats.parquet_footers import cached_metadata, is_joined
 from bloompy_mr.flows.formats.parquet_values import PLACES_KEY, in_microseconds, python_values, with_places
 from bloompy_mr.flows.formats.partition_folders import OTHER_NULLS, folder_columns, folder_value
 from bloompy_mr.flows.formats.reader import Bad, Ranges, RawRecords, Reader, RowBatch, RowShape
@@ -246,10 +246,10 @@ def row_groups(files: TaskFileSystem, columns_by_path: Mapping[str, Sequence[Col
     Row groups are added to a split until its size reaches `split_bytes`.
 
     Raises:
-        InputError: a file is not Parquet, or lacks a required column.
+        InputError: a file is not one Parquet file, or lacks a required column.
     """
     for file_path, columns in columns_by_path.items():
-        with _open_parquet(files, file_path) as file:
+        with _open_parquet(files, file_path, checks_whole=True) as file:
             _names_in_file(file_path, [*file.schema_arrow.names, *_folder_columns(file_path, file)], columns)
             offsets = sorted(_row_group_offsets(file.metadata))
         blocks = files.blocks(file_path)
@@ -265,11 +265,12 @@ def row_groups(files: TaskFileSystem, columns_by_path: Mapping[str, Sequence[Col
 
 
 @contextmanager
-def _open_parquet(files: TaskFileSystem, path: str, *, keeps_codes: bool = False) -> Iterator[Any]:
+def _open_parquet(files: TaskFileSystem, path: str, *, keeps_codes: bool = False, checks_whole: bool = False) -> Iterator[Any]:
     """Open a file as pyarrow's `ParquetFile`.
 
     Args:
         keeps_codes: as for `ParquetReader.batches`.
+        checks_whole: whether to refuse several files that somebody has joined into one.
 
     Raises:
         InputError: the file is not Parquet, or the caller reads a damaged part of it.
@@ -289,6 +290,9 @@ def _open_parquet(files: TaskFileSystem, path: str, *, keeps_codes: bool = False
             hint = "copy it again, or name its real format with format=… (`bloompy mr columns --format`)"
             raise InputError(f"{path} is not a Parquet file: {error}", hint=hint) from None
         try:
+            if checks_whole and is_joined(source, file.metadata):
+                hint = "keep the files apart, and read them with a directory or a glob"
+                raise InputError(f"{path} consists of several Parquet files, which cannot be joined like text files", hint=hint)
             yield open_file(metadata=file.metadata, read_dictionary=_coded_texts(file)) if keeps_codes else file
         except (pyarrow.ArrowException, OSError, UnicodeDecodeError) as error:
             if not _comes_from_pyarrow(error):
