@@ -82,6 +82,7 @@ def files(
     errors: str = "strict",
     bad: float = 0,
     multiline: bool = False,
+    empty_records: bool | None = None,
     null: str | Iterable[str] = (),
     decimal: str = ".",
     thousands: str = "",
@@ -122,8 +123,12 @@ def files(
 
     In CSV files:
 
-    - bloompy skips lines of separators and spaces, and repeated headers from files that somebody joined. It keeps `"",""`, a record of
-      empty texts, unless the file quotes every field.
+    - A line such as `,,` is a record whose values are all missing if DuckDB or pandas wrote it, but an empty row if a spreadsheet did.
+      If all declared columns accept an empty field, the run stops at such a line, unless you declare `empty_records`. The same goes for
+      an empty line in a file with one column that allows None, and for `"",""` in a file that quotes every field.
+      Blank lines and rows of separators that can't be records are skipped.
+    - A repeated header, from files that somebody joined, is skipped even if its quotes or case differ. The run stops at one with the names
+      in another order, and at one that could be a value of the file's only column.
     - A record of several lines must have quotes only around whole fields, and doubled inside them. So a missing quote stops the run, and
       cannot merge two records.
     - MySQL and Spark write a backslash before a quote inside a field. If that changes a column that a rule reads, the record is bad, unless
@@ -146,9 +151,11 @@ def files(
         format: "csv", "tsv", "jsonl", "parquet", "rows" or "lines". By default, the names of the files decide.
         header: whether CSV files begin with the names of the columns. If not, declare all columns in their order.
         encoding: the encoding of files without a byte-order mark, such as "cp1252". The default is UTF-8.
+            With an encoding like this one, a file that is really in UTF-8 is refused.
         errors: what to do with invalid bytes: "strict", "replace", "ignore" or "backslashreplace".
         bad: the fraction of records that may be skipped because they do not fit the schema. With 0, the first bad record stops the run.
         multiline: whether quoted fields can contain line breaks. One task then reads the whole file.
+        empty_records: whether a CSV line with only empty fields is a record (True) or is skipped (False).
         null: texts that mean a missing value in columns with `| None`, such as "NA" or ("NA", "-").
             In these columns, an empty field always means a missing value.
         decimal: the decimal separator: "." or ",".
@@ -156,7 +163,7 @@ def files(
         dates: how `date` and `datetime` columns are written, as in `strptime`: "%d.%m.%Y". If columns differ, give several formats.
             ISO 8601, as in 2024-03-31, needs no format.
         may_lack: the names of columns with `| None` that may be missing from all files. Any other such column is taken for a typo.
-        check_totals: whether to refuse a CSV file with a line of totals. Pass False if that line is a record, or your rules leave it out.
+        check_totals: whether to refuse CSV or JSON lines with a line of totals. Pass False if it is a record, or your rules leave it out.
         dialect: options of Python's `csv`, such as `delimiter`, `quotechar`, `escapechar` and `quoting`. By default, bloompy finds the
             delimiter itself: a comma, semicolon, tab or bar.
 
@@ -170,6 +177,7 @@ def files(
     data_set.path = checked(path, span)
     _check_types(declared, format or format_of(data_set.path), span)
     options = {"format": format, "header": header, "encoding": encoding, "errors": errors, "bad": bad, "multiline": multiline}
+    options["empty_records"] = empty_records
     data_set.options = evolve(options_of(options, dialect, span), spelling=notation_of(null, decimal, thousands, dates, span))
     data_set.may_lack = (may_lack,) if isinstance(may_lack, str) else tuple(may_lack)
     if unknown := set(data_set.may_lack) - {column.name for column in declared.columns if without_none(column.type)[1]}:

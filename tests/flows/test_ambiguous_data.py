@@ -6,6 +6,7 @@ import gzip
 import json
 from itertools import count, product
 from pathlib import Path
+from random import Random
 
 import pytest
 
@@ -104,6 +105,26 @@ def is_like(found, expected):
 ])
 def test_lines_of_totals(outcome, records, options, expected):
     assert is_like(outcome(table(records), **options), expected)
+
+
+@pytest.mark.parametrize("name", ["sales.jsonl", "sales.jsonl.gz"])
+def test_lines_of_totals_in_json(outcome, name):
+    def lines(*records):
+        return "".join(json.dumps({"item": item, "price": price, "tags": ["x"]}) + "\n" for item, price in records)
+
+    plain = [("a", 9), ("b", 10), ("c", 1)]
+    for records in ([*plain, ("Total", 20)], [("Итого", 20), *plain], [*plain, (None, 20)], [("a", 1)] * 4000 + [("Sum:", 4000)]):
+        assert "line of totals" in outcome(lines(*records), '"item: str | None, price: int"', name=name)
+    assert outcome(lines(*plain, ("Total", 12)), name=name) == [32]
+    assert outcome(lines(*plain, ("Total", 20)), query=f"{SUM} if s.item != 'Total'", name=name) == [20]
+    assert outcome(lines(*plain, (None, 20)), '"item: str, price: int", bad=0.5', name=name) == [20]
+
+
+@pytest.mark.parametrize("outcome", ["rows"], indirect=True)
+def test_a_line_of_totals_in_a_large_compressed_file(outcome):
+    random = Random(0)
+    records = "".join(f"{random.randbytes(500).hex()},1 " for _ in range(9000))
+    assert "line of totals" in outcome(table(f"{records} Total,9000"), name="sales.csv.gz")
 
 
 def test_a_line_of_totals_in_any_of_many_files(outcome):

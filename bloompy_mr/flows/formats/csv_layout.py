@@ -54,7 +54,9 @@ class CsvLayout:
         begin: the byte offset of the first record, which follows the header.
         header: the text of the header line; "" if the file has no header.
         unread: the positions of the declared columns that no rule reads.
-        keeps_empty: whether a line with `width` empty fields is a record.
+        keeps_empty: whether a line with `width` empty fields is a record; None if it could be one, but the user has not said so.
+        fits_blank: whether all declared columns accept an empty field.
+        fits_header: whether a repeated header may convert to a row without an error.
     """
 
     dialect: dict[str, Any]
@@ -63,46 +65,14 @@ class CsvLayout:
     begin: int = 0
     header: str = ""
     unread: frozenset[int] = frozenset()
-    keeps_empty: bool = False
-
-    def is_none(self, line: str) -> bool:
-        """Return whether a line is not a record, and must be skipped.
-
-        Lines with only separators, which spreadsheets often write, are skipped. Repeated headers, as in concatenated files, are skipped
-        too. A line such as `"",""` counts as a record of empty strings if it has the right number of fields.
-        But in a file that quotes every field, that line is skipped.
-        """
-        blank = self.dialect["delimiter"] + " \t"
-        quote = self.quote
-        if self.keeps_empty and line.replace(quote * 2, "") == self.dialect["delimiter"] * (self.width - 1):
-            return False
-        if line == self.header or not line.strip(blank):
-            return True
-        if line.strip(blank + quote) or line.count(quote) % 2:
-            return False
-        fields = fields_of(line, self.dialect)
-        # A quoted header shows that the file quotes every field.
-        return not any(map(str.strip, fields)) and (len(fields) != self.width or self.header.startswith(quote))
-
-    def has_none(self, text: str, blank: bool) -> bool:
-        """Return whether the text may contain lines that `is_none` must filter out before parsing.
-
-        Two kinds of lines need this: repeated headers, and blank lines that would convert to rows without an error.
-
-        Args:
-            text: the lines, each with its line break.
-            blank: whether a line with only separators would convert to a row.
-        """
-        if self.width == 1:
-            return False
-        if self.header and f"\n{self.header}\n" in f"\n{text}":
-            return True
-        return blank and self._blank_line.search(f"\n{text}") is not None
+    keeps_empty: bool | None = False
+    fits_blank: bool = False
+    fits_header: bool = False
 
     @cached_property
-    def _blank_line(self) -> re.Pattern[str]:
-        """A pattern that finds a line with nothing but delimiters, quotes, spaces and tabs."""
-        return re.compile(rf"\n[{re.escape(self.dialect['delimiter'] + self.quote)} \t]+\n")
+    def name_keys(self) -> tuple[str, ...]:
+        """The `name_key` of each name in the header."""
+        return name_keys_of(self.header, self.dialect)
 
     @property
     def quote(self) -> str:
@@ -267,6 +237,16 @@ def fields_of(line: str, dialect: Mapping[str, Any]) -> list[str]:
         return next(csv.reader([line], **dialect), [])
     except csv.Error:
         return []
+
+
+def name_key(name: str) -> str:
+    """Return the form in which the names of two headers in one file are compared: "First Name" and `first_name` are equal."""
+    return name.strip(" \t").lower().replace(" ", "_")
+
+
+def name_keys_of(line: str, dialect: Mapping[str, Any]) -> tuple[str, ...]:
+    """Return the `name_key` of each field in a line."""
+    return tuple(map(name_key, fields_of(line, {**dialect, "skipinitialspace": True})))
 
 
 def _layout_without_header(first_record: str, candidates: Sequence[str], declared: Mapping[str, Any], width: int) -> CsvLayout:

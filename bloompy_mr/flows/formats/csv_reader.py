@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import csv
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
 from itertools import chain, dropwhile
 from operator import itemgetter
 from typing import Any
@@ -19,6 +20,7 @@ from attrs import evolve, field, frozen
 from msgspec.structs import replace
 
 from bloompy_mr.data.earlier_pickles import later_fields
+from bloompy_mr.errors import InputError
 from bloompy_mr.flows.formats.csv_layout import (
     DELIMITERS,
     CsvLayout,
@@ -29,6 +31,7 @@ from bloompy_mr.flows.formats.csv_layout import (
     long_fields,
     open_quote_error,
 )
+from bloompy_mr.flows.formats.csv_non_records import is_skipped, may_have_non_records, with_declaration
 from bloompy_mr.flows.formats.csv_quotes import fields_with_text_after_quote, has_escaped_quotes, is_well_quoted
 from bloompy_mr.flows.formats.multiline_csv import MultilinePiece, multiline_pieces
 from bloompy_mr.flows.formats.reader import Bad, RawRecords, Reader, RowBatch, RowShape
@@ -52,7 +55,7 @@ class CsvReader(Reader):
         multiline: whether quoted fields may contain line breaks. Each file must then be a single split.
         unread: the positions of the declared columns that no rule of the flow reads.
         _unchecked: the same, if bad records are skipped. Only then can they change a result, and with it the fingerprint of a job.
-        keeps_empty: as for `CsvLayout`.
+        keeps_empty: whether a line of empty fields is a record; None to refuse such a line if it could be one.
     """
 
     shape: RowShape
@@ -62,7 +65,7 @@ class CsvReader(Reader):
     multiline: bool = False
     unread: frozenset[int] = field(default=frozenset(), eq=False)
     _unchecked: frozenset[int] = field(init=False)
-    keeps_empty: bool = False
+    keeps_empty: bool | None = None
 
     @_unchecked.default
     def _unread_if_skipping(self) -> frozenset[int]:
@@ -90,9 +93,13 @@ class CsvReader(Reader):
 
         File order is guaranteed only if `wanted` includes the column `at`, which holds the byte offset.
         """
-        parts = [
-            self.shape.rows(records, piece.split.path, wanted, bad) for records in _parse_records(piece, layout, self.shape.fits_blank)
-        ]
+        batches = _parse_records(piece, layout)
+        try:
+            parts = [self.shape.rows(records, piece.split.path, wanted, bad) for records in batches]
+        except InputError:
+            if len(batches) > 1:  # The record may be bad only because the other batch has a second header, which this call reports.
+                _record_lines(piece, layout)
+            raise
         at = len(self.shape.columns) + 1  # The declared columns are followed by `file`, and then by `at`.
         if len(parts) > 1 and at in wanted:
             parts = [sorted(chain.from_iterable(parts), key=itemgetter(at))]
@@ -127,7 +134,7 @@ class CsvReader(Reader):
         if has_swallowed_lines or has_open_quote(layout.header, layout.dialect):
             why = "a quote is still open at the end of the header"
             raise open_quote_error(path, 0, why, layout.header.split("\n"), layout, self.multiline)
-        return evolve(layout, unread=self.unread, keeps_empty=self.keeps_empty)
+        return with_declaration(evolve(layout, unread=self.unread), self.shape, self.keeps_empty)
 
 
 def _first_lines(files: TaskFileSystem, split: Split) -> Iterable[tuple[str, int]]:
@@ -138,22 +145,19 @@ def _first_lines(files: TaskFileSystem, split: Split) -> Iterable[tuple[str, int
         yield from ((line, chunk.start + len(chunk.data)) for line in lines)
 
 
-def _parse_records(piece: TextPiece, layout: CsvLayout, fits_blank: bool) -> list[RawRecords]:
+def _parse_records(piece: TextPiece, layout: CsvLayout) -> list[RawRecords]:
     """Split the lines of a piece into fields. The result has two batches if lines with and without quotes were parsed separately.
 
-    Args:
-        fits_blank: whether a line with only separators would convert to a row without an error.
-
     Raises:
-        InputError: a quote is still open at the end of a line.
+        InputError: a quote is still open at the end of a line, or it is unclear whether a line is a record.
     """
-    if layout.keeps_empty and layout.width == 1 and "" in piece.lines:
+    has_escapes = has_escaped_quotes(piece.text, layout.dialect)  # Only the slowest parser checks the quotes of each line.
+    has_empty_records = layout.keeps_empty and layout.width == 1 and "" in piece.lines  # `_parse_with_csv` takes no empty lines.
+    if has_escapes or may_have_non_records(piece.text, layout):
+        parse = _parse_line_by_line if has_escapes or has_empty_records else _parse_with_csv
+        return [parse(piece, _record_lines(piece, layout), layout)]
+    if has_empty_records:
         return [_parse_by_splitting(piece, piece.text, layout) or _parse_line_by_line(piece, None, layout)]
-    if has_escaped_quotes(piece.text, layout.dialect):  # Only the slowest parser checks the quotes of each line.
-        return [_parse_line_by_line(piece, [i for i, line in enumerate(piece.lines) if line and not layout.is_none(line)], layout)]
-    if layout.has_none(piece.text, fits_blank):  # Some lines are blank or repeat the header, and must be left out.
-        record_lines = [i for i, line in enumerate(piece.lines) if line and not layout.is_none(line)]
-        return [_parse_with_csv(piece, record_lines, layout)]
     if records := _parse_by_splitting(piece, piece.text, layout):
         return [records]
     quote = layout.quote
@@ -166,6 +170,20 @@ def _parse_records(piece: TextPiece, layout: CsvLayout, fits_blank: bool) -> lis
             return [unquoted_records, _parse_with_csv(piece, quoted, layout)]
     non_empty = [i for i, line in enumerate(lines) if line] if "" in lines else None
     return [_parse_with_csv(piece, non_empty, layout)]
+
+
+def _record_lines(piece: TextPiece, layout: CsvLayout) -> list[int]:
+    """Return the indices of the lines that are records. Raises InputError as `_parse_records` does."""
+    indices = list[int]()
+    for i, line in enumerate(piece.lines):
+        try:
+            if not is_skipped(piece, layout, line):
+                indices.append(i)
+        except InputError:
+            # If an earlier line has left a quote open, this line is part of a field, and that quote is the error to report.
+            _parse_line_by_line(piece, indices, layout)
+            raise
+    return indices
 
 
 def _parse_by_splitting(piece: TextPiece, text: str, layout: CsvLayout, line_indices: list[int] | None = None) -> RawRecords | None:
@@ -277,4 +295,4 @@ def _raw_records(
     # Fill each column that the file lacks with empty strings. For such a column, fetch field 0 first, only to learn the number of records.
     columns = [fields_at(0 if position is None else position) for position in layout.positions]
     columns = [[""] * len(fields) if position is None else fields for fields, position in zip(columns, layout.positions, strict=True)]
-    return piece.records(columns, line_indices=line_indices, problems=problems, is_none=layout.is_none)
+    return piece.records(columns, line_indices=line_indices, problems=problems, is_none=partial(is_skipped, piece, layout))

@@ -18,6 +18,7 @@ from attrs import frozen
 from bloompy.base.human_readable_text import counted
 from bloompy_mr.errors import InputError
 from bloompy_mr.flows.formats.csv_layout import DELIMITERS, CsvLayout, fields_of, has_open_quote, long_fields, open_quote_error
+from bloompy_mr.flows.formats.csv_non_records import LineKind, kind_of_line
 from bloompy_mr.flows.formats.csv_quotes import BACKSLASH, escapes_quotes, is_well_quoted
 from bloompy_mr.flows.formats.notation_detection import is_missing, number_separators
 from bloompy_mr.flows.formats.summary_lines import is_total_label, summary_kind
@@ -31,6 +32,7 @@ _MAX_DETAIL_LINES = 6
 """A header may follow this many lines with details of the export."""
 _MAX_REMARKS = 3
 _SUMMARY_REMARK = "looks like a line of {}. Remove it, or it counts as a record or stops the run."
+_EMPTY_REMARK = "has only empty fields, and is skipped. If it is a record, declare empty_records=True, and all columns with | None."
 _SHORT_INTEGER = re.compile(r"\d{1,6}")
 _MAX_LABELLED_LINES = 1000
 """At most this many lines with a label such as "Total" are examined."""
@@ -89,7 +91,8 @@ def sample_of(path: str, lines: Iterator[str], max_fields: int, has_header: bool
     if any(escapes_quotes(line, dialect) for line in first_lines):
         dialect["escapechar"] = options["escapechar"] = BACKSLASH
         remarks.append(r"A backslash escapes quotes. It is dropped before any other character, too: \N is read as N.")
-    records = list(_records(path, first_lines, lines, CsvLayout(dialect, (), width)))
+    all_records = list(_records(path, first_lines, lines, CsvLayout(dialect, (), width)))
+    records = [record for record in all_records if any(map(str.strip, record.fields))]
     if not records:
         return None
     width = _usual_width([record.fields for record in records[:_LAYOUT_RECORDS]])  # An escape character changes how lines are split.
@@ -109,9 +112,16 @@ def sample_of(path: str, lines: Iterator[str], max_fields: int, has_header: bool
         remarks.append(f"{_place(path, fitting[0])} is read as a record. If it is the header, give each column a name with letters there.")
     else:
         names = header.fields
-        fitting = [record for record in fitting if record.line > header.line and record.text != header.text]
+        fitting = [record for record in fitting if record.line > header.line]
         titles = [record for record in records[:_LAYOUT_RECORDS] if record.line < header.line]
         remarks += [f"{_place(path, title)} is above the header, and is not read." for title in titles[:_MAX_REMARKS]]
+
+    layout = CsvLayout(dialect, (), width, header=header.text if header else "", keeps_empty=None, fits_blank=True)
+    fitting = [record for record in fitting if kind_of_line(record.text, layout) is LineKind.RECORD]
+    blank = (record for record in all_records if not any(map(str.strip, record.fields)) and (not header or record.line > header.line))
+    if empty := next((record for record in blank if kind_of_line(record.text, layout) is LineKind.EMPTY_OR_RECORD), None):
+        options["empty_records"] = False
+        remarks.append(f"{_place(path, empty)} {_EMPTY_REMARK}")
 
     summaries = _summary_lines(fitting, is_whole)
     for i, kind in islice(summaries.items(), _MAX_REMARKS):
@@ -181,7 +191,7 @@ def _delimiter_of(lines: Sequence[str]) -> str:
 
 
 def _records(path: str, lines: Sequence[str], later_lines: Iterator[str], layout: CsvLayout) -> Iterator[_Record]:
-    """Yield the records that begin in `lines`, except blank ones. The last record may continue in `later_lines`.
+    """Yield the records that begin in `lines`, even blank ones. The last record may continue in `later_lines`.
 
     Raises:
         InputError: a quote is missing.
@@ -199,8 +209,7 @@ def _records(path: str, lines: Sequence[str], later_lines: Iterator[str], layout
             raise open_quote_error(path, number, "a quote opens here, and no later quote matches it", record_lines, layout, multiline=True)
         with long_fields():
             fields = fields_of(text, dialect)
-        if any(map(str.strip, fields)):
-            yield _Record(number, text, fields)
+        yield _Record(number, text, fields)
         if number + len(record_lines) > len(lines):
             return
 

@@ -98,7 +98,8 @@ class FormatAccess:
         columns = [self.columns[i] for i in positions] or self._columns_for_counting(first)
         place = {width: len(columns), width + 1: len(columns) + 1}  # the columns `file` and `at`
         reader = self.reader(columns, first)
-        if file.partition and isinstance(reader, CsvReader):  # The folders give values even to a record whose own fields are all empty.
+        if file.partition and isinstance(reader, CsvReader) and reader.keeps_empty is None:
+            # The folders give values even to a record whose own fields are all empty.
             reader = evolve(reader, keeps_empty=all(map(fits_blank, columns)))
         return StoredColumns(reader, {i: stored for stored, i in enumerate(positions)} | place)
 
@@ -174,7 +175,9 @@ class FormatAccess:
     def _csv_reader(self, columns: Sequence[Column]) -> CsvReader:
         """Return the reader for CSV or TSV. TSV differs only in trying the tab first."""
         delimiters = DELIMITERS if self.format == "csv" else ("\t", *(delimiter for delimiter in DELIMITERS if delimiter != "\t"))
-        return CsvReader(self.shape(columns), dict(self.options.dialect), delimiters, self.options.header, self.options.multiline)
+        options = self.options
+        shape = self.shape(columns)
+        return CsvReader(shape, dict(options.dialect), delimiters, options.header, options.multiline, keeps_empty=options.empty_records)
 
     def _text_splits(self, paths: Sequence[str]) -> list[PlacedSplit]:
         """Cut text files into splits. Each split carries the settings for decoding its file."""

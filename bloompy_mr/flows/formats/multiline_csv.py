@@ -60,7 +60,7 @@ def multiline_pieces(file_pieces: Iterable[TextPiece], layout: CsvLayout) -> Ite
             if not record_lines:
                 record_offset = offset
             is_open = bool(record_lines)
-            record_lines.append(line if offset else line.removeprefix(MARK))  # The file may begin with a byte-order mark.
+            record_lines.append(line if is_open else line.removeprefix(MARK))  # Each of several joined files may have a byte-order mark.
             # Parsing is slow, so skip it for a line that cannot open or close a quote. Inside quotes, a doubled quote is only data.
             if not quotes_are_doubled or quote in (line.replace(quote * 2, "") if is_open else line):
                 is_open = has_open_quote("\n".join(record_lines), layout.dialect)

@@ -20,7 +20,7 @@ PACKINGS = (".gz", ".bz2", ".xz", ".zst")
 """The suffixes of compressed files."""
 _CSV_OPTIONS = ("delimiter", "quotechar", "escapechar", "doublequote", "skipinitialspace", "lineterminator", "quoting", "strict")
 _OTHER_OPTIONS = ("format", "header", "encoding", "errors", "bad", "multiline", "null", "decimal", "thousands", "dates")
-_CHECK_OPTIONS = ("may_lack", "check_totals")
+_CHECK_OPTIONS = ("may_lack", "check_totals", "empty_records")
 _OPTION_SYNONYMS = {"sep": "delimiter", "separator": "delimiter", "quote": "quotechar", "escape": "escapechar"}
 _OPTION_SYNONYMS |= dict.fromkeys(("na_values", "null_values", "nullstr", "nulls", "na"), "null")
 _OPTION_SYNONYMS |= dict.fromkeys(("date_format", "dateformat", "parse_dates", "timestampformat"), "dates")
@@ -47,6 +47,7 @@ class FileOptions:
         errors: how to handle invalid bytes, as in `bytes.decode`.
         bad: the share of records that may be skipped as bad.
         multiline: whether quoted CSV fields may contain line breaks.
+        empty_records: whether a CSV line of empty fields is a record; None if the user has not said so.
         spelling: how the files write missing values, numbers and dates.
         dialect: the keyword arguments for Python's `csv.reader`.
     """
@@ -57,6 +58,7 @@ class FileOptions:
     errors: str = "strict"
     bad: float = 0
     multiline: bool = False
+    empty_records: bool | None = None
     spelling: ValueNotation = ValueNotation()
     dialect: Mapping[str, Any] = field(factory=dict)
 
@@ -91,6 +93,8 @@ def options_of(arguments: Mapping[str, Any], dialect: Mapping[str, Any], span: S
         if not isinstance(getattr(options, name), bool):
             hint = f"write True or False{'; the schema names the columns' if name == 'header' else ''}"
             raise DeclarationError(f"{name}={getattr(options, name)!r}", span, hint=hint)
+    if not isinstance(options.empty_records, bool | None):
+        raise DeclarationError(f"empty_records={options.empty_records!r}", span, hint="write True or False")
     return options
 
 

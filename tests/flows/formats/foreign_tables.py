@@ -186,7 +186,7 @@ def _read_pandas(fields, path, file_format, quoted_nulls):
     if file_format == "parquet":
         frame = pandas.read_parquet(path, dtype_backend="pyarrow")
     elif file_format == "jsonl":
-        frame = pandas.read_json(path, lines=True, dtype=False, convert_dates=False, precise_float=True, dtype_backend="pyarrow")
+        frame = pandas.read_json(path, lines=True, dtype=False, precise_float=True, dtype_backend="pyarrow")
     else:
         frame = pandas.read_csv(path, sep=DELIMITERS[file_format], dtype=str, keep_default_na=False, na_values=[""])
     return _typed_rows(pa.Table.from_pandas(frame, preserve_index=False), fields)

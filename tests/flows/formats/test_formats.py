@@ -16,7 +16,7 @@ from typing import Any
 from uuid import UUID
 
 import pytest
-from hypothesis import example, given, settings
+from hypothesis import assume, example, given, settings
 from hypothesis import strategies as st
 
 from bloompy_mr.errors import DataError, InputError, JobError
@@ -64,12 +64,20 @@ def test_records_are_those_of_csv_wherever_a_file_is_cut(tmp_path_factory: Any, 
         lines = [line.replace("\r", "") for line in lines]
     text = "".join(line + seed.choice(["\n", "\n", "\n\n"]) for line in lines)
     path = saved(tmp_path_factory.mktemp("cut") / "t.csv", text)
-    quoted = lines[0].startswith('"')
-    kept = [line for line in lines if line != lines[0] and line.strip(", \t")]  # neither the header again, nor separators alone
-    expected = [one for line in kept if any(map(str.strip, one := tuple(*csv.reader([line])))) or not quoted]
-    assert sorted(rows(path, "a, b", split_bytes=split_bytes, delimiter=",")) == sorted(expected)
-    wanted = rows(path, "a, b", wanted={"a", "b", "at"}, split_bytes=split_bytes, delimiter=",")
-    assert sorted(wanted, key=itemgetter(3)) == rows(path, "a, b", wanted={"a", "b", "at"}, delimiter=",", multiline=True)
+    records = [(line, tuple(*csv.reader([line]))) for line in lines[1:]]
+    names = [[field.strip(" \t") for field in fields] for _, fields in records]
+    assume(["b", "a"] not in names)
+    # The header is no record, and neither are blank fields, unless only they have quotes.
+    keeps_quoted = not lines[0].startswith('"')
+    expected = [
+        fields
+        for (line, fields), stripped in zip(records, names, strict=True)
+        if stripped != ["a", "b"] and (any(stripped) or ('"' in line and keeps_quoted))
+    ]
+    options = {"delimiter": ",", "empty_records": False}
+    assert sorted(rows(path, "a, b", split_bytes=split_bytes, **options)) == sorted(expected)
+    wanted = rows(path, "a, b", wanted={"a", "b", "at"}, split_bytes=split_bytes, **options)
+    assert sorted(wanted, key=itemgetter(3)) == rows(path, "a, b", wanted={"a", "b", "at"}, multiline=True, **options)
     for *_, at in wanted:
         assert text.encode()[at - 1 : at] == b"\n"
 
@@ -172,8 +180,8 @@ def test_what_is_written_is_read_again(tmp_path_factory: Any, columns: dict[str,
 
 @pytest.mark.parametrize("name", ["o.csv", "o.tsv"])
 def test_rows_that_look_like_none_are_read_again(tmp_path: Path, name: str):
-    table = [("", ""), ("a", "b"), (" ", "\t"), ("x", "y")]
-    for schema, some in (("a, b ->", table), ("a: int | None, b: str | None ->", [(None, None)]), ("a ->", [("",), ("a",), (" ",)])):
+    table = [("", ""), ("a", "c"), (" ", "\t"), ("x", "y")]
+    for schema, some in (("a, b ->", table), ("a: int | None, b: str | None ->", [(None, None)]), ("a ->", [("",), ("b",), (" ",)])):
         assert rows(written(tmp_path / name, schema, some), schema) == some
 
 
@@ -218,7 +226,9 @@ def test_what_would_be_read_as_something_else_is_refused(tmp_path: Path, name: s
 ], ids=["plain", "all-quoted", "some-quoted"])  # fmt: skip
 def test_what_is_no_record_does_not_hang_on_types(tmp_path: Path, columns: str, text: str):
     path = saved(tmp_path / "t.csv", text)
-    for options in ({}, {"split_bytes": 8}, {"multiline": True}, {"bad": 0.1}):
+    declared = {} if columns.endswith("int") else {"empty_records": False}  # Without a required number, these lines could be records.
+    for more in ({}, {"split_bytes": 8}, {"multiline": True}, {"bad": 0.1}):
+        options = declared | more
         assert [row[-1] for row in rows(path, columns, **options)] == ([1, 2] if "int" in columns else ["1", "2"])  # type: ignore[arg-type]
         assert len(rows(path, columns, wanted=set(), **options)) == 2  # type: ignore[arg-type]
 

@@ -122,8 +122,9 @@ RECORDS = "1,a,10\n2,b,20\n3,c,40\n4,d,5\n"
 ])  # fmt: skip
 def test_totals_and_units_are_pointed_out_and_do_not_change_the_types(tmp_path: Path, body: str, line: int, kind: str):
     code = proposed(saved(tmp_path / "t.csv", f"id,name,qty\n{body}")).stdout
-    assert '"id: int, name, qty: int")' in code
-    comments = [text for text in code.splitlines() if text.lstrip().startswith("#")]
+    assert '"id: int, name, qty: int"' in code
+    assert ("has only empty fields" in code) == ("\n,,\n" in body)
+    comments = [text for text in code.splitlines() if text.lstrip().startswith("#") and "has only empty fields" not in text]
     assert [f"line {line} (" in comment and f"a line of {kind}" in comment for comment in comments] == [True] * bool(kind)
 
 

@@ -64,5 +64,5 @@ def test_empty_fields_in_a_partition_are_a_record_if_they_fit(read, text, schema
     ("x\r\na\r\n\r\nb\r\n", "x", ["a", "b"]),
     ("x,y\n,\n1,2\n", "x: int | None", [1]),
 ])
-def test_without_a_column_of_the_folder_they_are_skipped(read, text, schema, expected):
-    assert [x for _, x in read(text, schema)] == expected
+def test_in_a_partition_they_can_be_skipped_too(read, text, schema, expected):
+    assert [x for _, x in read(text, f"day: int, {schema}", empty_records=False)] == expected

@@ -37,11 +37,13 @@ from bloompy_mr.flows.columns.arrays.array_conversion import (
 )
 from bloompy_mr.flows.columns.arrays.mixed_arrays import taken
 from bloompy_mr.flows.columns.batches.tables import ColumnTable, table_of
+from bloompy_mr.flows.columns.files.header_search import rows_with_names
 from bloompy_mr.flows.columns.files.piece_cutting import smaller_pieces
 from bloompy_mr.flows.columns.files.value_parsers import parse_column
 from bloompy_mr.flows.columns.operators.string_methods import string_array_of
 from bloompy_mr.flows.formats import arrow_compute as pc
 from bloompy_mr.flows.formats.csv_layout import CsvLayout
+from bloompy_mr.flows.formats.csv_non_records import may_have_non_records
 from bloompy_mr.flows.formats.csv_quotes import has_escaped_quotes
 from bloompy_mr.flows.formats.reader import Bad, RowBatch, RowShape
 from bloompy_mr.flows.formats.text_pieces import ESCAPED, TextPiece
@@ -179,7 +181,7 @@ class TextTableParser:
         # The code below needs exactly one record for each line.
         if (QUOTE in data or self.layout.width == 1) and line_count != data.count(b"\n"):
             raise RowFallback("records of several lines, or empty ones")
-        # The row reader skips lines that have only separators. Here they would become rows, if all columns accept empty fields.
+        # The row reader decides about lines that have only separators. Here they would become rows, if all columns accept empty fields.
         if (
             self.shape.fits_blank
             and self.layout.width > 1
@@ -191,9 +193,11 @@ class TextTableParser:
         columns = dict[int, Array]()
         is_good_row = np.ones(table.num_rows, bool)
         if self.layout.width == 1 and not self.layout.keeps_empty and _may_be_blank(concatenated(table.column(0).chunks)):
-            # pyarrow makes a row of an empty line, but the row reader skips it.
+            # pyarrow makes a row of an empty line, but the row reader skips or refuses it.
             first_bytes = np.delete(np.frombuffer(data, np.uint8)[line_starts(data)], skipped_lines)
             is_good_row &= ~np.isin(first_bytes, list(b"\r\n"))
+        if self.layout.fits_header:
+            is_good_row[self._possible_headers(table, piece)] = False
         for i, column in self._needed.items():
             if kind_of(column) is None:
                 raise RowFallback("a column that only the row reader can check")
@@ -217,6 +221,15 @@ class TextTableParser:
         if len(odd_lines) > len(good_lines):
             raise RowFallback("too many odd lines to be read apart")
         return ColumnTable(columns | self._origin_columns(piece, good_lines), len(good_lines)), odd_lines
+
+    def _possible_headers(self, table: Any, piece: TextPiece) -> NumpyArray:
+        """Return the numbers of the rows that may be repeated headers. Raises `RowFallback` if only the row reader can find them."""
+        for column in table.columns:
+            if column.type == pa.string():  # Whatever the order of its names, a header has one of them in this column.
+                return rows_with_names(concatenated(column.chunks), self.layout.name_keys)
+        if may_have_non_records(piece.text, self.layout):
+            raise RowFallback("a header among the records")
+        return np.arange(0)
 
     def _origin_columns(self, piece: TextPiece, lines: NumpyArray) -> dict[int, Array]:
         """Return the extra columns `file` (the path) and `at` (the byte offset) for the given lines.
@@ -331,7 +344,7 @@ def _may_have_hexadecimal(data: bytes) -> bool:
 
 
 def _check_supported(data: bytes, form: TextFormat, layout: CsvLayout) -> None:
-    """Raise `RowFallback` if pyarrow might read the data differently from Python's `csv`, or if the data repeats the header."""
+    """Raise `RowFallback` if pyarrow might read the data differently from Python's `csv`."""
     # pyarrow supports any delimiter, and `QUOTE_NONE`. All other options must have their default values.
     changed_options = {name: value for name, value in layout.dialect.items() if value != _DEFAULT_DIALECT.get(name)}
     if (
@@ -349,10 +362,6 @@ def _check_supported(data: bytes, form: TextFormat, layout: CsvLayout) -> None:
         raise RowFallback("a backslash before a quote")
     if QUOTE in data and "quoting" not in changed_options and _may_have_text_after_quote(data, layout.dialect["delimiter"]):
         raise RowFallback("text after a closing quote")
-    # The data often lacks one of the header's bytes, and the search for single bytes is much faster.
-    header = layout.header.encode() if layout.header and layout.width > 1 else b""
-    if header and all(byte in data for byte in set(header)) and header in data:
-        raise RowFallback("a header among the records")
 
 
 def _may_have_text_after_quote(data: bytes, delimiter: str) -> bool:
@@ -396,10 +405,10 @@ def _may_be_blank(column: Array) -> bool:
         return bool(column.null_count)
     _, offset_buffer, data = column.buffers()
     offsets = np.frombuffer(offset_buffer, np.int32, len(column) + 1, column.offset * 4)
-    if not np.diff(offsets).all():
+    if (offsets[1:] == offsets[:-1]).any():
         return True
-    first_characters = np.frombuffer(data, np.uint8)[offsets[:-1]]
-    return bool(np.isin(first_characters, np.frombuffer(b' \t"', np.uint8)).any())
+    first_characters = np.frombuffer(data, np.uint8).take(offsets[:-1]).tobytes()
+    return any(character in first_characters for character in b' \t"')
 
 
 def _convert_column(fields: Array, column: Column, missing: Array) -> tuple[Array, Any]:
