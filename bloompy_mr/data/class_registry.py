@@ -50,6 +50,10 @@ class JobClassRegistry:
                 self._own[reference] = cls
                 self._references[cls] = reference
 
+    def own_classes(self) -> list[type]:
+        """Return the classes that were sent with the job."""
+        return list(self._own.values())
+
     def classes_to_send(self) -> list[type]:
         """Return the classes that a job needs besides those of its code, because its input refers to them."""
         return []

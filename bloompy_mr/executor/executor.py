@@ -12,6 +12,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from bloompy_mr.executor.call_dispatcher import CallDispatcher
+from bloompy_mr.jobs.state_watch import StateWatch
+from bloompy_mr.jobs.task_state import refuse_draws, refuse_kept_state
 
 if TYPE_CHECKING:
     from bloompy_mr.executor.client_interface import JobClient
@@ -47,7 +49,7 @@ class ClusterExecutor(Executor):
         Args:
             fn, iterables: the function, and its arguments.
             timeout: seconds from now. The iterator raises TimeoutError if a result is not ready by then.
-            chunksize: how many calls one task runs.
+            chunksize: how many calls one task runs. They share one copy of `fn` and its variables, and fail if they keep state there.
             buffersize: how many tasks may be submitted ahead of the results that you have read. By default, all are.
 
         Raises:
@@ -86,5 +88,13 @@ class ClusterExecutor(Executor):
 
 
 def _call_each[T](function: Callable[..., T], rows: list[tuple[Any, ...]]) -> list[T]:
-    """Call `function` with each tuple of arguments in a chunk, and return the results."""
-    return [function(*row) for row in rows]
+    """Call `function` with each tuple of arguments in a chunk, and return the results.
+
+    These calls share one copy of the function's variables. Raise SharedState if that could make the results depend on `chunksize`.
+    """
+    watch = StateWatch([("self", function)])
+    results = [function(*row) for row in rows]
+    changes = watch.changes()
+    refuse_draws(changes, "call")
+    refuse_kept_state(changes, "chunk", "to give each call its own copy, leave out chunksize=")
+    return results

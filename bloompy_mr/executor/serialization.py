@@ -14,12 +14,13 @@ from contextlib import ExitStack
 from functools import cache, partial
 from io import BytesIO
 from pathlib import Path
-from types import ModuleType
+from types import FunctionType, ModuleType
 from typing import Any, NamedTuple
 
 import msgspec
 
 from bloompy.base.user_code.objects import SENTINEL
+from bloompy.base.user_code.ownership import Owner, owner_of
 from bloompy_mr.data.earlier_pickles import JobUnpickler
 from bloompy_mr.errors import CallFailed
 from bloompy_mr.executor.working_directory import run_in
@@ -27,6 +28,9 @@ from bloompy_mr.jobs.caller_state import CallerState, current_directory
 from bloompy_mr.jobs.failure_messages import reason, with_source
 from bloompy_mr.jobs.jobfile import JobPickler, ModuleChoosingPickler, is_users
 from bloompy_mr.jobs.machine_needs import MachineNeeds
+from bloompy_mr.jobs.random_streams import is_generator_class, may_hold_generators
+from bloompy_mr.jobs.state_watch import StateWatch
+from bloompy_mr.jobs.task_state import ClassAttributes, refuse_draws
 
 _NO_RESOURCES = "must not refer to open files, sockets, locks or generators"
 _NO_SEARCH_PATH = (
@@ -153,10 +157,19 @@ def outcome_of(data: bytes, trackers_directory: Path) -> bytes:
     def load_and_call() -> Any:
         nonlocal classes
         try:
-            call, classes = JobUnpickler(pickles).load()
+            unpickler = _CallUnpickler(pickles)
+            call, classes = unpickler.load()
             if needs := pickles.read():
                 msgspec.json.decode(needs, type=MachineNeeds).check()
-            return call()
+            with ExitStack() as undo:
+                undo.callback(ClassAttributes(classes).remove_added)
+                if not may_hold_generators(data):  # Each call is unpickled anew, so nothing else that it changes can matter.
+                    return call()
+                # A generator among the arguments is the call's own, so only the function and the code in the pickle are watched.
+                watch = StateWatch([*_function_of(call), *(("", definition) for definition in (*unpickler.functions, *classes))])
+                result = call()
+                refuse_draws(watch.changes(), "call")
+                return result
         except ModuleNotFoundError as error:
             error.add_note(_NO_SEARCH_PATH)
             raise
@@ -174,6 +187,35 @@ def outcome_of(data: bytes, trackers_directory: Path) -> bytes:
     except Exception as error:
         return pickle.dumps((traceback, b"", str(error)))
     return pickle.dumps((traceback, file.getvalue(), ""))
+
+
+class _CallUnpickler(JobUnpickler):
+    """Unpickles a call, and lists in `functions` those that were pickled by value."""
+
+    def __init__(self, file: BytesIO) -> None:
+        super().__init__(file)
+        self.functions: list[FunctionType] = []
+
+    def find_class(self, module: str, name: str) -> Any:
+        definition = super().find_class(module, name)
+        return partial(self._make_function, definition) if (module, name) == ("cloudpickle.cloudpickle", "_make_function") else definition
+
+    def _make_function(self, make: Callable[..., FunctionType], *arguments: Any) -> FunctionType:
+        self.functions.append(make(*arguments))
+        return self.functions[-1]
+
+
+def _function_of(call: partial[Any]) -> list[tuple[str, Any]]:
+    """Return the callable that the user has submitted as a root for `StateWatch`, unless it is an object of a library.
+
+    A library such as joblib puts the arguments of its calls into such an object.
+    """
+    # The call is `partial(CallerState.run, partial(operator.call, function, *arguments))`.
+    function = call.args[0].args[0]
+    if isinstance(function, partial):
+        return [("the arguments of partial", function)]
+    is_users_object = owner_of(type(getattr(function, "__self__", function))) is Owner.USER
+    return [("self", function)] if is_users_object or is_generator_class(type(getattr(function, "__self__", None))) else []
 
 
 class _OutcomePickler(JobPickler):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, BinaryIO, ClassVar, NamedTuple
 
@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from bloompy_mr.io.splits import Split
     from bloompy_mr.jobs.crash_breadcrumbs import CrashBreadcrumb
     from bloompy_mr.jobs.fetched_runs import FetchedRuns
+    from bloompy_mr.jobs.state_watch import Change
 
 
 class RenamedSideFile(NamedTuple):
@@ -90,6 +91,13 @@ class Work(ABC):
     def written(self) -> Sequence[Any]:
         """The functions and classes that the user wrote. Their modules are sent with the job, because workers could not import them."""
         return ()
+
+    def users_values(self) -> Iterable[tuple[str, Any]]:
+        """Return the user's functions and values that tasks can reach, as the roots of a `StateWatch`. Workers call this."""
+        return ()
+
+    def check_changes(self, changes: Sequence[Change], kind: str, maps: int) -> None:  # noqa: B027
+        """Raise SharedState if other tasks would need to see what a "map" or "reduce" task has changed. The job has `maps` map tasks."""
 
     @abstractmethod
     def map(self, split: Split, path: Path, task: TaskContext) -> None:

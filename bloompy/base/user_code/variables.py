@@ -129,7 +129,7 @@ def _imported_variable(imported: Import, attributes: Path, module_globals: dict[
     namespace = dictionary_of(sys.modules.get(needed)) or {}
     if len(imported.path) > 1 and "__path__" in namespace and attributes[0] not in namespace and "__getattr__" not in namespace:
         needed += f".{attributes[0]}"  # This is `from package import module`.
-    is_users = _is_importable_from_user(needed)
+    is_users = is_importable_from_user(needed)
     lookups: list[Lookup] = []
     if is_users:
         _look_up(sys.modules, sys.modules, needed, lookups)
@@ -138,7 +138,7 @@ def _imported_variable(imported: Import, attributes: Path, module_globals: dict[
     return Variable(MISSING, (), "", lookups, needed) if is_users else Variable(MISSING, (), ".".join((start, *attributes)), lookups)
 
 
-def _is_importable_from_user(module: str) -> bool:
+def is_importable_from_user(module: str) -> bool:
     """Return whether a module, which may not be loaded yet, belongs to a package of the user."""
     package = module.partition(".")[0]
     if package in sys.modules:

@@ -36,6 +36,7 @@ from bloompy_mr.flows.records.order_preserving_shuffle import RecordEmission
 from bloompy_mr.flows.work import RuleWork
 from bloompy_mr.io.splits import PlacedSplit, Split
 from bloompy_mr.jobs import task_context
+from bloompy_mr.jobs.state_watch import Change
 from bloompy_mr.jobs.work_interface import TaskContext, Work
 
 _LENGTH_BYTES = 4
@@ -96,6 +97,14 @@ class ColumnarStage(Work):
     def written(self) -> Sequence[Any]:
         """The user's code that the job runs."""
         return self.job.written
+
+    def users_values(self) -> Iterable[tuple[str, Any]]:
+        """Return the values of the whole job."""
+        return self.job.users_values()
+
+    def check_changes(self, changes: Sequence[Change], kind: str, maps: int) -> None:
+        """Apply the check of the whole job."""
+        self.job.check_changes(changes, kind, maps)
 
     def map(self, split: Split, path: Path, task: TaskContext) -> None:
         """Fail, since a stage has no reduce tasks."""
