@@ -26,6 +26,7 @@ from bloompy.schema import Column, PlainRow, Schema
 from bloompy_mr.data.block_header_format import COLUMNS
 from bloompy_mr.data.class_registry import FileClassRegistry
 from bloompy_mr.errors import DataError, JobError
+from bloompy_mr.flows.formats.csv_layout import name_key
 from bloompy_mr.flows.formats.formula_escaping import check_no_formulas, with_formulas_escaped
 from bloompy_mr.flows.formats.intermediate_rows import rows_in, write_rows
 from bloompy_mr.flows.formats.object_warnings import object_class_in, warn_of_objects
@@ -156,9 +157,10 @@ class CsvWriter(FormatWriter):
                         check_no_formulas(column.name, cells, values)
             elif self.escape_formulas:
                 texts = list(map(with_formulas_escaped, texts, columns, strict=True))
+            _check_no_header(texts, schema.names)
             fields = map(self._fields, texts, columns, strict=True)
             lines = list(map(self.delimiter.join, zip(*fields, strict=True)))
-            for row in _rows_that_readers_skip(texts, schema.names):
+            for row in _blank_rows(texts):
                 lines[row] = self._line_in_quotes([cells[row] for cells in texts], [values[row] for values in columns])
             out.write(encoded("\n".join(lines) + "\n"))
 
@@ -191,15 +193,27 @@ def _in_quotes(text: str) -> str:
     return '"' + text.replace('"', '""') + '"'
 
 
-def _rows_that_readers_skip(columns: Sequence[Sequence[str]], names: Sequence[str]) -> list[int]:
-    """Return the positions of the rows that a reader would skip if they were written without quotes.
-
-    A reader skips blank rows, and rows that equal the header `names`.
-    """
-    # This quick test settles most cases: every first field begins with a visible character, and differs from the first column name.
-    if min(columns[0]) >= "!" and names[0] not in columns[0]:
+def _blank_rows(columns: Sequence[Sequence[str]]) -> list[int]:
+    """Return the positions of the rows that a reader would skip as blank if they were written without quotes."""
+    # This quick test settles most cases: every first field begins with a visible character.
+    if min(columns[0]) >= "!":
         return []
-    return [position for position, row in enumerate(zip(*columns, strict=True)) if row == names or not "".join(row).strip(" \t")]
+    return [position for position, row in enumerate(zip(*columns, strict=True)) if not "".join(row).strip(" \t")]
+
+
+def _check_no_header(columns: Sequence[Sequence[str]], names: Sequence[str]) -> None:
+    """Raise DataError for a row that a reader would skip as a repeated header, whatever its quotes.
+
+    A single column may contain its own name, as a list of words does, because a reader never skips that line silently.
+    """
+    keys = tuple(map(name_key, names))
+    # This quick test settles most cases: some column doesn't contain its name anywhere.
+    if len(keys) == 1 or not all(key in name_key("".join(cells)) for key, cells in zip(keys, columns, strict=True)):
+        return
+    for row in zip(*columns, strict=True):
+        if tuple(map(name_key, row)) == keys:
+            hint = "if it is the header of an input, leave it out in the rule; otherwise rename a column, or use .jsonl"
+            raise DataError(f"the row {row!r:.200} would be taken for a repeated header when the file is read again", hint=hint)
 
 
 class LinesWriter(FormatWriter):

@@ -124,6 +124,20 @@ def test_other_tools_read_what_both_engines_write(seeds, tmp_path):
         assert min(outcomes[outcome] for outcome in ("refused", "rows", "columns")) > 10
 
 
+@pytest.mark.parametrize("small", [1 << 20, 0])
+def test_a_row_that_would_be_skipped_as_a_header_is_refused(tmp_path, small):
+    fields = (Field("first_name", "str", False), Field("city", "str", False))
+    flow = harness.imported(copying_program(tmp_path, fields)).Copy
+    similar = (("first_name", "Bonn"), ("ann", "city"), ("first_names", "city"), ("", "city"))
+    for header in (("first_name", "city"), ("First Name", "CITY"), (" first_name\t", " city")):
+        foreign_tables.write("pyarrow", Table(fields, (*similar, header)), tmp_path / "given.parquet")
+        with pytest.raises(DataError, match="taken for a repeated header"):
+            flow(out=tmp_path / "out.csv").run(small=small)
+    foreign_tables.write("pyarrow", Table(fields, similar), tmp_path / "given.parquet")
+    flow(out=tmp_path / "out.csv").run(small=small)
+    check_file(Table(fields, similar), tmp_path / "out.csv")
+
+
 def strict_json(text):
     def refuse(word):
         raise AssertionError(f"{word} is not JSON")

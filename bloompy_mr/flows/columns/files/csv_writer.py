@@ -32,13 +32,10 @@ from bloompy_mr.flows.columns.arrays.epochs import to_local_time
 from bloompy_mr.flows.columns.arrays.mixed_arrays import is_mixed, is_opaque, taken, variants_of
 from bloompy_mr.flows.columns.files.block_codec import columns_in
 from bloompy_mr.flows.formats import arrow_compute as pc
+from bloompy_mr.flows.formats.csv_layout import name_key
 from bloompy_mr.flows.formats.formula_escaping import BLANKS, FORMULA, NEEDS_MARK, SIGNED_NUMBER, SIGNS, TEXT_MARK
 from bloompy_mr.flows.formats.type_conversion import without_none
 from bloompy_mr.flows.formats.writer import QUOTED_CHARACTERS
-
-_MAY_BEGIN_FORMULA = np.zeros(256, bool)
-"""For each byte, whether a formula in UTF-8 can begin with it."""
-_MAY_BEGIN_FORMULA[[character.encode()[0] for character in SIGNS + BLANKS]] = True
 
 
 def lines_of(payload: bytes, columns: Sequence[Column], delimiter: str, escape_formulas: bool | None = None) -> bytes | None:
@@ -61,8 +58,7 @@ def lines_of(payload: bytes, columns: Sequence[Column], delimiter: str, escape_f
             texts = [_with_formulas_escaped(text) if array.type == text.type else text for array, text in zip(arrays, texts, strict=True)]
         if any(b"\0" in _bytes_of(column_texts) for column_texts in texts):
             return None  # The row writer rejects NUL.
-        header = [column.name for column in columns]
-        if _has_row(texts, header) or _has_row(texts, [""] * len(columns), lambda text: pc.ascii_trim(text, " \t")):
+        if _has_header(texts, [column.name for column in columns]) or _has_blank_row(texts):
             return None  # A reader would skip that row, as a repeated header or as a blank line.
         # Only columns of strings can need quotes.
         texts = [_quoted(text, array, delimiter) if array.type == text.type else text for array, text in zip(arrays, texts, strict=True)]
@@ -89,31 +85,54 @@ def _survives_round_trip(column: Column, array: Array) -> bool:
     return kind is not str or not optional or not pc.any_(pc.equal(array, to_scalar(""))).as_py()
 
 
-def _has_row(texts: Sequence[Array], row: Sequence[str], normalize: Callable[[Array], Array] = lambda text: text) -> bool:
-    """Return whether some row of the columns `texts` equals `row`. `normalize` is applied to each column before the comparison."""
-    candidates = np.arange(len(texts[0]))
+def _has_blank_row(texts: Sequence[Array]) -> bool:
+    """Return whether some row of the columns `texts` has nothing but spaces and tabs."""
+    return _has_row(texts, [""] * len(texts), np.arange(len(texts[0])), _stripped)
+
+
+def _has_header(texts: Sequence[Array], names: Sequence[str]) -> bool:
+    """Return whether the columns `texts` have a row whose `name_key`s are those of the header, and more than one field."""
+    keys = list(map(name_key, names))
+    candidates = _rows_that_may_begin_with(texts[0], f"{keys[0][0]}{keys[0][0].upper()} \t")
+    return len(keys) > 1 and _has_row(texts, keys, candidates, lambda text: pc.replace_substring(pc.utf8_lower(_stripped(text)), " ", "_"))
+
+
+def _stripped(texts: Array) -> Array:
+    return pc.ascii_trim(texts, " \t")
+
+
+def _has_row(texts: Sequence[Array], row: Sequence[str], candidates: NumpyArray, normalize: Callable[[Array], Array]) -> bool:
+    """Return whether one of the rows `candidates` of the columns `texts` equals `row`, after `normalize` is applied to each column."""
     for column, text in zip(texts, row, strict=True):
-        values = normalize(column if len(candidates) == len(column) else pc.take(column, from_numpy(candidates)))
-        candidates = candidates[as_numpy(pc.equal(values, to_scalar(text))).view(bool)]
         if not len(candidates):
             return False
-    return True
+        values = normalize(column if len(candidates) == len(column) else pc.take(column, from_numpy(candidates)))
+        candidates = candidates[as_numpy(pc.equal(values, to_scalar(text))).view(bool)]
+    return len(candidates) > 0
 
 
 def _has_formula(texts: Array) -> bool:
     """Return whether a spreadsheet would take one of the strings for a formula."""
-    _, offsets, data = texts.buffers()
-    if not data:
-        return False
-    # The first byte rules out most strings, and is much cheaper than a pattern. An empty string gets the byte of a neighbour, and may
-    # therefore remain a candidate, which the pattern then rejects.
-    starts = np.frombuffer(offsets, np.int32, len(texts), texts.offset * 4)
-    rows = np.flatnonzero(_MAY_BEGIN_FORMULA.take(np.frombuffer(data, np.uint8).take(starts, mode="clip")))
+    rows = _rows_that_may_begin_with(texts, SIGNS + BLANKS)
     if not len(rows):
         return False
     candidates = pc.take(texts, from_numpy(rows))
     is_number = pc.match_substring_regex(candidates, SIGNED_NUMBER)
     return bool(pc.any_(pc.and_(pc.match_substring_regex(candidates, FORMULA), pc.invert(is_number))).as_py())
+
+
+def _rows_that_may_begin_with(texts: Array, characters: str) -> NumpyArray:
+    """Return the positions of all strings that begin with one of the characters, and perhaps of some others.
+
+    This looks only at the first byte, which is much cheaper than a pattern. An empty string gets the byte of a neighbour.
+    """
+    _, offsets, data = texts.buffers()
+    if not data:
+        return np.arange(0)
+    is_wanted = np.zeros(256, bool)
+    is_wanted[[character.encode()[0] for character in characters]] = True
+    starts = np.frombuffer(offsets, np.int32, len(texts), texts.offset * 4)
+    return np.flatnonzero(is_wanted.take(np.frombuffer(data, np.uint8).take(starts, mode="clip")))
 
 
 def _with_formulas_escaped(texts: Array) -> Array:
