@@ -107,9 +107,12 @@ def test_each_option_in_a_message_belongs_to_the_command_that_prints_it():
 def declared_arguments():
     """Return the names of all parameters and attributes that the public classes and functions accept."""
     from bloompy_mr import extending, policies
+    from bloompy_mr.executor import executor
 
     names = {"delimiter", "escapechar", "quoting"}  # `files` passes these to `csv`.
-    public = [getattr(bloompy_mr, name) for name in bloompy_mr.__all__] + [*vars(policies).values(), *vars(extending).values()]
+    public = [getattr(bloompy_mr, name) for name in bloompy_mr.__all__] + [
+        value for module in (policies, extending, executor) for value in vars(module).values()
+    ]
     classes = list(filter(inspect.isclass, public))
     names.update(name for owner in classes for name in getattr(owner, "_declared", ()))  # The params of policies.
     methods = [getattr(method, "__func__", method) for owner in classes for _, method in inspect.getmembers(owner, inspect.isroutine)]
