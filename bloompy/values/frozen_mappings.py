@@ -5,7 +5,7 @@ from __future__ import annotations
 import builtins
 import sys
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Any, cast
+from typing import Any, Self, cast
 
 
 class frozendict[K, V](Mapping[K, V]):
@@ -20,8 +20,9 @@ class frozendict[K, V](Mapping[K, V]):
         assert owners == {1: "a", 2: "b"}
 
     A column of this type freezes a plain dict. To send or store a frozendict, declare the type of its column.
-    The built-in `frozendict` of Python 3.15 equals this one, and comes back from a column as this one.
-    `isinstance` and `match` take each for the other.
+
+    On Python 3.15, calling this class returns a built-in `frozendict`, which `isinstance` and `match` accept as one of ours. A value
+    therefore has the same class before and after a message or a restart, and libraries such as `json` understand it.
 
     Args:
         items: a mapping, or pairs of a key and a value. The values must be hashable, as everything in a row.
@@ -29,6 +30,12 @@ class frozendict[K, V](Mapping[K, V]):
     """
 
     __slots__ = ("_hash", "_items")
+
+    if sys.version_info >= (3, 15):
+
+        def __new__(cls, /, *args: Any, **named: Any) -> Self:
+            # We can't simply be the built-in class. Stored data names this one, and users' subclasses pass their items to `__init__`.
+            return cast("Self", builtins.frozendict(*args, **named)) if cls is frozendict else super().__new__(cls)
 
     def __init__(self, items: Mapping[K, V] | Iterable[tuple[K, V]] = (), /, **named: V) -> None:
         self._items: dict[Any, V] = dict(items, **named)
@@ -68,14 +75,6 @@ class frozendict[K, V](Mapping[K, V]):
 
     def __repr__(self) -> str:
         return f"{type(self).__name__}({self._items!r})"
-
-    if sys.version_info >= (3, 15):
-
-        @property
-        def __class__(self) -> type:
-            # `isinstance` and `match` also ask this attribute. So a test for the built-in class stays true after a message or a restart.
-            # We cannot inherit from that class: it takes its items in `__new__`, and users' subclasses pass theirs to `__init__`.
-            return builtins.frozendict if type(self) is frozendict else type(self)
 
 
 FROZENDICTS: tuple[type[Mapping[Any, Any]], ...] = (frozendict,)

@@ -97,7 +97,7 @@ def _united(op: str, operation: Operation, values: list[Any]) -> Any:
             return items
     if kinds == {frozenset}:
         return frozenset().union(*values)
-    if kinds == {frozendict}:
+    if all(isinstance(value, frozendict) for value in values):
         pairs = dict.fromkeys(pair for value in values for pair in value.items())
         if len(united := frozendict(list(pairs))) == len(pairs):
             return united

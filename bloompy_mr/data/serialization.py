@@ -193,8 +193,8 @@ def _unpack_record(data: bytes) -> Any:
 
 
 def _pack_frozen_mapping(value: Any) -> Ext:
-    if type(value) in FROZENDICTS and type(value) is not frozendict:
-        value = frozendict(value)
+    if type(value) in FROZENDICTS:
+        return _packed_parts(value, (dict(value),), skip_init=False, kind=frozendict)
     if not needs_constructor(value):
         return _pack_object(value)
     return _packed_parts(value, (dict(value),), skip_init=False)
@@ -228,9 +228,14 @@ def _pack_object(value: Any) -> Ext:
     return _packed_parts(value, arguments, *rest[:3], skip_init=skip_init)
 
 
-def _packed_parts(value: Any, arguments: Any, state: Any = None, items: Any = None, pairs: Any = None, *, skip_init: bool) -> Ext:
-    """Pack an object as the parts that `__reduce__` returns. With `skip_init`, the arguments are for `__new__` alone."""
-    parts = (_reference(value, type(value)), skip_init, arguments, state, items and list(items), pairs and list(pairs))
+def _packed_parts(
+    value: Any, arguments: Any, state: Any = None, items: Any = None, pairs: Any = None, *, skip_init: bool, kind: type | None = None
+) -> Ext:
+    """Pack an object as the parts that `__reduce__` returns.
+
+    With `skip_init`, the arguments are for `__new__` alone. `kind` is the class that rebuilds the object, if that isn't its own.
+    """
+    parts = (_reference(value, kind or type(value)), skip_init, arguments, state, items and list(items), pairs and list(pairs))
     return Ext(_OBJECT, _encode_items(parts))
 
 

@@ -1,6 +1,7 @@
 """Python's `frozendict` works as ours does, and a lazily imported type as a plain one. `tests/values` also draws that frozendict."""
 
 import json
+import pickle
 from dataclasses import dataclass
 from datetime import datetime, time
 
@@ -15,7 +16,7 @@ from bloompy.runtime.stores.canonical_key_bytes import key_bytes
 from bloompy.runtime.transports.row_codec import RowCodec
 from bloompy.values.partition_hash import partition_of
 from bloompy_mr.data.key_order import place
-from bloompy_mr.data.serialization import pack
+from bloompy_mr.data.serialization import pack, unpack
 from tests.flows.harness import rows, saved
 from tests.language.new_python.sent_scripts import result_in_worker
 from tests.values.drawn_values import DrawnColumn, DrawnValue
@@ -64,6 +65,34 @@ def test_both_frozendicts_have_the_same_forms(form, items):
     pythons = FORMS[form](frozendict(inner=frozendict(items)))
     assert ours == pythons
     assert pythons == ours
+
+
+def after_a_restart(value, folder):
+    for is_first in (True, False):
+        with bloompy.Node(Settings(), store=folder / "store.db") as node:
+            if is_first:
+                node.program.setting.insert((value,))
+    return next(iter(node.program.setting)).value
+
+
+class Settings(Bloom):
+    setting = table("value: frozendict", durable=True)
+
+
+WAYS = {
+    "column": lambda value, folder: SCHEMA.check("t", (dict(value),))[0],
+    "message": lambda value, folder: RowCodec("t", SCHEMA).decode(RowCodec("t", SCHEMA).encode([(value,)]), pytest.fail)[0][0],
+    "store": after_a_restart,
+    "shuffle": lambda value, folder: unpack(pack(value)),
+    "pickle": lambda value, folder: pickle.loads(pickle.dumps(value)),
+}
+
+
+@pytest.mark.parametrize("way", WAYS)
+@pytest.mark.parametrize("kind", [frozendict, bloompy.frozendict])
+def test_a_frozendict_comes_back_as_the_builtin_class(way, kind, tmp_path):
+    """`json` accepts no other frozen mapping, so a rule that had worked would keep its node from restarting."""
+    assert json.dumps(WAYS[way](kind(b=kind(c=1), a=2), tmp_path)) == '{"b": {"c": 1}, "a": 2}'
 
 
 def test_rules_build_and_compare_frozendicts():
