@@ -8,11 +8,13 @@ from __future__ import annotations
 
 import asyncio
 import os
+import sys
+import warnings
 from collections.abc import Awaitable, Callable, Coroutine
 from concurrent.futures import CancelledError, Future
 from contextlib import AbstractAsyncContextManager, suppress
 from types import TracebackType
-from typing import Any, Self
+from typing import Any, Literal, Self
 
 from bloompy.base.caller_context import callers_context
 from bloompy.errors import BloomError, ClientClosed, UsageError
@@ -34,6 +36,9 @@ class BlockingClient[C: AbstractAsyncContextManager[Any]]:
         client: the asynchronous client that does the work. It must not have been entered yet.
         machine: the machine of that client.
     """
+
+    _if_dropped: Literal["warn and close", "close", "keep running"] = "warn and close"
+    """What happens to an open client that is garbage-collected. Like a socket, it closes with a ResourceWarning by default."""
 
     def __init__(self, client: C, machine: Machine = REAL_MACHINE) -> None:
         self._client = client
@@ -61,6 +66,16 @@ class BlockingClient[C: AbstractAsyncContextManager[Any]]:
                 # We release the lock before we wait for the thread. Otherwise we could deadlock: a finalizer in that thread may take
                 # the lock to check whether the client is open.
                 thread.end()
+
+    def __del__(self) -> None:
+        """Release the thread and the sockets of a client that nobody has closed."""
+        thread = getattr(self, "_thread", None)  # The constructor of a subclass may have failed early.
+        # A simulation must not depend on when the collector runs, and ends its threads itself.
+        if thread is None or self._if_dropped == "keep running" or not self._machine.owns_interpreter or sys.is_finalizing():
+            return
+        thread.ask_to_end()  # The collector may run in any thread, even the client's own, so we must neither wait nor take a lock.
+        if self._if_dropped == "warn and close":
+            warnings.warn(f"{type(self).__name__} was not closed; use it in a `with` block", ResourceWarning, stacklevel=2, source=self)
 
     def _opened(self) -> LoopThread[C]:
         """Return the background thread, and start it if necessary. Raise ClientClosed if the client is closed, or the thread is gone."""
@@ -240,12 +255,16 @@ class LoopThread[C: AbstractAsyncContextManager[Any]]:
 
     def _leave(self) -> None:
         """Ask the loop to exit the context manager, and wait until the thread has ended."""
+        self.ask_to_end()
+        self._machine.wait_for_cleanup(self._thread)
+
+    def ask_to_end(self) -> None:
+        """Ask the loop to exit the context manager, without waiting for it. In a forked child process, do nothing."""
         # If the loop does not exist yet, it will see this flag and not wait for `_stop`.
         self._leaving = True
-        if self._loop is not None:
+        if self._loop is not None and os.getpid() == self._process:
             with suppress(RuntimeError):  # the loop has already closed
                 self._loop.call_soon_threadsafe(self._stop.set)
-        self._machine.wait_for_cleanup(self._thread)
 
     async def _run_tracked[T](self, operation: Callable[..., Awaitable[T]], args: tuple[Any, ...]) -> T:
         """Run an operation, and keep its task in `_in_flight` meanwhile, so that the shutdown can wait for it."""

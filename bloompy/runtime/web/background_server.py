@@ -13,6 +13,8 @@ class BackgroundServer(BlockingClient[WebServer]):
     It starts when you enter it with `with`, or first read `url`. It runs until `close()`, or until the process ends.
     """
 
+    _if_dropped = "keep running"  # A notebook shows the page, but needn't keep the server in a variable.
+
     @property
     def url(self) -> str:
         """The address for a browser. Reading it starts the server if necessary."""
