@@ -19,8 +19,9 @@ from functools import partial
 from types import TracebackType
 from typing import Any, Self
 
-from bloompy.errors import BloomError, NodeStopped, UsageError
+from bloompy.errors import BloomError, NodeStopped, StoreError, UsageError
 from bloompy.program import Bloom, machine_of
+from bloompy.runtime import exit_handler
 from bloompy.runtime.callback_runner import CallbackRunner
 from bloompy.runtime.clients.blocking_client import LoopEnded, LoopThread, await_in_loop, submit_to_loop, wait_for_loop
 from bloompy.runtime.counters import Counters
@@ -142,6 +143,7 @@ class NodeLifecycle:
             self._has_own_thread = False
             self._end_explainer()
             raise
+        exit_handler.stop_at_exit(self)
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> None:
@@ -164,6 +166,7 @@ class NodeLifecycle:
             # After Ctrl-C, the thread is still closing the node. The next `start` or `stop` must wait for it.
             if thread.has_ended:
                 self._thread = None
+                exit_handler.forget(self)
 
     def run(self, started: Callable[[Self], object] = lambda node: None) -> None:
         """Run the node until the process receives Ctrl-C or SIGTERM, or until `stop` is called.
@@ -191,8 +194,8 @@ class NodeLifecycle:
             node = Node(program, listen="127.0.0.1:0").start()
             node.stop()
 
-        The node keeps running until you call `stop`, even between the cells of a notebook. Starting a node that is already running has no
-        effect, and starting one that you have stopped resumes it with the same rows and address.
+        The node keeps running, even between the cells of a notebook, until you call `stop` or Python exits. Starting a node that is already
+        running has no effect, and starting one that you have stopped resumes it with the same rows and address.
 
         Callbacks that you register with `on_insert` normally run in the node's thread. If you write `await node.start()`, they run in your
         event loop instead.
@@ -366,6 +369,9 @@ class NodeLifecycle:
             self._callbacks.release()
             await self._close()
         finally:
+            # If the node has lost rows, the script must fail, unless it learns of that from `stop` or from the end of `with`.
+            if not (isinstance(self._error, StoreError) or (self._error is not None and self._machine.has_input())):
+                exit_handler.forget(self)
             self._ended.set()
             self._closed.set()
         await self._callbacks.finish()
