@@ -21,6 +21,7 @@ from bloompy.runtime.groups.membership import Membership
 from bloompy.runtime.stores.backup import private_copy
 from bloompy.runtime.stores.durable_table_schemas import ProgramTables, tables_of
 from bloompy.runtime.stores.embedded import EmbeddedStore
+from bloompy.runtime.stores.known_stores import KNOWN_STORES
 from bloompy.runtime.stores.members.group_identity import IDENTITY, IDENTITY_SCHEMA, GroupIdentity, identity_in, partition_column
 from bloompy.runtime.stores.store_lock import is_in_use
 from bloompy.runtime.ticks.batch_bisection import DEAD_LETTER_TABLE
@@ -173,7 +174,7 @@ def _undeclared_tables(state: CommittedState) -> tuple[dict[str, list[PlainRow]]
 
 def _of_user(tables: list[str]) -> tuple[str, ...]:
     """Return the names without those of bloompy's own tables."""
-    return tuple(name for name in tables if not is_internal(name) and name not in (DEAD_LETTER_TABLE, BOOTSTRAPPED))
+    return tuple(name for name in tables if not is_internal(name) and name not in (DEAD_LETTER_TABLE, BOOTSTRAPPED, KNOWN_STORES))
 
 
 def _not_sealed(path: Path) -> UsageError:

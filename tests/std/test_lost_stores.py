@@ -49,6 +49,37 @@ def test_a_sender_without_its_store_is_refused_even_by_a_restarted_receiver(prot
     assert "at a new address" in alarms(caplog)[0]
 
 
+@pytest.mark.parametrize("protocol", DELIVERIES)
+@pytest.mark.parametrize("first_run", ["is refused", "sends nothing", "is continued"])
+def test_an_empty_store_is_refused_in_later_runs_too(protocol, first_run, tmp_path, caplog):
+    with node_of(protocol(), tmp_path / "b") as receiver:
+        with node_of(protocol(), tmp_path / "a") as sender:
+            send(sender, receiver, 1)
+        with node_of(protocol(), tmp_path / "new", sender.address) as sender:
+            assert first_run != "is refused" or not is_acknowledged(sender, receiver, 1, caplog)
+    again = node_of(protocol(), tmp_path / "new", sender.address).start()
+    if first_run == "is continued":
+        again.stop().start()
+    caplog.clear()
+    with node_of(protocol(), tmp_path / "b", receiver.address) as receiver:
+        assert not is_acknowledged(again, receiver, 2, caplog)
+        again.stop()
+        caplog.clear()
+        with node_of(protocol(), tmp_path / "a", sender.address) as sender:  # This is the remedy that the message names.
+            send(sender, receiver, 3)
+    assert not alarms(caplog)
+
+
+@pytest.mark.parametrize("protocol", DELIVERIES)
+def test_a_receiver_that_moves_with_its_store_still_accepts_a_sender(protocol, tmp_path, caplog):
+    address = "127.0.0.1:0"
+    for no in range(2):
+        with node_of(protocol(), tmp_path / "a", address) as sender, node_of(protocol(), tmp_path / "b") as receiver:
+            address = sender.address
+            send(sender, receiver, no)
+    assert not alarms(caplog)
+
+
 @pytest.mark.parametrize(("protocol", "is_accepted"), [(ReliableDelivery, True), (FifoDelivery, False), (CausalDelivery, False)])
 def test_a_receiver_without_its_store_is_refused_if_it_would_wait_for_old_messages(protocol, is_accepted, tmp_path, caplog):
     with node_of(protocol(retry_s=0.05), tmp_path / "a") as sender:

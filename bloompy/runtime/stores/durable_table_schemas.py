@@ -12,6 +12,7 @@ from bloompy.language.collection_options.durability import TableHistory
 from bloompy.program import Bloom
 from bloompy.program.class_cache import cached_per_class
 from bloompy.runtime.groups.shape import single_node_class
+from bloompy.runtime.stores.known_stores import KNOWN_STORES
 from bloompy.runtime.stores.migration.rule_checksums import migration_checksums
 from bloompy.runtime.stores.migration.type_parser import plain_text
 from bloompy.schema import Schema
@@ -31,7 +32,7 @@ class ProgramTables(dict[str, Schema]):
         plain: two texts of a table's schema: as the program wrote it, and with type aliases resolved.
             Only tables whose two texts differ are listed.
         migrations: the checksums of the rules of each migration, by its full name.
-        generic: the tables that the member of any group may have. They do not tell one program from another.
+        generic: the tables that any node, or the member of any group, may have. They do not tell one program from another.
         misses_subclasses: whether the program is a server that refuses to start without a class that has written its store.
         refused_stores: the names of bloompy's classes whose stores the program cannot continue, each with the end of the error's text.
     """
@@ -46,7 +47,7 @@ class ProgramTables(dict[str, Schema]):
         ours = {name for base in program.__mro__ if is_ours(base) for name in vars(base)}
         self.users_names = frozenset(name for name in program.program_ir.by_name if name.partition(".")[0] not in ours)
         self.migrations = migration_checksums(single_node_class(program).program_ir)
-        self.generic: frozenset[str] = frozenset()
+        self.generic: frozenset[str] = frozenset([KNOWN_STORES])
         self.misses_subclasses: bool = getattr(program, "__misses_subclasses__", False)
         self.refused_stores: Mapping[str, str] = getattr(program, "__refused_stores__", {})
         texts = {name: (str(schema), plain_text(schema)) for name, schema in self.items()}

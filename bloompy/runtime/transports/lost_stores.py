@@ -1,8 +1,11 @@
 """Refuses a peer that has started with an empty store, at an address that this node's protocols remember.
 
-The rules cannot notice that: to them, a message with a reused number is a duplicate. So a node that starts empty says so in the greeting of
-its first connection to each peer. It has sent that peer nothing yet, so all that the peer remembers came from an earlier node.
-It repeats that until the peer accepts it, and without a connection of its own it can neither send nor acknowledge anything.
+The rules cannot notice that: to them, a message with a reused number is a duplicate. So a store that begins empty gets a random name, and
+its node announces that name to each peer until the peer accepts it, also after restarts. Without a connection of its own, the node can
+neither send nor acknowledge anything, so all that the peer remembers at that point came from an earlier node.
+
+Both sides store the acceptance, and either record is enough to prevent a false alarm later. That matters if one disk is full, or if the
+peer moves to another address, where it hears the name again.
 
 A protocol takes part through a static method `__remembers__(protocol, me, peer)`. It gets the instance or the inner module, and two
 addresses. It returns whether the tables prove that `peer` has sent something. Groups have their own check, in `groups/store_witness.py`.
@@ -10,9 +13,9 @@ addresses. It returns whether the tables prove that `peer` has sent something. G
 
 from __future__ import annotations
 
-import secrets
 from collections.abc import Callable, Iterator
 from functools import partial
+from typing import TYPE_CHECKING
 
 from bloompy.errors import UsageError
 from bloompy.program import Bloom
@@ -20,19 +23,25 @@ from bloompy.program.class_cache import modules_of
 from bloompy.runtime.transports.connections.tcp_shared_state import TcpTransportBase
 from bloompy.runtime.transports.greeting import Greeting
 
+if TYPE_CHECKING:
+    from bloompy.runtime.stores.known_stores import KnownStores
 
-def watch_for_lost_stores(program: Bloom, transport: TcpTransportBase, starts_empty: bool) -> None:
-    """Let a transport that has not started announce an empty start, and check those of its peers."""
+
+def remembers_peers(program: Bloom) -> bool:
+    """Return whether a program or one of its inner modules takes part."""
+    return any(_remembering_protocols(type(program), program, ""))
+
+
+def watch_for_lost_stores(program: Bloom, transport: TcpTransportBase, known: KnownStores) -> None:
+    """Let a transport that has not started announce the name of its store, and check those of its peers."""
     protocols = list(_remembering_protocols(type(program), program, type(program).__name__))
-    if not protocols:
-        return
-    if starts_empty:
-        transport.empty_start = secrets.token_hex(8)
-    # A peer that knows this node by two names announces its start twice. By the second time, we may remember its own messages.
-    checked_starts: set[str] = set()
+    own_name = known.own_name
+    if own_name:
+        transport.empty_start_for = lambda address: "" if known.has("accepted by", address) else own_name
+        transport.on_accepted = partial(known.add, "accepted by")
 
     def check(peer: str, greeting: Greeting) -> None:
-        if not greeting.empty_start or greeting.empty_start in checked_starts:
+        if not greeting.empty_start or known.has("accepts", greeting.empty_start):
             return
         place = next((place for place, remembers in protocols if remembers(program.me, peer)), None)
         if place is not None:
@@ -41,7 +50,7 @@ def watch_for_lost_stores(program: Bloom, transport: TcpTransportBase, starts_em
                 f"{peer} has started with an empty store, but {place} at {program.me} remembers an earlier node at that address; "
                 "start that node with its old store, or at a new address"
             )
-        checked_starts.add(greeting.empty_start)
+        known.add("accepts", greeting.empty_start)
 
     transport.greeting_checks.append(check)
 

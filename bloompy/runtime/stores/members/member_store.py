@@ -11,9 +11,10 @@ from typing import TYPE_CHECKING, Protocol
 from msgspec.structs import replace
 
 from bloompy.base.file_errors import exists
-from bloompy.runtime.interfaces import Store, StoreFull
+from bloompy.runtime.interfaces import Store
 from bloompy.runtime.stores.changed_migrations import check_start
 from bloompy.runtime.stores.durable_table_schemas import ProgramTables, tables_of
+from bloompy.runtime.stores.known_stores import save_between_ticks
 from bloompy.runtime.stores.members.group_identity import IDENTITY, GroupIdentity, checked_identity, identity_in, with_identity
 from bloompy.runtime.stores.rehearsal import open_checked
 from bloompy.schema import PlainRow, Schema
@@ -113,13 +114,6 @@ def _witness_of(membership: Membership, store: Store, identity: GroupIdentity) -
     from bloompy.runtime.groups.store_witness import StoreWitness  # imported late, because few nodes need it
 
     def save(witnessed: dict[int, str]) -> None:
-        if getattr(store, "shortage", None):
-            return
-        try:
-            store.write(replace(identity, witnessed=witnessed).change())
-        except StoreFull:
-            return
-        # This runs between two ticks, and the store keeps its changes in order. So an additional fsync does no harm.
-        store.sync()
+        save_between_ticks(store, replace(identity, witnessed=witnessed).change())
 
     return StoreWitness(membership, identity.store_name, identity.witnessed, save)
