@@ -56,7 +56,7 @@ class ConfigurableCommand(click.Command):
         # `namenode`, so without this reset the subcommand would get the option's value as its default map.
         context.default_map = None
         try:
-            return super().parse_args(context, args)
+            rest = super().parse_args(context, args)
         except click.NoSuchOption as error:
             option_names = [
                 name for param in self.get_params(context) if isinstance(param, click.Option) and not param.hidden for name in _names(param)
@@ -71,6 +71,10 @@ class ConfigurableCommand(click.Command):
             if not place:
                 raise
             raise click.BadParameter(f"{error.message} (from {place})", context, error.param) from None
+        if _KEY in context.meta and not isinstance(self, click.Group):
+            unset = [option for option in options_of(self) if context.get_parameter_source(str(option.name)) is ParameterSource.DEFAULT]
+            context.meta[_KEY].check_none_is_ignored(path_of(context), unset)
+        return rest
 
     def format_epilog(self, context: click.Context, formatter: click.HelpFormatter) -> None:
         """End the help with the names of the options' environment variables."""
@@ -175,7 +179,6 @@ def _configure(context: click.Context, option: click.Parameter, value: str | Non
         from bloompy.commands.commands import main
 
         configuration.check(main, path)
-        configuration.warn_of_ignored_entries(path, context.command)
     entries = configuration.entries(path, context.command)
     context.default_map = {
         str(option.name): entries[str(option.name)].for_option(option) for option in options_of(context.command) if option.name in entries
